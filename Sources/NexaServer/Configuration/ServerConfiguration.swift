@@ -1,7 +1,7 @@
 /// Everything a node can be told, with its defaults. One value, built once, never changed while the node runs.
 ///
-/// Names, help and checks stand in `Setting.all`; the three sources (flags, `NEXADB_*`, file) are merged in
-/// `ConfigurationSources`. docs/configuration.md is the user's copy of this list.
+/// A setting is declared here and nowhere else in the code: its flag, its variable, its line in files and its help follow from
+/// `@Configured`. `ConfigurationSources` merges the three sources; docs/configuration.md explains each setting to users.
 
 import NexaDocuments
 import NexaReplication
@@ -19,6 +19,19 @@ package enum HTTPPort: Equatable, Sendable {
     /// 0 takes a free port and prints it.
     case number(Int)
     case off
+
+    init?(parsing text: String) {
+        guard let port = ["auto": Self.auto, "off": .off][text] ?? Int(text, in: 0...65_535).map(Self.number) else { return nil }
+        self = port
+    }
+
+    var text: String {
+        switch self {
+        case .auto: "auto"
+        case .number(let port): "\(port)"
+        case .off: "off"
+        }
+    }
 }
 
 /// What serves plain TCP connections: the node's own loop, or SwiftNIO's, which serves TLS and HTTP anyway.
@@ -28,123 +41,216 @@ package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 package enum LogThreshold: String, CaseIterable, Sendable { case trace, debug, info, notice, warning, error, critical }
 
 package struct ServerConfiguration: Equatable, Sendable {
-    // Where
-    package var dataDirectory = "./data"
-    package var host = "127.0.0.1"
     package static let portDefault = 6970
     package static let httpPortDefault = 6969
-    /// 0 takes a free port and prints it.
-    package var port = portDefault
-    /// `nil` turns the admin listener off; 0 takes a free port.
+
+    // MARK: Addresses and access
+
+    @Configured(.text("data-dir", "directory of this node's data", \.dataDirectory))
+    package var dataDirectory: String = "./data"
+    @Configured(.host("host", "address to listen on, such as 127.0.0.1, ::1 or 0.0.0.0, without a port", \.host))
+    package var host: String = "127.0.0.1"
+    @Configured(.number("port", "port of the NEXA protocol, 0 takes a free one", \.port, 0...65_535))
+    package var port: Int = portDefault
+    @Configured(
+        .optional(
+            "admin-port", "port of /metrics, /health, /leader and /replica, 0 takes a free one, off turns it off", \.adminPort,
+            parse: { Int($0, in: 0...65_535) }))
     package var adminPort: Int? = 6971
-    /// Where the admin listener listens. Beyond loopback it answers to any name: probes and load balancers of other machines ask it.
-    package var adminHost = "127.0.0.1"
-    /// The HTTP/JSON gateway.
-    package var httpPort = HTTPPort.auto
-    /// Where the gateway listens; nil: where the node listens.
-    package var httpHost: String?
-    /// Names of this machine that a gateway on loopback answers to besides those of loopback.
+    @Configured(.host("admin-host", "address that the admin port listens on, without a port", \.adminHost))
+    package var adminHost: String = "127.0.0.1"
+    @Configured(
+        .value(
+            "http-port",
+            "port of the HTTP/JSON gateway, 0 takes a free one, auto: 6969 beside port 6970, else none, off turns it off",
+            \.httpPort, parse: { HTTPPort(parsing: $0) }, show: { $0.text }))
+    package var httpPort: HTTPPort = .auto
+    @Configured(
+        .optional(
+            "http-host", "address that the gateway listens on, without a port, off: that of the node", \.httpHost,
+            parse: { ClusterMember.host(parsing: $0) }))
+    package var httpHost: String? = nil
+    @Configured(
+        .names(
+            "http-allowed-hosts", "names in Host that a gateway on loopback answers to besides loopback's, NAME,..., off: none",
+            \.httpAllowedHosts))
     package var httpAllowedHosts: [String] = []
-    /// The origin of web pages that may read answers of the gateway; nil: none.
-    package var httpCrossOrigin: String?
-    /// Whether clients have to log in.
-    package var authentication = AuthenticationMode.auto
-    /// PEM files of this node's certificate and key; with them its port speaks TLS alone.
-    package var tlsCertificate: String?
-    package var tlsKey: String?
-    /// PEM file of the authority that signs the certificates that clients must have; nil: clients need none.
-    package var tlsAuthority: String?
-    /// Lets a node without authentication listen on an address that is not loopback.
-    package var insecure = false
+    @Configured(
+        .optionalText(
+            "http-cors-origin", "origin of web pages that may use the gateway, * for all, off: none", \.httpCrossOrigin,
+            isValid: { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }))
+    package var httpCrossOrigin: String? = nil
+    @Configured(.choice("auth", "whether clients must log in: auto (once there is a user), on or off", \.authentication))
+    package var authentication: AuthenticationMode = .auto
+    @Configured(
+        .optionalText("tls-cert", "PEM file of the certificate: the port speaks TLS 1.3, off: it does not", \.tlsCertificate))
+    package var tlsCertificate: String? = nil
+    @Configured(.optionalText("tls-key", "PEM file of the certificate's key", \.tlsKey))
+    package var tlsKey: String? = nil
+    @Configured(
+        .optionalText("tls-ca", "PEM file of who signs the certificates that clients must have, off: none", \.tlsAuthority))
+    package var tlsAuthority: String? = nil
+    @Configured(.flag("insecure", "listen beyond loopback without authentication", \.insecure))
+    package var insecure: Bool = false
 
-    // Storage
-    package var durability = Durability.disk
-    package var memory = ByteCount(1 << 30)
-    /// How long a write with an `op_id` is remembered at least ...
-    package var operationWindow = TimeLimit.seconds(600)
-    /// ... unless all that is remembered needs more than this.
-    package var operationByteCountMax = ByteCount(1 << 30)
-    /// Log that is kept, in whole segments, for change streams that go on where they were.
-    package var changeLogByteCount = ByteCount(256 << 20)
+    // MARK: Storage
 
-    // Replication; all of it is off while nothing here is set
-    /// HOST:PORT of the node to follow at start.
-    package var follow: String?
-    /// HOST:PORT at which other nodes reach this one; nil: host and port that it listens on.
-    package var advertise: String?
-    /// Name of this node in its cluster.
-    package var nodeName: String?
-    /// The nodes whose disks count, the same list on every node.
+    @Configured(
+        .value(
+            "durability", "disk: answer after fdatasync; os: answer after write", \.durability,
+            parse: { ["disk": Durability.disk, "os": .os][$0] }, show: { $0 == .disk ? "disk" : "os" }))
+    package var durability: Durability = .disk
+    @Configured(.byteCount("memory", "memory for memtables and block cache", \.memory))
+    package var memory: ByteCount = .init(1 << 30)
+    @Configured(.limit("op-id-window", "time for which writes with an op_id are remembered", \.operationWindow))
+    package var operationWindow: TimeLimit = .seconds(600)
+    @Configured(.byteCount("op-id-bytes", "space for them; when it is full, the older half goes", \.operationByteCountMax))
+    package var operationByteCountMax: ByteCount = .init(1 << 30)
+    @Configured(.byteCount("change-log-bytes", "log that is kept for change streams that resume", \.changeLogByteCount))
+    package var changeLogByteCount: ByteCount = .init(256 << 20)
+
+    // MARK: Cluster
+
+    @Configured(.optionalText("follow", "HOST:PORT of the node to follow, off: none", \.follow, isValid: ClusterMember.isAddress))
+    package var follow: String? = nil
+    @Configured(
+        .optionalText(
+            "advertise", "HOST:PORT at which other nodes reach this one, off: host and port", \.advertise,
+            isValid: ClusterMember.isAddress))
+    package var advertise: String? = nil
+    @Configured(
+        .optionalText("node-name", "name of this node in its cluster, off: its id", \.nodeName, isValid: ClusterMember.isName))
+    package var nodeName: String? = nil
+    @Configured(
+        .value(
+            "members", "the nodes whose disks count, NAME=HOST:PORT,..., at most 16, off: this one alone", \.members,
+            parse: { ClusterMember.list(parsing: $0) }, show: { $0.isEmpty ? "off" : $0.map(\.text).joined(separator: ",") }))
     package var members: [ClusterMember] = []
+    @Configured(
+        .number("commit-quorum", "members that must have a record before it is committed, 0: a majority", \.commitQuorum, 0...16))
+    package var commitQuorum: Int = 0
+    @Configured(
+        .choice("failover", "when the leader is gone: auto (stand for leadership), no-candidate (only vote), or off", \.failover))
+    package var failover: Failover = .auto
+    @Configured(.limit("failover-timeout", "silence after which a leader is missed", \.failoverTimeout))
+    package var failoverTimeout: TimeLimit = .init(milliseconds: 1_500)
+    @Configured(
+        .number(
+            "failover-priority", "members with less wait longer before they stand", \.failoverPriority,
+            1...ReplicationOptions.priorityMax))
+    package var failoverPriority: Int = ReplicationOptions.priorityMax
+    @Configured(
+        .optional(
+            "coordination",
+            "third party that lets two nodes elect: witness://HOST:PORT[/NAME] or etcd://HOST:PORT,...[/NAME], off: none",
+            \.coordination, parse: { CoordinationAddress(parsing: $0) }, show: { $0.text }))
+    package var coordination: CoordinationAddress? = nil
+    @Configured(.optionalText("coordination-user", "user that this node logs in as there, off: none", \.coordinationUser))
+    package var coordinationUser: String? = nil
+    @Configured(
+        .optionalText("coordination-password-file", "file whose first line is the password there", \.coordinationPasswordFile))
+    package var coordinationPasswordFile: String? = nil
+    @Configured(.flag("coordination-tls", "speak TLS to it", \.coordinationTLS))
+    package var coordinationTLS: Bool = false
+    @Configured(
+        .optionalText(
+            "coordination-tls-ca", "PEM file of who signs its certificate, off: whom the system trusts",
+            \.coordinationTLSAuthority))
+    package var coordinationTLSAuthority: String? = nil
+    @Configured(
+        .choice(
+            "replication-compression", "records to followers as LZ4: auto (to other machines), on or off",
+            \.replicationCompression))
+    package var replicationCompression: ReplicationCompression = .auto
+    @Configured(.optionalText("replication-user", "user that this node logs in as at other nodes, off: none", \.replicationUser))
+    package var replicationUser: String? = nil
+    @Configured(
+        .optionalText("replication-password-file", "file whose first line is that user's password", \.replicationPasswordFile))
+    package var replicationPasswordFile: String? = nil
+    @Configured(.flag("replication-tls", "speak TLS to other nodes", \.replicationTLS))
+    package var replicationTLS: Bool = false
+    @Configured(
+        .optionalText(
+            "replication-tls-ca", "PEM file of who signs other nodes' certificates, off: whom the system trusts",
+            \.replicationTLSAuthority))
+    package var replicationTLSAuthority: String? = nil
+    @Configured(.byteCount("slot-bytes", "log that is kept for a follower that is away", \.slotByteCountMax))
+    package var slotByteCountMax: ByteCount = .init(10 << 30)
+    @Configured(.limit("slot-time", "time for which it is kept", \.slotAgeMax))
+    package var slotAgeMax: TimeLimit = .seconds(24 * 3_600)
+    @Configured(
+        .byteCount(
+            "lag-slow-bytes", "lag of the followers that a commit needs from which on writes are slowed", \.flowSoftByteCount))
+    package var flowSoftByteCount: ByteCount = .init(32 << 20)
+    @Configured(.limit("lag-slow-time", "the same in time", \.flowSoftLimit))
+    package var flowSoftLimit: TimeLimit = .seconds(1)
+    @Configured(
+        .byteCount(
+            "lag-refuse-bytes", "lag of the followers that a commit needs at which writes are refused", \.flowHardByteCount))
+    package var flowHardByteCount: ByteCount = .init(256 << 20)
+    @Configured(.limit("lag-refuse-time", "the same in time", \.flowHardLimit))
+    package var flowHardLimit: TimeLimit = .seconds(5)
+
+    // MARK: Threads
+
+    @Configured(.choice("network", "what serves plain TCP: epoll (the node's own loops) or nio (SwiftNIO's)", \.network))
+    package var network: NetworkKind = .epoll
+    @Configured(.number("threads", "event loops, 0: one for each core", \.loopCount, 0...256))
+    package var loopCount: Int = 0
+    @Configured(
+        .number("workers", "threads for scans and reads from disk, 0: one for each core, at least 2", \.workerCount, 0...256))
+    package var workerCount: Int = 0
+
+    // MARK: Limits
+
+    @Configured(.number("max-connections", "connections at the same time", \.connectionCountMax, 1...1_000_000))
+    package var connectionCountMax: Int = 10_000
+    @Configured(.number("http-max-connections", "HTTP connections at the same time", \.httpConnectionCountMax, 1...1_000_000))
+    package var httpConnectionCountMax: Int = 1_000
+    @Configured(.byteCount("max-frame", "largest request or answer", \.frameByteCountMax))
+    package var frameByteCountMax: ByteCount = .init(16 << 20)
+    @Configured(.number("max-in-flight", "requests under way for each connection", \.inFlightCountMax, 1...1_000_000))
+    package var inFlightCountMax: Int = 1_024
+    @Configured(.number("max-streams", "open streams for each connection", \.streamCountMax, 1...10_000))
+    package var streamCountMax: Int = 16
+    @Configured(.number("max-subscriptions", "change streams for each connection", \.subscriptionCountMax, 1...10_000))
+    package var subscriptionCountMax: Int = 16
+    @Configured(.number("max-node-subscriptions", "change streams of all connections", \.nodeSubscriptionCountMax, 1...1_000_000))
+    package var nodeSubscriptionCountMax: Int = 10_000
+    @Configured(
+        .byteCount("max-output", "answers kept for a slow reader before its connection is no longer read", \.outputByteCountMax))
+    package var outputByteCountMax: ByteCount = .init(1 << 20)
+    @Configured(.byteCount("max-buffers", "requests and answers kept for all connections", \.bufferByteCountMax))
+    package var bufferByteCountMax: ByteCount = .init(256 << 20)
+
+    // MARK: Times
+
+    @Configured(.limit("handshake-timeout", "time for the first request of a connection", \.handshakeLimit))
+    package var handshakeLimit: TimeLimit = .seconds(60)
+    @Configured(.limit("idle-timeout", "time without a request after which a connection is closed", \.idleLimit))
+    package var idleLimit: TimeLimit = .off
+    @Configured(.limit("http-idle-timeout", "time without a request after which an HTTP connection is closed", \.httpIdleLimit))
+    package var httpIdleLimit: TimeLimit = .seconds(60)
+    @Configured(.limit("frame-timeout", "time for a request to arrive whole once it has begun", \.frameLimit))
+    package var frameLimit: TimeLimit = .seconds(30)
+    @Configured(.limit("write-timeout", "time a client may leave its answers untaken", \.writeStallLimit))
+    package var writeStallLimit: TimeLimit = .seconds(60)
+    @Configured(.limit("request-timeout", "time for one scan or search", \.requestLimit))
+    package var requestLimit: TimeLimit = .seconds(30)
+    @Configured(.limit("stream-timeout", "time a stream waits for credit from its client", \.streamLimit))
+    package var streamLimit: TimeLimit = .seconds(60)
+    @Configured(.limit("shutdown-timeout", "time to finish requests when the node is asked to stop", \.shutdownLimit))
+    package var shutdownLimit: TimeLimit = .seconds(10)
+
+    // MARK: Log
+
+    @Configured(.choice("log-level", "trace, debug, info, notice, warning, error or critical", \.logThreshold))
+    package var logThreshold: LogThreshold = .info
+    @Configured(.choice("log-format", "text or json", \.logFormat))
+    package var logFormat: LogFormat = .text
+
     /// Not a setting: the node's data cannot be cut back to where it agrees with the leader's, so the node requests a whole copy.
     var startsWithSnapshot = false
-    /// Members that must have a record before it counts as committed; 0: a majority.
-    package var commitQuorum = 0
-    /// What this member does when the leader is gone, after how much silence, and how soon compared with others.
-    package var failover = Failover.auto
-    package var failoverTimeout = TimeLimit(milliseconds: 1_500)
-    package var failoverPriority = ReplicationOptions.priorityMax
-    /// The witness or etcd that stores which node leads and which nodes have all records; nil: the members alone decide.
-    package var coordination: CoordinationAddress?
-    /// What this node logs in with there, and whether over TLS; the rest is as for `replicationTLS`.
-    package var coordinationUser: String?
-    package var coordinationPasswordFile: String?
-    package var coordinationTLS = false
-    package var coordinationTLSAuthority: String?
-    /// A slot that holds back more of the log, or whose follower is away for longer, is given up.
-    package var slotByteCountMax = ByteCount(10 << 30)
-    package var slotAgeMax = TimeLimit.seconds(24 * 3_600)
-    /// Lag of the slowest follower that a commit needs: writes are slowed from here on ...
-    package var flowSoftByteCount = ByteCount(32 << 20)
-    package var flowSoftLimit = TimeLimit.seconds(1)
-    /// ... and refused from here on.
-    package var flowHardByteCount = ByteCount(256 << 20)
-    package var flowHardLimit = TimeLimit.seconds(5)
-    /// The user that this node logs in as at other nodes, and the file whose first line is its password.
-    package var replicationUser: String?
-    package var replicationPasswordFile: String?
-    /// Whether this node speaks TLS to others, and the PEM file of the authority that signs their certificates; nil: the
-    /// authorities that the system trusts. A node with a certificate of its own shows it to nodes that require one.
-    package var replicationTLS = false
-    package var replicationTLSAuthority: String?
-    /// Whether records travel compressed to the followers of this node.
-    package var replicationCompression = ReplicationCompression.auto
-
-    /// What serves plain TCP connections.
-    package var network = NetworkKind.epoll
-
-    // Threads; 0 means one for each core
-    package var loopCount = 0
-    package var workerCount = 0
-
-    // Limits
-    package var connectionCountMax = 10_000
-    package var httpConnectionCountMax = 1_000
-    package var frameByteCountMax = ByteCount(16 << 20)
-    package var inFlightCountMax = 1_024
-    package var streamCountMax = 16
-    /// Change streams of one connection, and of all.
-    package var subscriptionCountMax = 16
-    package var nodeSubscriptionCountMax = 10_000
-    /// Answers a client has not taken yet: above this the connection is not read any more.
-    package var outputByteCountMax = ByteCount(1 << 20)
-    /// Requests and answers of all connections together: above this only small connections are read.
-    package var bufferByteCountMax = ByteCount(256 << 20)
-
-    // Times
-    package var handshakeLimit = TimeLimit.seconds(60)
-    package var idleLimit = TimeLimit.off
-    package var httpIdleLimit = TimeLimit.seconds(60)
-    package var frameLimit = TimeLimit.seconds(30)
-    package var writeStallLimit = TimeLimit.seconds(60)
-    package var requestLimit = TimeLimit.seconds(30)
-    /// A stream keeps a snapshot, so it ends when its client has given no credit for this long.
-    package var streamLimit = TimeLimit.seconds(60)
-    package var shutdownLimit = TimeLimit.seconds(10)
-
-    // Log
-    package var logThreshold = LogThreshold.info
-    package var logFormat = LogFormat.text
 
     package init() {}
 
@@ -175,80 +281,6 @@ package struct ServerConfiguration: Equatable, Sendable {
         return options
     }
 
-    /// Checks what no single setting can see.
-    package func validate() throws(ConfigurationError) {
-        if frameByteCountMax.value < 4 << 10 || frameByteCountMax.value > 1 << 30 {
-            throw ConfigurationError("max-frame is \(frameByteCountMax.text); it must lie between 4KiB and 1GiB")
-        }
-        if operationWindow.milliseconds < 1_000 || operationByteCountMax.value < 1 << 20 {
-            throw ConfigurationError("op-id-window must be at least 1s, and op-id-bytes at least 1MiB")
-        }
-        if memory.value < 16 << 20 { throw ConfigurationError("memory is \(memory.text); at least 16MiB are needed") }
-        guard (tlsCertificate == nil) == (tlsKey == nil) else {
-            throw ConfigurationError("tls-cert and tls-key are given together")
-        }
-        if tlsAuthority != nil && tlsCertificate == nil { throw ConfigurationError("tls-ca needs tls-cert and tls-key") }
-        if replicationTLSAuthority != nil && !replicationTLS {
-            throw ConfigurationError("replication-tls-ca needs replication-tls")
-        }
-        try validateCluster()
-    }
-
-    /// Whether a node that asks for no log-in may listen where it is told to.
-    package func checkExposure(asksForLogIn: Bool) throws(StartError) {
-        if asksForLogIn || insecure { return }
-        guard let host = [host, httpAddress?.host].lazy.compactMap(\.self).first(where: { !Self.isLoopback($0) }) else { return }
-        throw StartError(
-            "refusing to listen on \(host): this node asks nobody to log in, so anybody who reaches it could read and change all data. "
-                + "Make a user (nexadb user add NAME --role admin --data-dir \(dataDirectory)), use --host 127.0.0.1, "
-                + "or say --insecure if the network is closed")
-    }
-
-    private func validateCluster() throws(ConfigurationError) {
-        guard flowSoftByteCount.value < flowHardByteCount.value, flowSoftLimit.microseconds <= flowHardLimit.microseconds else {
-            throw ConfigurationError("lag-slow-bytes and lag-slow-time must lie below lag-refuse-bytes and lag-refuse-time")
-        }
-        guard (replicationUser == nil) == (replicationPasswordFile == nil) else {
-            throw ConfigurationError("replication-user and replication-password-file are given together")
-        }
-        guard failoverTimeout.milliseconds >= 1_000 else {
-            throw ConfigurationError("failover-timeout must be at least 1s, two heartbeats; failover = off turns elections off")
-        }
-        try validateCoordination()
-        guard !members.isEmpty else {
-            if commitQuorum > 0 { throw ConfigurationError("commit-quorum needs members") }
-            return
-        }
-        guard let nodeName else { throw ConfigurationError("members needs node-name: which of them this node is") }
-        if follow == nil && !members.contains(where: { $0.name == nodeName }) {
-            throw ConfigurationError("node-name \(nodeName) is none of members, so this node could only follow: say --follow")
-        }
-        if commitQuorum > members.count {
-            throw ConfigurationError("commit-quorum is \(commitQuorum), but there are \(members.count) members")
-        }
-    }
-
-    private func validateCoordination() throws(ConfigurationError) {
-        guard let coordination else {
-            if coordinationUser != nil || coordinationPasswordFile != nil || coordinationTLS {
-                throw ConfigurationError("coordination-user, coordination-password-file and coordination-tls need coordination")
-            }
-            return
-        }
-        guard members.count > 1 else {
-            throw ConfigurationError("coordination needs members: the nodes of which one is to lead, the same list on each")
-        }
-        if coordinationUser != nil && coordinationPasswordFile == nil {
-            throw ConfigurationError("coordination-user needs coordination-password-file")
-        }
-        if coordination.kind == .etcd && coordinationPasswordFile != nil && coordinationUser == nil {
-            throw ConfigurationError("etcd asks for a user beside the password: coordination-user")
-        }
-        if coordinationTLSAuthority != nil && !coordinationTLS {
-            throw ConfigurationError("coordination-tls-ca needs coordination-tls")
-        }
-    }
-
     /// Where the gateway is to listen; nil: nowhere.
     package var httpAddress: (host: String, port: Int)? {
         switch httpPort {
@@ -271,11 +303,5 @@ package struct ServerConfiguration: Equatable, Sendable {
 
 extension TimeLimit {
     /// In the unit of replication; `off` is longer than any node runs.
-    fileprivate var microseconds: UInt64 { isOff ? .max / 4 : UInt64(milliseconds) * 1_000 }
-}
-
-/// A setting that cannot be taken, as a sentence that names it and its source.
-package struct ConfigurationError: Error, Equatable, CustomStringConvertible {
-    package let description: String
-    package init(_ description: String) { self.description = description }
+    var microseconds: UInt64 { isOff ? .max / 4 : UInt64(milliseconds) * 1_000 }
 }

@@ -16,12 +16,14 @@ struct Serve: AsyncParsableCommand {
 
     @Option(help: "Configuration file (also NEXADB_CONFIG).") var config: String?
     @Flag(help: "Print the settings that would be used, and end.") var printConfig = false
-    @OptionGroup var settings: ServeSettings
+    @Flag(name: .customLong("no-http"), help: "No gateway: the same as --http-port off.") var hasNoHTTP = false
+    @OptionGroup(title: "Settings") var settings: ServeSettings
 
     func run() async throws {
         let configuration: ServerConfiguration
         do throws(ConfigurationError) {
-            configuration = try ConfigurationSources.gathered(flags: settings.flags, config: config)
+            let flags = settings.flags + (hasNoHTTP ? [("http-port", "off")] : [])
+            configuration = try ConfigurationSources.gathered(flags: flags, config: config)
         } catch {
             throw ValidationError(error.description)
         }

@@ -1,0 +1,83 @@
+/// What settings require of each other.
+
+extension ServerConfiguration {
+    /// Checks what no single setting can see.
+    package func validate() throws(ConfigurationError) {
+        if frameByteCountMax.value < 4 << 10 || frameByteCountMax.value > 1 << 30 {
+            throw ConfigurationError("max-frame is \(frameByteCountMax.text); it must lie between 4KiB and 1GiB")
+        }
+        if operationWindow.milliseconds < 1_000 || operationByteCountMax.value < 1 << 20 {
+            throw ConfigurationError("op-id-window must be at least 1s, and op-id-bytes at least 1MiB")
+        }
+        if memory.value < 16 << 20 { throw ConfigurationError("memory is \(memory.text); at least 16MiB are needed") }
+        guard (tlsCertificate == nil) == (tlsKey == nil) else {
+            throw ConfigurationError("tls-cert and tls-key are given together")
+        }
+        if tlsAuthority != nil && tlsCertificate == nil { throw ConfigurationError("tls-ca needs tls-cert and tls-key") }
+        if replicationTLSAuthority != nil && !replicationTLS {
+            throw ConfigurationError("replication-tls-ca needs replication-tls")
+        }
+        try validateCluster()
+    }
+
+    /// Whether a node that asks for no log-in may listen where it is told to.
+    package func checkExposure(asksForLogIn: Bool) throws(StartError) {
+        if asksForLogIn || insecure { return }
+        guard let host = [host, httpAddress?.host].lazy.compactMap(\.self).first(where: { !Self.isLoopback($0) }) else { return }
+        throw StartError(
+            "refusing to listen on \(host): this node asks nobody to log in, so anybody who reaches it could read and change all data. "
+                + "Make a user (nexadb user add NAME --role admin --data-dir \(dataDirectory)), use --host 127.0.0.1, "
+                + "or say --insecure if the network is closed")
+    }
+
+    private func validateCluster() throws(ConfigurationError) {
+        guard flowSoftByteCount.value < flowHardByteCount.value, flowSoftLimit.microseconds <= flowHardLimit.microseconds else {
+            throw ConfigurationError("lag-slow-bytes and lag-slow-time must lie below lag-refuse-bytes and lag-refuse-time")
+        }
+        guard (replicationUser == nil) == (replicationPasswordFile == nil) else {
+            throw ConfigurationError("replication-user and replication-password-file are given together")
+        }
+        guard failoverTimeout.milliseconds >= 1_000 else {
+            throw ConfigurationError("failover-timeout must be at least 1s, two heartbeats; failover = off turns elections off")
+        }
+        try validateCoordination()
+        guard !members.isEmpty else {
+            if commitQuorum > 0 { throw ConfigurationError("commit-quorum needs members") }
+            return
+        }
+        guard let nodeName else { throw ConfigurationError("members needs node-name: which of them this node is") }
+        if follow == nil && !members.contains(where: { $0.name == nodeName }) {
+            throw ConfigurationError("node-name \(nodeName) is none of members, so this node could only follow: say --follow")
+        }
+        if commitQuorum > members.count {
+            throw ConfigurationError("commit-quorum is \(commitQuorum), but there are \(members.count) members")
+        }
+    }
+
+    private func validateCoordination() throws(ConfigurationError) {
+        guard let coordination else {
+            if coordinationUser != nil || coordinationPasswordFile != nil || coordinationTLS {
+                throw ConfigurationError("coordination-user, coordination-password-file and coordination-tls need coordination")
+            }
+            return
+        }
+        guard members.count > 1 else {
+            throw ConfigurationError("coordination needs members: the nodes of which one is to lead, the same list on each")
+        }
+        if coordinationUser != nil && coordinationPasswordFile == nil {
+            throw ConfigurationError("coordination-user needs coordination-password-file")
+        }
+        if coordination.kind == .etcd && coordinationPasswordFile != nil && coordinationUser == nil {
+            throw ConfigurationError("etcd asks for a user beside the password: coordination-user")
+        }
+        if coordinationTLSAuthority != nil && !coordinationTLS {
+            throw ConfigurationError("coordination-tls-ca needs coordination-tls")
+        }
+    }
+}
+
+/// A setting that cannot be taken, as a sentence that names it and its source.
+package struct ConfigurationError: Error, Equatable, CustomStringConvertible {
+    package let description: String
+    package init(_ description: String) { self.description = description }
+}
