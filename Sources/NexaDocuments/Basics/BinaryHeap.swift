@@ -28,6 +28,18 @@ extension ContiguousArray {
         }
     }
 
+    /// Adds an element; in a heap of `countMax` elements it replaces the first. O(log n).
+    @inline(__always)
+    mutating func insert(_ element: Element, keeping countMax: Int, isAbove: (Element, Element) -> Bool) {
+        if count < countMax {
+            append(element)
+            siftLastUp(isAbove: isAbove)
+        } else {
+            self[0] = element
+            siftDown(isAbove: isAbove)
+        }
+    }
+
     /// Makes a heap of elements in any order. O(n).
     @inline(__always)
     mutating func makeHeap(isAbove: (Element, Element) -> Bool) {

@@ -12,6 +12,7 @@
 /// If the host of a virtual machine stops it and lets it run on later, perhaps only `WallClock` shows that time has passed.
 
 import Glibc
+import NexaStorage
 
 package struct WallClock: Sendable {
     /// Microseconds since 1970-01-01 UTC. May jump.
@@ -23,25 +24,14 @@ package struct WallClock: Sendable {
 
     /// The clock of the machine.
     package static let system = WallClock {
-        let now = read(CLOCK_REALTIME)
+        var now = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
         return Int64(now.tv_sec) * 1_000_000 + Int64(now.tv_nsec) / 1000
     }
 }
 
 /// Time since the machine started, with the time that it slept.
 package enum BootTime {
-    package static func nanoseconds() -> UInt64 { read(CLOCK_BOOTTIME).nanoseconds }
+    package static func nanoseconds() -> UInt64 { MonotonicClock.nanoseconds(of: CLOCK_BOOTTIME) }
     package static func microseconds() -> UInt64 { nanoseconds() / 1000 }
-}
-
-@inline(__always)
-private func read(_ clock: clockid_t) -> timespec {
-    var now = timespec()
-    clock_gettime(clock, &now)
-    return now
-}
-
-extension timespec {
-    @inline(__always)
-    fileprivate var nanoseconds: UInt64 { UInt64(tv_sec) * 1_000_000_000 + UInt64(tv_nsec) }
 }

@@ -4,24 +4,13 @@ import NexaWire
 
 /// The documents that a sorted query holds: all matches, or with a limit only the best `capacity` so far.
 ///
-///     arena   | key value | key value | ...              bytes of the documents
-///     slots   offset, lengths, lsn        one for each held document
-///     keys    slot x sort key -> bytes within the value  what is compared
-///     heap    slots; worst on top while collecting with a capacity, best on top while popping
+///     documents   one in each slot
+///     values      for each slot and sort key: where in the document the value lies that is compared
+///     heap        slots; worst on top while collecting with a capacity, best on top while popping
 ///
 /// Documents with equal keys are ordered by their `_id`, so the order is total. Memory is bounded by `byteCountMax`; beyond it
-/// there is an error that says how to change the request. A sort with a capacity uses the memory of a document that it pushes out
-/// for the new one, if that fits.
+/// there is an error that says how to change the request.
 struct SortBuffer: ~Copyable {
-    private struct Slot {
-        var offset: Int
-        var keyByteCount: Int
-        var valueByteCount: Int
-        /// Bytes that belong to the slot, used or not.
-        var roomByteCount: Int
-        var lsn: LSN
-    }
-
     private enum Kind {
         case emptyArray, missing, value
     }
@@ -38,12 +27,10 @@ struct SortBuffer: ~Copyable {
     private let start: PagePosition?
     private let capacity: Int
     private let byteCountMax: Int
-    private var arena = ByteArena(capacity: 4096)
-    private var slots: ContiguousArray<Slot> = []
+    private var documents = HeldDocuments()
     private var values: ContiguousArray<HeldValue> = []
     private var heap: ContiguousArray<Int32> = []
     private var candidate: ContiguousArray<HeldValue>
-    private var wastedByteCount = 0
     private var lastPopped = 0
 
     init(spec: SortSpec, behind start: PagePosition? = nil, capacity: Int, byteCountMax: Int) {
@@ -82,54 +69,34 @@ struct SortBuffer: ~Copyable {
     }
 
     private mutating func add(_ document: DocumentView) throws(DocumentError) {
-        try reserve(document.key.count + document.bytes.count + 1 + slotByteCount)
-        let offset = arena.append(document.key)
-        appendValue(document)
-        let byteCount = arena.byteCount - offset
-        slots.append(
-            Slot(
-                offset: offset, keyByteCount: document.key.count, valueByteCount: document.bytes.count + 1,
-                roomByteCount: byteCount, lsn: document.lsn))
+        let slot = documents.count
+        try put(document, in: slot)
         values.append(contentsOf: candidate)
-        heap.append(Int32(slots.count - 1))
+        heap.append(Int32(slot))
         if capacity < Int(Int32.max) - 1 { withHeap { heap, held in heap.siftLastUp { held.precedes($1, $0) } } }
     }
 
     private mutating func replaceWorst(_ document: DocumentView) throws(DocumentError) {
-        let index = Int(heap[0])
-        let needed = document.key.count + document.bytes.count + 1
-        if needed > slots[index].roomByteCount {
-            try reserve(needed)
-            wastedByteCount += slots[index].roomByteCount
-            slots[index].offset = arena.append(document.key)
-            appendValue(document)
-            slots[index].roomByteCount = needed
-        } else {
-            let offset = slots[index].offset
-            arena.overwrite(at: offset, with: document.key)
-            withUnsafeBytes(of: document.flags.rawValue) { arena.overwrite(at: offset + document.key.count, with: $0) }
-            arena.overwrite(at: offset + document.key.count + 1, with: document.bytes)
-        }
-        slots[index].keyByteCount = document.key.count
-        slots[index].valueByteCount = document.bytes.count + 1
-        slots[index].lsn = document.lsn
-        for key in 0..<spec.keys.count { values[index * spec.keys.count + key] = candidate[key] }
+        let slot = Int(heap[0])
+        try put(document, in: slot)
+        for key in 0..<spec.keys.count { values[slot * spec.keys.count + key] = candidate[key] }
         withHeap { heap, held in heap.siftDown { held.precedes($1, $0) } }
     }
 
-    private mutating func appendValue(_ document: DocumentView) {
-        _ = arena.append(count: 1) { $0.storeBytes(of: document.flags.rawValue, as: UInt8.self) }
-        _ = arena.append(document.bytes)
+    private mutating func put(_ document: DocumentView, in slot: Int) throws(DocumentError) {
+        let growth = documents.prepare(slot, for: document)
+        if growth > 0 { try reserve(growth) }
+        documents.put(document, in: slot)
     }
 
     private var slotByteCount: Int {
-        MemoryLayout<Slot>.stride + spec.keys.count * MemoryLayout<HeldValue>.stride + MemoryLayout<Int32>.stride
+        HeldDocuments.slotByteCount + spec.keys.count * MemoryLayout<HeldValue>.stride + MemoryLayout<Int32>.stride
     }
 
     private mutating func reserve(_ byteCount: Int) throws(DocumentError) {
-        if wastedByteCount > arena.byteCount / 2 && arena.byteCount > 1 << 20 { compact() }
+        if documents.wastedByteCount > documents.byteCount / 2 && documents.byteCount > 1 << 20 { documents.compact() }
         // Less is not worth a copy of all documents, which the next ones would need again.
-        if !hasRoom(byteCount), wastedByteCount > arena.byteCount / 8 { compact() }
+        if !hasRoom(byteCount), documents.wastedByteCount > documents.byteCount / 8 { documents.compact() }
         guard hasRoom(byteCount) else {
             throw DocumentError(
                 .resultTooLarge,
@@ -139,19 +106,7 @@ struct SortBuffer: ~Copyable {
     }
 
     private func hasRoom(_ byteCount: Int) -> Bool {
-        arena.byteCount + byteCount + slots.count * slotByteCount <= byteCountMax
-    }
-
-    /// Copies the live documents into a new arena.
-    private mutating func compact() {
-        var fresh = ByteArena(capacity: max(4096, arena.byteCount - wastedByteCount))
-        for index in slots.indices {
-            let used = slots[index].keyByteCount + slots[index].valueByteCount
-            slots[index].offset = fresh.append(arena.bytes(at: slots[index].offset, count: used))
-            slots[index].roomByteCount = used
-        }
-        arena = fresh
-        wastedByteCount = 0
+        documents.byteCount + byteCount + documents.count * slotByteCount <= byteCountMax
     }
 
     // MARK: Popping
@@ -165,19 +120,15 @@ struct SortBuffer: ~Copyable {
     mutating func popBest() -> DocumentView? {
         guard let best = withHeap({ heap, held in heap.popTop { held.precedes($0, $1) } }) else { return nil }
         lastPopped = Int(best)
-        let slot = slots[lastPopped]
-        return DocumentView(
-            key: arena.bytes(at: slot.offset, count: slot.keyByteCount),
-            value: arena.bytes(at: slot.offset + slot.keyByteCount, count: slot.valueByteCount), lsn: slot.lsn)
+        return documents.document(lastPopped)
     }
 
     /// The token of a page that ended with what `popBest` answered last; nil if nothing is left behind it.
     mutating func pageToken(_ fingerprint: UInt64) -> [UInt8]? {
         if heap.isEmpty { return nil }
-        let slot = slots[lastPopped]
-        let document = documentBytes(lastPopped)
+        let document = documents.bytes(lastPopped)
         return PagePosition.token(
-            fingerprint, key: arena.bytes(at: slot.offset, count: slot.keyByteCount), valueCount: spec.keys.count
+            fingerprint, key: documents.key(lastPopped), valueCount: spec.keys.count
         ) { index, token in
             let value = values[lastPopped * spec.keys.count + index]
             token.writeArrayHeader(value.kind == .emptyArray ? 0 : 1)
@@ -205,31 +156,22 @@ struct SortBuffer: ~Copyable {
     private func isCandidateBetter(_ document: DocumentView, than slot: Int) -> Bool {
         for index in 0..<spec.keys.count {
             let order = compare(
-                candidate[index], document.bytes, values[slot * spec.keys.count + index], documentBytes(slot), index)
+                candidate[index], document.bytes, values[slot * spec.keys.count + index], documents.bytes(slot), index)
             if order != 0 { return order < 0 }
         }
-        return isBelow(document.key, keyBytes(slot))
+        return isBelow(document.key, documents.key(slot))
     }
 
     private func precedes(_ left: Int32, _ right: Int32) -> Bool {
         let (left, right) = (Int(left), Int(right))
         let count = spec.keys.count
-        let leftDocument = documentBytes(left)
-        let rightDocument = documentBytes(right)
+        let leftDocument = documents.bytes(left)
+        let rightDocument = documents.bytes(right)
         for index in 0..<count {
             let order = compare(values[left * count + index], leftDocument, values[right * count + index], rightDocument, index)
             if order != 0 { return order < 0 }
         }
-        return isBelow(keyBytes(left), keyBytes(right))
-    }
-
-    private func keyBytes(_ slot: Int) -> UnsafeRawBufferPointer {
-        arena.bytes(at: slots[slot].offset, count: slots[slot].keyByteCount)
-    }
-
-    private func documentBytes(_ slot: Int) -> UnsafeRawBufferPointer {
-        let slot = slots[slot]
-        return arena.bytes(at: slot.offset + slot.keyByteCount + 1, count: slot.valueByteCount - 1)
+        return isBelow(documents.key(left), documents.key(right))
     }
 
     private func compare(

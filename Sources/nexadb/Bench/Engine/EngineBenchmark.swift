@@ -130,8 +130,4 @@ enum EngineBenchmarkError: Error, CustomStringConvertible {
     }
 }
 
-func monotonicSeconds() -> Double {
-    var time = timespec()
-    clock_gettime(CLOCK_MONOTONIC, &time)
-    return Double(time.tv_sec) + Double(time.tv_nsec) * 1e-9
-}
+func monotonicSeconds() -> Double { Double(MonotonicClock.nanoseconds()) * 1e-9 }
