@@ -54,7 +54,8 @@ void nexa_codes_order(
 typedef enum {
     NEXA_CODE_BINARY = 1, /* a bit for each dimension */
     NEXA_CODE_INT4 = 4,   /* an eighth of the error of binary codes */
-    NEXA_CODE_INT8 = 8
+    NEXA_CODE_INT8 = 8,
+    NEXA_CODE_FLOAT32 = 32 /* the rotated vector itself; its factors are 0 */
 } nexa_code_kind;
 
 /* Bytes of one code. */
@@ -89,7 +90,21 @@ void nexa_code_estimate(
     nexa_code_kind kind, const void *query, const uint8_t *codes, const float *a, const float *b, size_t count,
     float *distances);
 
-/* The standard deviation of one such estimate, from its factors. */
+/* The first place from `start` on whose distance is below `limit`, or `count`. */
+static inline size_t nexa_codes_first_below(const float *distances, size_t start, size_t count, float limit) {
+    typedef float four __attribute__((vector_size(16), aligned(4)));
+    typedef uint64_t halves __attribute__((vector_size(16)));
+    const four limits = {limit, limit, limit, limit};
+    for (; start + 16 <= count; start += 16) {
+        const four *const v = (const four *)(distances + start);
+        const halves below = (halves)((v[0] < limits) | (v[1] < limits) | (v[2] < limits) | (v[3] < limits));
+        if (below[0] | below[1]) break;
+    }
+    while (start < count && !(distances[start] < limit)) start++;
+    return start;
+}
+
+/* The standard deviation of one estimate, from its factors. */
 float nexa_code_deviation(nexa_code_kind kind, const void *query, float a, float b);
 
 #endif

@@ -111,6 +111,10 @@ size_t nexa_code_byte_count(nexa_code_kind kind, size_t d) {
 
 nexa_code_factors nexa_code_make(
     nexa_code_kind kind, const float *rotated, const int8_t *centroid, float centroid_scale, size_t d, uint8_t *code) {
+    if (kind == NEXA_CODE_FLOAT32) {
+        memcpy(code, rotated, d * sizeof *rotated);
+        return (nexa_code_factors){0, 0};
+    }
     const nexa_codes_kernels *const k = kernels();
     const nexa_codes_make make = kind == NEXA_CODE_BINARY ? k->make_binary : kind == NEXA_CODE_INT4 ? k->make_int4 : k->make_int8;
     return make(rotated, centroid, centroid_scale, d, code);
@@ -147,21 +151,44 @@ void nexa_code_unpack(nexa_code_kind kind, size_t d, const uint8_t *packed, size
 }
 
 size_t nexa_code_query_byte_count(nexa_code_kind kind, size_t d) {
-    return 64 + (kind == NEXA_CODE_BINARY ? 4 * d : d);
+    return 64 + (kind == NEXA_CODE_BINARY || kind == NEXA_CODE_FLOAT32 ? 4 * d : d);
 }
 
 void nexa_code_query_prepare(
     nexa_code_kind kind, const float *rotated_query, const int8_t *centroid, float centroid_scale, size_t d, void *query) {
     if (kind == NEXA_CODE_BINARY) {
         kernels()->prepare_binary(rotated_query, centroid, centroid_scale, d, query);
+    } else if (kind == NEXA_CODE_FLOAT32) {
+        *(nexa_codes_query *)query = (nexa_codes_query){.squared = kernels()->sum_of_squares(rotated_query, d), .d = (uint32_t)d};
+        memcpy(nexa_codes_query_data(query), rotated_query, d * sizeof *rotated_query);
     } else {
         kernels()->prepare_int8(rotated_query, centroid, centroid_scale, d, query);
+    }
+}
+
+/* Memory sets the pace here, so one version serves all processors. */
+static void estimate_float32(const nexa_codes_query *query, const uint8_t *codes, size_t count, float *out) {
+    typedef float lanes __attribute__((vector_size(64), aligned(1), may_alias));
+    const lanes *const q = (const lanes *)nexa_codes_query_data(query), *code = (const lanes *)codes;
+    for (size_t i = 0; i < count; i++) {
+        lanes sums = {0};
+        for (size_t j = 0; j < query->d / 16; j++) {
+            const lanes difference = q[j] - *code++;
+            sums += difference * difference;
+        }
+        float sum = 0;
+        for (int lane = 0; lane < 16; lane++) sum += sums[lane];
+        out[i] = sum;
     }
 }
 
 void nexa_code_estimate(
     nexa_code_kind kind, const void *query, const uint8_t *codes, const float *a, const float *b, size_t count,
     float *distances) {
+    if (kind == NEXA_CODE_FLOAT32) {
+        estimate_float32(query, codes, count, distances);
+        return;
+    }
     const nexa_codes_kernels *const k = kernels();
     const nexa_codes_estimate estimate =
         kind == NEXA_CODE_BINARY ? k->estimate_binary : kind == NEXA_CODE_INT4 ? k->estimate_int4 : k->estimate_int8;
@@ -173,10 +200,11 @@ void nexa_code_estimate(
 
 /* What the code lacks of r lies in a random direction. Binary: the code is b * (+1 or -1) in each dimension, so the square of
  * that is d b^2 - a. Int4: the step was chosen for a share of a. Int8: rounding lacks b^2 / 12 in each dimension. On top comes
- * the rounding of the query. */
+ * the rounding of the query. Float32 has only the rounding of the rotation and of the sums. */
 float nexa_code_deviation(nexa_code_kind kind, const void *query, float a, float b) {
     const nexa_codes_query *const q = query;
     const float d = (float)q->d;
+    if (kind == NEXA_CODE_FLOAT32) return 1e-6f * q->squared;
     if (kind == NEXA_CODE_INT4) return 2 * sqrtf(a * (q->squared * 0.0117f / d + q->noise));
     if (kind == NEXA_CODE_INT8) return 2 * sqrtf(q->squared * b * b / 12 + a * q->noise);
     const float missing = d * b * b - a;

@@ -102,9 +102,12 @@ TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t c
             s2 = _mm256_add_epi32(s2, _mm256_madd_epi16(t2, ones));
             s3 = _mm256_add_epi32(s3, _mm256_madd_epi16(t3, ones));
         }
-        int32_t sums[4];
-        _mm_storeu_si128((__m128i *)sums, sums_of(s0, s1, s2, s3));
-        memcpy(out + i, sums, (last < 3 ? last + 1 : 4) * sizeof *out);
+        const __m128i sums = sums_of(s0, s1, s2, s3);
+        if (last >= 3) {
+            _mm_storeu_si128((__m128i *)(out + i), sums);
+        } else {
+            _mm_maskstore_epi32(out + i, _mm_cmpgt_epi32(_mm_set1_epi32((int)last + 1), _mm_setr_epi32(0, 1, 2, 3)), sums);
+        }
     }
 }
 

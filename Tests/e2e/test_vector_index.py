@@ -24,7 +24,8 @@ class Cloud:
     def __init__(self, rng, count=COUNT):
         points = [[rng.gauss(0, 1) for _ in range(DIMENSIONS)] for _ in range(300)]
         self.rows = [self.near(rng, rng.choice(points)) for _ in range(count)]
-        self.queries = [self.near(rng, rng.choice(points)) for _ in range(20)]
+        self.queries = [self.near(rng, rng.choice(points)) for _ in range(100)]
+        self.truths = [{key for _, key in self.nearest(query)} for query in self.queries]
 
     @staticmethod
     def near(rng, point):
@@ -65,11 +66,10 @@ def node(tmp_path_factory, cloud):
 def recall(cloud, search):
     """The mean share of the ten nearest that `search(vector)` finds; each of its scores is checked."""
     shares = []
-    for query in cloud.queries:
+    for query, best in zip(cloud.queries, cloud.truths, strict=True):
         found = dict(search(query))
         for key, score in found.items():
             assert score == pytest.approx(sum(map(float.__mul__, query, cloud.rows[int(key)])) / math.sqrt(sum(x * x for x in query)), abs=1e-5)
-        best = {key for _, key in cloud.nearest(query)}
         shares.append(len(best & found.keys()) / len(best))
     return sum(shares) / len(shares)
 
@@ -96,8 +96,8 @@ def test_an_import_makes_one_that_searches_use(node, cloud, report):
         assert index["clusters"] > 10 and index["vectors"] == COUNT, index
         found = {effort: recall(cloud, searching(link, effort=effort)) for effort in ("fast", "balanced", "thorough")}
         report(f"vector index: recall {found} of {COUNT} vectors with {index['clusters']} clusters")
-        # Few clusters of few dimensions: how much the lower efforts find depends on the vectors.
-        assert found["thorough"] >= 0.9
+        # The efforts aim at 0.90, 0.96 and 0.99. The bounds leave room for the chance of 100 queries.
+        assert found["fast"] >= 0.8 and found["balanced"] >= 0.9 and found["thorough"] >= 0.95
         assert recall(cloud, searching(link, exact=True)) == 1
         # All codes are compared, but a code far off its vector can still hide one of the nearest.
         assert recall(cloud, searching(link, effort=100)) >= 0.97
@@ -117,7 +117,7 @@ def test_http_finds_the_same(node, cloud):
         assert status == 200, answer
         return [(hit["document_id"], hit["similarity"]) for hit in answer["results"]]
 
-    assert recall(cloud, search) >= 0.9
+    assert recall(cloud, search) >= 0.95
     status, like = api("POST", "/collections/c/vector_search", {"like": "17", "limit": 1, "exact": True})
     assert status == 200 and like["count"] == 1, like
     status, several = api("POST", "/collections/c/vector_search", {"vectors": cloud.queries[:3], "limit": 2})
@@ -187,7 +187,7 @@ def test_the_clients_find_the_same(node, cloud, tmp_path, language):
                          env={**os.environ, "PYTHONPATH": str(ROOT / "clients/python/src")})
     assert ran.returncode == 0, ran.stderr
     found = dict(zip(map(tuple, cloud.queries), json.loads(ran.stdout), strict=True))
-    assert recall(cloud, lambda query: found[tuple(query)]) >= 0.9
+    assert recall(cloud, lambda query: found[tuple(query)]) >= 0.95
 
 
 def test_what_is_wrong_is_said(node):
@@ -230,7 +230,7 @@ def test_a_kill_in_the_middle_of_the_build_costs_nothing_but_time(make_node, clo
         link.connect(dialect="plain")
         made = link.ask(wire.CREATE_INDEX, {"collection": "c", "keys": "vector", "vector": {}}).value
         assert made["state"] == "ready" and made["clusters"] > 10 and made["vectors"] == COUNT, made
-        assert recall(cloud, searching(link, effort="thorough")) >= 0.9
+        assert recall(cloud, searching(link, effort="thorough")) >= 0.95
         before = [searching(link)(query) for query in cloud.queries]
     assert node.stop() == 0
     checked = tool("check", str(node.data))
@@ -257,3 +257,22 @@ def test_a_follower_answers_as_its_leader(cluster, cloud, rng, tmp_path):
             for query in cloud.queries:
                 assert searching(other)(query) == searching(link)(query)
             assert other.ask(wire.EXPLAIN, {"collection": "c", "vector": cloud.queries[0]}).value["plan"]["access"] == "vector index"
+
+
+def test_searches_answer_the_same_alone_and_among_others(node, cloud):
+    """One that comes alone runs on the event loop, several vectors in the work pool."""
+    with node.wire() as link:
+        link.connect(dialect="plain")
+        several = link.ask(wire.VECTOR_SEARCH, {"collection": "c", "vectors": cloud.queries}).value
+        assert [link.ask(wire.VECTOR_SEARCH, {"collection": "c", "vector": query}).value for query in cloud.queries] == several
+
+
+def test_the_index_follows_vectors_that_are_replaced_by_others(make_node, cloud, rng, tmp_path):
+    node = make_node("node", "--memory", "64MiB", "--durability", "os").start()
+    assert tool("import", "c", str(cloud.write(tmp_path / "c.fvecs")), "--port", str(node.port), "--vector-index", "vector").returncode == 0
+    other = Cloud(rng)
+    assert tool("import", "c", str(other.write(tmp_path / "other.fvecs")), "--port", str(node.port), "--mode", "replace").returncode == 0
+    wait_until(lambda: node.output().count("vector index built") >= 2, "new clusters")
+    with node.wire(timeout=60) as link:
+        link.connect(dialect="plain")
+        assert recall(other, searching(link, effort="thorough")) >= 0.95

@@ -32,7 +32,7 @@ public struct IndexOptions: Sendable {
 public struct VectorIndexOptions: Sendable {
     /// How exactly the index stores vectors.
     public enum Precision: String, Sendable {
-        case binary, int4, int8
+        case binary, int4, int8, float32
     }
 
     public var metric: VectorMetric?

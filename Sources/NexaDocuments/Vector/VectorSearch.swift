@@ -14,6 +14,11 @@ package final class VectorSearch {
     package var lsn: LSN { snapshot.lsn }
     /// Whether the request has a list of vectors, which is answered with a list of results for each.
     package let hasVectorList: Bool
+    /// Whether the search for one vector is expected to take less than half a millisecond.
+    package let isShort: Bool
+
+    private static let shortCodeByteCountMax = 3 << 20
+    private static let shortDocumentCountMax = 256
 
     private enum Way {
         case exact(ExactVectorSearch)
@@ -27,6 +32,7 @@ package final class VectorSearch {
     private let snapshot: Snapshot
     private let shape: DocumentShape
     private let deadline: UInt64?
+    private let mayBlock: Bool
     private let limit: Int
     private let skip: Int
     private let targets: [VectorTarget]
@@ -59,21 +65,26 @@ package final class VectorSearch {
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
+        mayBlock = spec.mayBlock
         limit = spec.limit
         skip = spec.skip
         let plan = try VectorSearchPlan(store, collection, filter, reader, snapshot, spec)
         reason = plan.reason
         if plan.reason == .index, let found = plan.found {
-            found.index.noteUse(at: WallClock.system.microseconds())
             let search = VectorIndexSearch(
-                store.engine, collection, filter, presence, snapshot, reader, plan.choice, found, targets, spec.effort)
+                store.engine, collection, filter, presence, snapshot, reader, plan.choice, found, targets, spec.effort,
+                mayBlock: spec.mayBlock)
             way = .index(search, name: found.index.definition.name)
+            let work = search.expectedWork ?? (.max, .max)
+            isShort = work.codeByteCount <= Self.shortCodeByteCountMax && work.documentCount <= Self.shortDocumentCountMax
+            if spec.mayBlock || isShort { found.index.noteUse(at: WallClock.system.microseconds()) }
         } else {
             let matches =
                 if let matches = plan.matches { matches } else {
-                    try VectorSearchPlan.matches(store, collection, filter, snapshot)
+                    try VectorSearchPlan.matches(store, collection, filter, snapshot, mayBlock: spec.mayBlock)
                 }
             way = .exact(ExactVectorSearch(store.engine, matches, reader, targets))
+            isShort = (plan.choice.filteredCount ?? .max) <= Self.shortDocumentCountMax
         }
     }
 
@@ -94,7 +105,7 @@ package final class VectorSearch {
                 abandoned = search
                 let unfinished = search.unfinished
                 for target in unfinished { target.restart() }
-                let matches = try VectorSearchPlan.matches(store, collection, filter, snapshot)
+                let matches = try VectorSearchPlan.matches(store, collection, filter, snapshot, mayBlock: mayBlock)
                 way = .exact(ExactVectorSearch(store.engine, matches, reader, unfinished))
                 return .paused
             }

@@ -57,6 +57,8 @@ package struct VectorSearchSpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
+    /// The disk may be waited for; if not, `wouldBlock` is thrown where it is needed.
+    package var mayBlock = true
     /// The most memory for the documents of the results.
     package var resultByteCountMax = 64 << 20
 

@@ -19,7 +19,7 @@ extension VectorTarget {
         case .vector(let value): return [target(try VectorQuery(value, metric: spec.metric))]
         case .vectors(let list): return try queries(in: list, spec.metric).map { target($0) }
         case .like(let key):
-            let reader = store.engine.makeReader()
+            let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + Array(key)
             let query = try engineKey.span.withUnsafeBytes { bytes throws(DocumentError) in
                 let stored: StoredValue?

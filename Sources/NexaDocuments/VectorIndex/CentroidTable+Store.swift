@@ -3,7 +3,7 @@ import NexaWire
 
 /// How centroids lie in the store:
 ///
-///     header    [ 04 ] MessagePack map {seed, scale, dimensions, metric, precision, norm, vectors, pages}
+///     header    [ 04 ] MessagePack map {seed, scale, dimensions, metric, precision, norm, vectors, pages, depths}
 ///     page      [ 04 ][ centroid of the page: i8 x D ][ centroid of each of its clusters: i8 x D ]
 extension CentroidTable {
     /// The header as a reader at `lsn` finds it; nil: there is none.
@@ -62,7 +62,7 @@ extension CentroidTable.Header {
             .init("dimensions", .int(Int64(dimensions))),
             .init("metric", .string(metric.rawValue)), .init("precision", .string(precision.rawValue)),
             .init("norm", .double(Double(norm))), .init("vectors", .int(Int64(trainedCount))),
-            .init("pages", .int(Int64(pageCount))),
+            .init("pages", .int(Int64(pageCount))), .init("depths", .array(depths.clusterCounts.map { .int(Int64($0)) })),
         ]
     }
 
@@ -73,11 +73,12 @@ extension CentroidTable.Header {
             let metric = map["metric"]?.stringValue.flatMap(VectorMetric.init),
             let precision = map["precision"]?.stringValue.flatMap(VectorPrecision.init),
             let norm = map["norm"]?.doubleValue, let trainedCount = map["vectors"]?.intValue,
-            let pageCount = map["pages"]?.intValue
+            let pageCount = map["pages"]?.intValue, case .array(let counts)? = map["depths"],
+            let depths = SearchDepths(counts.map { Int($0.intValue ?? 0) })
         else { return nil }
         self.init(
             seed: UInt64(bitPattern: seed), scale: Float(scale), dimensions: dimensions, metric: metric, precision: precision,
             norm: Float(norm),
-            trainedCount: Int(trainedCount), pageCount: Int(pageCount))
+            trainedCount: Int(trainedCount), pageCount: Int(pageCount), depths: depths)
     }
 }

@@ -28,6 +28,7 @@ package final class CentroidTable: Sendable {
         /// Vectors in the collection at that time.
         var trainedCount: Int
         var pageCount: Int
+        var depths: SearchDepths
     }
 
     package let header: Header
@@ -152,7 +153,8 @@ package final class CentroidTable: Sendable {
         nexa_codes_order(vector.dots, squares + first, count, vector.scale, header.scale, vector.orders)
     }
 
-    /// Calls `body` with every cluster and the order of its distance.
+    /// Calls `body` with every cluster, in the order of their places, and the order of its distance.
+    @inline(__always)
     func forEachDistance(_ vector: PreparedVector, _ body: (UInt32, Float) -> Void) {
         for page in 0..<header.pageCount {
             let pageCount = pageStarts[page + 1] - pageStarts[page]

@@ -49,13 +49,7 @@ struct ClusterCandidates: ~Copyable {
             distance: distance, deviation: deviation, offset: UInt32(truncatingIfNeeded: offset),
             keyByteCount: UInt32(truncatingIfNeeded: Collection.prefixByteCount + documentKey.count))
         guard let countMax else { return heap.append(candidate) }
-        if heap.count < countMax {
-            heap.append(candidate)
-            heap.siftLastUp { $0.distance > $1.distance }
-        } else {
-            heap[0] = candidate
-            heap.siftDown { $0.distance > $1.distance }
-        }
+        heap.insert(candidate, keeping: countMax) { $0.distance > $1.distance }
         if heap.count == countMax { distanceMax = heap[0].distance }
     }
 

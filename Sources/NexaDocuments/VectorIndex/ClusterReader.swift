@@ -128,7 +128,11 @@ final class ClusterReader {
             if let place = block.place(of: newerKeys.bytes(at: start, count: end - start)) { distances[place] = .nan }
             start = end
         }
-        for place in 0..<block.count where distances[place] < candidates.distanceMax {
+        var next = 0
+        while true {
+            let place = nexa_codes_first_below(distances.baseAddress!, next, block.count, candidates.distanceMax)
+            if place == block.count { return }
+            next = place + 1
             let key = block.key(at: place)
             guard !key.isEmpty else { throw damage(cluster) }
             var deviation: Float = 0

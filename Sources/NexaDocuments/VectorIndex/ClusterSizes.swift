@@ -14,6 +14,7 @@ final class ClusterSizes: Sendable {
     nonisolated(unsafe) private let cells: UnsafeMutablePointer<Cell>
     private let cellCount: Int
     private let total = Atomic<Int>(0)
+    private let changes = Atomic<Int>(0)
     private let lock = NexaLock()
     /// Places of the clusters whose entries are to be folded. Guarded by `lock`.
     nonisolated(unsafe) private var due: Set<Int> = []
@@ -34,6 +35,9 @@ final class ClusterSizes: Sendable {
     /// All vectors of the index.
     var vectorCount: Int { max(0, total.load(ordering: .relaxed)) }
 
+    /// Newer entries that were counted, folded or not.
+    var changeCount: Int { changes.load(ordering: .relaxed) }
+
     func vectorCount(at place: Int) -> Int { Int(max(0, cells[place].vectorCount.load(ordering: .relaxed))) }
 
     /// A cluster has got so many vectors more (or less), and so many newer entries.
@@ -41,6 +45,7 @@ final class ClusterSizes: Sendable {
         let count = cells[place].vectorCount.wrappingAdd(Int32(truncatingIfNeeded: vectors), ordering: .relaxed).newValue
         total.wrappingAdd(vectors, ordering: .relaxed)
         guard entries > 0 else { return }
+        changes.wrappingAdd(entries, ordering: .relaxed)
         let waiting = cells[place].entryCount.wrappingAdd(Int32(truncatingIfNeeded: entries), ordering: .relaxed).newValue
         noteWhetherDue(place, Int(waiting), Int(count))
     }

@@ -5,7 +5,7 @@ import NexaWire
 
 /// Finds the centroids for the vectors that a collection has now.
 ///
-///     sample of the vectors ──► centres of the pages ──► centres within each page
+///     sample of the vectors ──► centres of the pages ──► centres within each page ──► depths of searches
 ///
 /// Its memory is that of the sample and of the centroids. Confined to one thread.
 final class ClusterTraining {
@@ -17,17 +17,21 @@ final class ClusterTraining {
     private static let pageClusterFactor = 8
 
     private enum Phase {
-        case sampling
+        case sampling(VectorScan)
         /// The pages that have their clusters.
         case pages(done: Int)
+        case calibrating(VectorScan, DepthCalibration)
     }
 
+    private let store: DocumentStore
+    private let collection: Collection
     private let definition: VectorIndexDefinition
     private let options: VectorIndexOptions
     private let sample: TrainingSample
     private let seed: UInt64
     private var random: TrainingRandom
-    private var phase = Phase.sampling
+    private var phase: Phase
+    private var depths = SearchDepths.unmeasured
     private var clusterCount = 0
     /// Rows of the sample, page after page, and where each page begins.
     private var members: ContiguousArray<Int32> = []
@@ -42,14 +46,17 @@ final class ClusterTraining {
 
     init(_ store: DocumentStore, _ collection: Collection, _ definition: VectorIndexDefinition, documentCount: Int, seed: UInt64)
     {
+        self.store = store
+        self.collection = collection
         self.definition = definition
+        phase = .sampling(VectorScan(store, collection, definition))
         self.documentCount = documentCount
         self.seed = seed
         options = store.vectorOptions
         random = TrainingRandom(state: seed)
         let clusterCount = documentCount / options.clusterVectorCount(dimensions: definition.dimensions) + 1
         sample = TrainingSample(
-            store, collection, definition, countMax: Self.clusterSampleCount * max(clusterCount, 64), seed: random.next())
+            definition, options, countMax: Self.clusterSampleCount * max(clusterCount, 64), seed: random.next())
     }
 
     /// Whether there are enough vectors for clusters. None is left in the sample if all are so short that their direction is lost.
@@ -58,19 +65,27 @@ final class ClusterTraining {
     /// Does the next piece; true when `result` is there, or when there are too few vectors.
     func step() throws(DocumentError) -> Bool {
         switch phase {
-        case .sampling:
-            guard try sample.step() else { return false }
+        case .sampling(let scan):
+            guard try scan.step(sample.offer) else { return false }
             if !hasEnoughVectors { return true }
             sample.rotate(seed: seed)
             if !hasEnoughVectors { return true }
             makePages()
             phase = .pages(done: 0)
             return false
-        case .pages(let done):
-            if done == pageStarts.count - 1 { return true }
+        case .pages(let done) where done < pageStarts.count - 1:
             makeClusters(of: done)
             phase = .pages(done: done + 1)
             return false
+        case .pages:
+            let (header, pages) = result()
+            guard let table = CentroidTable(header, pages: pages) else { preconditionFailure("every page has a cluster") }
+            phase = .calibrating(VectorScan(store, collection, definition), DepthCalibration(table, sample.queries))
+            return false
+        case .calibrating(let scan, let calibration):
+            guard try scan.step(calibration.take) else { return false }
+            depths = calibration.depths()
+            return true
         }
     }
 
@@ -121,7 +136,7 @@ final class ClusterTraining {
         let scale = Self.scale(of: pages, dimensions)
         let header = CentroidTable.Header(
             seed: seed, scale: scale, dimensions: definition.dimensions, metric: definition.metric,
-            precision: definition.precision, norm: sample.norm, trainedCount: vectorCount, pageCount: pages.count)
+            precision: definition.precision, norm: sample.norm, trainedCount: vectorCount, pageCount: pages.count, depths: depths)
         let bytes = pages.map { page in
             [UInt8](unsafeUninitializedCapacity: page.count) { target, count in
                 page.withUnsafeBufferPointer { page in

@@ -2,11 +2,9 @@ import CSupport
 import NexaStorage
 import NexaWire
 
-/// Some of the vectors of a collection, each with the same probability, for a training. One pass over all documents; a vector takes one
+/// Some of the vectors of a collection, each with the same probability, for a training. A vector takes one
 /// byte for each dimension. Confined to one thread.
 final class TrainingSample {
-    private static let stepDocumentCount = 4096
-
     /// Vectors in the collection, and for the metric `dot` the largest length of one.
     private(set) var vectorCount = 0
     private(set) var norm: Float = 0
@@ -17,27 +15,23 @@ final class TrainingSample {
     /// The vectors as bytes, one behind the other, each in units of its scale.
     let rows: UnsafeMutablePointer<Int8>
     let scales: UnsafeMutablePointer<Float>
+    /// A second, small sample with all digits.
+    private(set) var queries: [DepthCalibration.Query] = []
 
     private let definition: VectorIndexDefinition
     private let capacity: Int
-    private let documents: EngineIterator
-    private let vector = IndexedVector()
     private let floats: UnsafeMutablePointer<Float>
     private var random: TrainingRandom
-    private var hasBegun = false
 
-    init(_ store: DocumentStore, _ collection: Collection, _ definition: VectorIndexDefinition, countMax: Int, seed: UInt64) {
+    init(_ definition: VectorIndexDefinition, _ options: VectorIndexOptions, countMax: Int, seed: UInt64) {
         self.definition = definition
         dimensions = CentroidTable.codeDimensions(definition.dimensions, definition.metric)
-        capacity = max(1, min(countMax, store.vectorOptions.sampleByteCountMax / dimensions))
+        capacity = max(1, min(countMax, options.sampleByteCountMax / dimensions))
         rows = .allocate(capacity: capacity * dimensions)
         scales = .allocate(capacity: capacity)
         floats = .allocate(capacity: dimensions)
         floats.initialize(repeating: 0, count: dimensions)
         random = TrainingRandom(state: seed)
-        let space = collection.keySpace
-        documents = store.engine.makeReader().makeIterator(
-            lowerBound: space.lower, upperBound: space.upper, at: store.engine.appliedLSN, fillCache: false)
     }
 
     deinit {
@@ -46,35 +40,28 @@ final class TrainingSample {
         floats.deallocate()
     }
 
-    /// Looks at the next documents; true when there are no more.
-    func step() throws(DocumentError) -> Bool {
-        if !hasBegun { try DocumentError.mapping { () throws(StorageError) in try documents.seekToFirst() } }
-        hasBegun = true
-        for _ in 0..<Self.stepDocumentCount {
-            guard documents.isValid else { return true }
-            let document = UnsafeRawBufferPointer(rebasing: documents.value.dropFirst())
-            vector.gather(definition.path.find(in: document) ?? .none, definition)
-            if vector.isVector { take() }
-            try DocumentError.mapping { () throws(StorageError) in try documents.next() }
-        }
-        return false
-    }
-
-    private func take() {
-        let square = CentroidTable.square(vector.floats, definition.dimensions)
+    /// Takes the vector of the document with this key, by chance.
+    func offer(_ key: UnsafeRawBufferPointer, _ vector: UnsafePointer<Float>) {
+        let square = CentroidTable.square(vector, definition.dimensions)
         // Such vectors have no cluster.
         guard CentroidTable.hasCluster(square: square, definition.metric) else { return }
         vectorCount += 1
         if definition.metric == .dot { norm = max(norm, Float(square.squareRoot()).nextUp) }
-        var place = count
-        if count < capacity {
-            count += 1
-        } else {
-            place = Int(random.next(below: UInt64(vectorCount)))
-            if place >= capacity { return }
+        if let place = place(among: DepthCalibration.queryCountMax(dimensions: dimensions)) {
+            let query = DepthCalibration.Query(
+                key: Array(key), floats: Array(UnsafeBufferPointer(start: vector, count: definition.dimensions)))
+            if place == queries.count { queries.append(query) } else { queries[place] = query }
         }
-        floats.update(from: vector.floats, count: definition.dimensions)
+        guard let place = place(among: capacity) else { return }
+        count = max(count, place + 1)
+        floats.update(from: vector, count: definition.dimensions)
         scales[place] = nexa_codes_quantise(floats, dimensions, rows + place * dimensions)
+    }
+
+    /// Reservoir sampling: where the vector that was counted last goes in a sample of this size; nil: nowhere.
+    private func place(among capacity: Int) -> Int? {
+        let place = vectorCount <= capacity ? vectorCount - 1 : Int(random.next(below: UInt64(vectorCount)))
+        return place < capacity ? place : nil
     }
 
     /// Turns all vectors into the space of the centroids.

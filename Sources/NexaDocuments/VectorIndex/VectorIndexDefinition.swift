@@ -9,6 +9,8 @@ package enum VectorPrecision: String, Sendable, CaseIterable {
     case int4
     /// One byte.
     case int8
+    /// All digits: for vectors so close together that bytes cannot tell them apart.
+    case float32
 
     /// What an index has unless the request says otherwise.
     package static func suited(to dimensions: Int) -> VectorPrecision { dimensions < 96 ? .int8 : .int4 }
@@ -18,6 +20,7 @@ package enum VectorPrecision: String, Sendable, CaseIterable {
         case .binary: NEXA_CODE_BINARY
         case .int4: NEXA_CODE_INT4
         case .int8: NEXA_CODE_INT8
+        case .float32: NEXA_CODE_FLOAT32
         }
     }
 }

@@ -19,6 +19,12 @@ final class VectorIndexSearch {
 
     private enum Phase { case start, clusters, documents }
 
+    private struct RankedCluster {
+        var cluster: UInt32
+        /// The squared distance of its centroid, less a number that is the same for all clusters of a query.
+        var distance: Float
+    }
+
     private let filter: CompiledFilter
     private let presence: Presence?
     private let snapshot: Snapshot
@@ -41,8 +47,8 @@ final class VectorIndexSearch {
     private var near: ContiguousArray<UInt32> = []
     private var nearPlace = 0
     private var candidates: ClusterCandidates
-    /// Vectors that are compared before documents are looked up.
-    private var vectorCountWanted = 0
+    /// Clusters that are read before documents are looked up.
+    private var depthWanted = 0
 
     /// The candidates that are looked up next, whose documents were loaded into the processor's cache.
     private var group: ContiguousArray<ClusterCandidates.Candidate> = []
@@ -53,18 +59,18 @@ final class VectorIndexSearch {
     private struct Progress {
         /// `clusters.vectorCount` at its start.
         var vectorStart = 0
+        /// Clusters that were read.
+        var depth = 0
         /// Documents that were looked up, and those of them that match.
         var examined = 0
         var matched = 0
         var hasReadOutside = false
     }
 
-    /// Clusters that are read at least.
-    private static let clusterCountMin = 4
+    /// Clusters that are read in the order of their distances.
+    private static let orderedClusterCount = 4
     /// With a filter every vector of the clusters is a candidate: after so many, documents are looked up.
     private static let candidateCountMax = 100_000
-    /// Vectors that are compared at least when clusters are read on.
-    private static let vectorCountMore = 500
     /// A document is not looked up if it is too far away even where its estimate is wrong by so many deviations.
     private let deviationFactor: Float
     /// Candidates that are kept where all documents match.
@@ -83,7 +89,7 @@ final class VectorIndexSearch {
     init(
         _ engine: Engine, _ collection: Collection, _ filter: CompiledFilter, _ presence: Presence?, _ snapshot: Snapshot,
         _ vectorReader: VectorReader, _ choice: VectorSearchChoice, _ found: VectorSearchPlan.FoundIndex,
-        _ targets: [VectorTarget], _ effort: SearchEffort
+        _ targets: [VectorTarget], _ effort: SearchEffort, mayBlock: Bool
     ) {
         self.filter = filter
         self.presence = presence
@@ -95,15 +101,22 @@ final class VectorIndexSearch {
         let isCoarse = found.index.definition.precision == .binary
         deviationFactor = isCoarse || effort == .thorough ? 2 : 1.5
         candidateCount = isCoarse ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
-        reader = engine.makeReader()
+        reader = engine.makeReader(mayBlock: mayBlock)
         table = found.table
         metric = found.index.definition.metric
-        clusters = ClusterReader(found.table, found.clusters.id, engine.makeReader(), at: snapshot.lsn)
+        clusters = ClusterReader(found.table, found.clusters.id, engine.makeReader(mayBlock: mayBlock), at: snapshot.lsn)
         candidates = ClusterCandidates(collectionID: collection.id)
     }
 
     /// The vectors whose results are not complete.
     var unfinished: [VectorTarget] { odd + targets[target...] }
+
+    /// About how many bytes of codes and how many documents are read for one vector; nil: that depends on the filter.
+    var expectedWork: (codeByteCount: Int, documentCount: Int)? {
+        guard takesAll else { return nil }
+        let vectorCount = depth(forNearest: Double(choice.wantedCount)) * table.trainedCount / table.clusterCount
+        return (vectorCount * table.codeByteCount, candidateCount)
+    }
 
     /// Every document that is looked up is a match.
     private var takesAll: Bool { filter.matchesEverything && presence == nil }
@@ -159,25 +172,31 @@ final class VectorIndexSearch {
         own = Progress(vectorStart: clusters.vectorCount)
         candidates.removeAll()
         candidates.countMax = takesAll ? candidateCount : nil
-        vectorCountWanted = vectorCount(forNearest: Double(choice.wantedCount))
+        depthWanted = depth(forNearest: Double(choice.wantedCount))
         return true
     }
 
-    /// How many vectors have to be compared to find the nearest `wanted` ones. In vectors, because clusters may have become empty.
-    private func vectorCount(forNearest wanted: Double) -> Int {
-        let least = Double(Self.clusterCountMin) * clusterSize
-        return max(Int(least), effort.vectorCount(of: choice.documentCount, wanted: wanted))
+    /// How many clusters have to be read to find the nearest `wanted` vectors. Deleted vectors act as a filter does.
+    private func depth(forNearest wanted: Double) -> Int {
+        let thinning = max(1, Double(table.trainedCount) / Double(max(1, choice.documentCount)))
+        return table.header.depths.depth(
+            effort, wanted: wanted * thinning, vectorCount: table.trainedCount, clusterCount: table.clusterCount)
     }
 
-    private var clusterSize: Double { Double(choice.documentCount) / Double(table.clusterCount) }
+    /// The clusters that were read have lost most of their vectors, so the nearest ones may lie far beyond them.
+    private var areClustersEmptied: Bool {
+        let sizeMean = min(table.trainedCount, choice.documentCount) / table.clusterCount
+        return clusters.vectorCount - own.vectorStart < depth(forNearest: Double(choice.wantedCount)) * sizeMean / 2
+    }
 
     /// False: the step's time is up.
     private func readClusters(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
-        while clusters.vectorCount - own.vectorStart < vectorCountWanted, candidates.count < Self.candidateCountMax {
+        while own.depth < depthWanted, candidates.count < Self.candidateCountMax {
             if nearPlace == near.count { takeNearest() }
             guard nearPlace < near.count else { break }
             let byteCount = try clusters.read(near[nearPlace], query.rotated, &candidates)
             nearPlace += 1
+            own.depth += 1
             if try clock.isTimeUp(after: byteCount, cancellation) { return false }
         }
         return true
@@ -186,29 +205,26 @@ final class VectorIndexSearch {
     /// Takes the clusters that are read next. The nearest ones come first, because they set a limit for the candidates of all others.
     /// These come in the order of their keys, since many are neighbours in the store.
     private func takeNearest() {
-        let comparedCount = clusters.vectorCount - own.vectorStart
-        let missing = Double(vectorCountWanted - comparedCount) / clusterSize
-        let count = comparedCount == 0 ? Self.clusterCountMin : Int(min(256, max(1, missing.rounded(.up))))
+        let count = min(depthWanted - own.depth, own.depth == 0 ? Self.orderedClusterCount : 256)
         near.removeAll(keepingCapacity: true)
         nearPlace = 0
         while near.count < count, let next = ranked.popTop(isAbove: { $0.distance < $1.distance }) { near.append(next.cluster) }
-        if comparedCount > 0 { near.sort() }
+        if own.depth > 0 { near.sort() }
     }
 
     /// Whether documents have to be looked up that were not candidates yet: prepares that.
     private func wantsMore(_ target: VectorTarget) throws(DocumentError) -> Bool {
-        let comparedCount = clusters.vectorCount - own.vectorStart
-        if !ranked.isEmpty || nearPlace < near.count {
-            var wanted = vectorCountWanted
-            if target.scoreNeeded == -.infinity || (own.matched == 0 && own.examined > 0) {
+        if own.depth < table.clusterCount, !own.hasReadOutside {
+            var wanted = depthWanted
+            if target.scoreNeeded == -.infinity || (own.matched == 0 && own.examined > 0) || areClustersEmptied {
                 // Not enough matches, wherever they are.
-                wanted = 2 * comparedCount + Self.vectorCountMore
+                wanted = .max
             } else if !takesAll, own.examined > 0 {
                 let share = Double(own.matched) / Double(own.examined)
-                wanted = vectorCount(forNearest: Double(choice.wantedCount) / share)
+                wanted = depth(forNearest: Double(choice.wantedCount) / share)
             }
-            if comparedCount < wanted {
-                vectorCountWanted = min(wanted, 2 * comparedCount + Self.vectorCountMore)
+            if own.depth < wanted {
+                depthWanted = min(wanted, 2 * own.depth + 1)
                 let deviationMax = candidates.deviationMax
                 candidates.removeAll()
                 candidates.distanceMax = limit(of: target) + deviationFactor * deviationMax
@@ -220,7 +236,7 @@ final class VectorIndexSearch {
         own.hasReadOutside = true
         candidates.removeAll()
         candidates.countMax = nil
-        vectorCountWanted = 0
+        depthWanted = 0
         _ = try clusters.read(CentroidTable.outside, nil, &candidates)
         return candidates.count > 0
     }

@@ -4,7 +4,7 @@ import NexaWire
 /// All background work on one vector index, in small steps: training, building, counting and folding. Only the node that leads does it.
 /// Confined to one thread.
 ///
-///     enough vectors ──► training ──► `next` ──► build ──► count ──► `current` ──► folding ──► training again when it has outgrown this
+///     enough vectors ──► training ──► `next` ──► build ──► count ──► `current` ──► folding ──► training again after many changes
 ///
 /// Everything that a later run needs is in the store. So after an error, which may mean that the node leads no longer, a new object goes
 /// on with the work.
@@ -27,6 +27,7 @@ package final class VectorIndexUpkeep {
     private var build: ClusterBuild?
     private var survey: (work: ClusterSurvey, clusters: VectorClusters)?
     private var fold: ClusterFold?
+    private var rebuild = RebuildPolicy()
     private var folded: VectorClusters?
     /// The clusters whose `ClusterSizes` are right: those of an earlier leadership of this node are not.
     private var countedID: UInt32 = 0
@@ -44,6 +45,7 @@ package final class VectorIndexUpkeep {
         if let survey {
             if try survey.work.step() {
                 self.survey = nil
+                rebuild = RebuildPolicy()
                 countedID = survey.clusters.id
                 if survey.clusters === index.next { try store.catalog.finishClusters(survey.clusters, of: index) }
             }
@@ -124,6 +126,8 @@ package final class VectorIndexUpkeep {
         let hasGrown = min(sizes.vectorCount, documentCount) > 2 * current.vectorCount
         // Very many equal vectors stay in one cluster, whatever the centroids are.
         let isCrowded = sizes.crowdedShare > current.crowdedShare + 100
-        return hasGrown || isCrowded ? documentCount : nil
+        let hasChanged = rebuild.isDue(
+            changeCount: sizes.changeCount, vectorCount: current.vectorCount, now: MonotonicClock.nanoseconds())
+        return hasGrown || isCrowded || hasChanged ? documentCount : nil
     }
 }

@@ -30,8 +30,8 @@ struct VectorSearchPlan {
         if !spec.isExact, let index = collection.vectorIndexes.first(where: { $0.serves(reader, spec.metric) }) {
             choice.index = .unbuilt
             if let clusters = index.current {
-                try MatchScan.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: true)
-                if let table = try clusters.centroids(engine, engine.makeReader(), at: snapshot.lsn) {
+                try MatchScan.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: spec.mayBlock)
+                if let table = try clusters.centroids(engine, engine.makeReader(mayBlock: spec.mayBlock), at: snapshot.lsn) {
                     found = FoundIndex(index: index, clusters: clusters, table: table)
                     choice.index = .ready
                     choice.documentCount = documentCount ?? table.trainedCount
@@ -39,8 +39,8 @@ struct VectorSearchPlan {
             }
         }
         if choice.reason == .index, !filter.matchesEverything {
-            let matches = try Self.matches(store, collection, filter, snapshot)
-            choice.filteredCount = try matches.documentCount(engine, collection)
+            let matches = try Self.matches(store, collection, filter, snapshot, mayBlock: spec.mayBlock)
+            choice.filteredCount = try matches.documentCount(engine, collection, mayBlock: spec.mayBlock)
             self.matches = matches
         }
         self.choice = choice
@@ -50,10 +50,11 @@ struct VectorSearchPlan {
 
     /// The documents of the filter, by whatever way costs least.
     static func matches(
-        _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ snapshot: Snapshot
+        _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ snapshot: Snapshot, mayBlock: Bool
     ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
         request.snapshot = snapshot
+        request.mayBlock = mayBlock
         return try MatchScan(store, collection, filter, request)
     }
 }
@@ -66,7 +67,7 @@ extension VectorIndex {
 
 extension MatchScan {
     /// About how many documents or entries are read; nil: those of the whole collection.
-    fileprivate func documentCount(_ engine: Engine, _ collection: Collection) throws(DocumentError) -> Int? {
+    fileprivate func documentCount(_ engine: Engine, _ collection: Collection, mayBlock: Bool) throws(DocumentError) -> Int? {
         switch plan.access {
         case .nothing: return 0
         case .keys(let count): return count
@@ -76,7 +77,7 @@ extension MatchScan {
             let space = collection.keySpace
             do throws(StorageError) {
                 return try engine.estimatedEntryCount(
-                    from: space.lower + (lower ?? []), below: upper.map { space.lower + $0 } ?? space.upper, mayBlock: true)
+                    from: space.lower + (lower ?? []), below: upper.map { space.lower + $0 } ?? space.upper, mayBlock: mayBlock)
             } catch { throw DocumentError(error) }
         }
     }

@@ -1,4 +1,5 @@
-/// VECTOR_SEARCH, and EXPLAIN of one. They run in the work pool.
+/// VECTOR_SEARCH, and EXPLAIN of one. They run in the work pool, but for a short search that finds the event loop with nothing
+/// else to do: the way to the pool and back would take as long as the search.
 
 import NexaDocuments
 import NexaStorage
@@ -8,11 +9,20 @@ extension Executor {
     func vectorSearch(
         _ call: Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        let spec = try searchSpec(call, VectorOptions(fields, payload), session)
+        if !mayBlock, fields.raw(.vector) == nil || !takeSpareTime() { throw .wouldBlock }
+        var spec = try searchSpec(call, VectorOptions(fields, payload), session)
+        spec.mayBlock = mayBlock
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'vector' field") else {
             return try answerNoResults(spec, call, session, output)
         }
-        return .work(LongWork(.search(try worker.makeVectorSearch(collection, spec), collection: collection)))
+        if !mayBlock, collection.vectorIndexes.isEmpty || spec.isExact { throw .wouldBlock }
+        let search = try worker.makeVectorSearch(collection, spec)
+        if mayBlock { return .work(LongWork(.search(search, collection: collection))) }
+        guard search.isShort, try search.step(budget: StepBudget(nanoseconds: LongWork.trialNanoseconds)) == .done else {
+            throw .wouldBlock
+        }
+        try answerSearch(search, collection, call, session, output)
+        return .answered(hold: search.lsn, commitCount: 0)
     }
 
     private func searchSpec(_ call: Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> VectorSearchSpec

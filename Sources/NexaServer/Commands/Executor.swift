@@ -24,6 +24,8 @@ package final class Executor {
     /// Set by a command that was answered and whose answer waits for more than this node's disk; `takeConcern` clears it.
     var concern: PendingConcern?
     let inflater = FrameInflater()
+    /// On an event loop: whether it has time for work that would otherwise go to the pool (`SocketLoop.takeSpareTime`).
+    var takeSpareTime: () -> Bool = { false }
 
     package init(node: NodeContext, mayBlock: Bool) {
         self.node = node

@@ -48,7 +48,7 @@ package final class LongWork {
     static let sliceNanoseconds: UInt64 = 5_000_000
 
     /// How long an event loop tries the work before it goes to the pool: about as long as a batch of writes takes there.
-    private static let trialNanoseconds: UInt64 = 500_000
+    static let trialNanoseconds: UInt64 = 500_000
     private static let trialByteCountMax = 64 << 10
 
     private let kind: Kind

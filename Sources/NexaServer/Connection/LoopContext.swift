@@ -63,6 +63,7 @@ final class LoopContext {
         self.policy = policy
         executor = Executor(node: node, mayBlock: false)
         metrics = executor.metrics
+        if let socketLoop { executor.takeSpareTime = socketLoop.takeSpareTime }
         port = LoopPort(eventLoop: eventLoop, context: self)
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
         endRoundTask = { bound.value.endRound() }

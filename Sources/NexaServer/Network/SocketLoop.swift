@@ -57,6 +57,7 @@ package final class SocketLoop: @unchecked Sendable {
     private var finishedCount = 0
     /// Ready sockets that were not read yet.
     private var eventsLeft = 0
+    private var hasSpareTime = true
     /// When the first requests were served since the turn began or paused; 0 before that.
     private var partStart: UInt64 = 0
     /// See `LogSyncPolicy`.
@@ -111,6 +112,7 @@ package final class SocketLoop: @unchecked Sendable {
             runTimers()
             runTasks()
             isTurnLong = false
+            hasSpareTime = true
             if !leftTokens.isEmpty {
                 freeTokens.append(contentsOf: leftTokens)
                 leftTokens.removeAll(keepingCapacity: true)
@@ -159,9 +161,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Processor time that the thread has used. What it waits for the disk in a sync does not count: another loop would wait as well.
     var busyNanoseconds: UInt64 {
-        var time = timespec()
-        guard clock_gettime(clock.load(ordering: .relaxed), &time) == 0 else { return 0 }
-        return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
+        MonotonicClock.nanoseconds(of: clock.load(ordering: .relaxed))
     }
 
     // MARK: Input
@@ -205,6 +205,13 @@ package final class SocketLoop: @unchecked Sendable {
         isTurnLong = true
         finishPart(upTo: index + 1)
         runTasks()
+    }
+
+    /// True once in a turn that serves a single connection. So a loop does at most one piece of the pool's work before it looks at
+    /// its sockets again, and the requests of many clients are spread over all threads.
+    func takeSpareTime() -> Bool {
+        defer { hasSpareTime = false }
+        return hasSpareTime && read.count == 1 && eventsLeft == 0
     }
 
     private func finishPart(upTo count: Int) {

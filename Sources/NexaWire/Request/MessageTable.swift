@@ -114,7 +114,7 @@ extension MessageType {
                 .reading(.collection, .filters, .projection, .sort, .limit, .skip, .page, .hint, .vector, .field, .metric))
         case .vectorSearch:
             .init(
-                "VECTOR_SEARCH", .read, .pool, compact: [.collection, .vector, .limit],
+                "VECTOR_SEARCH", .read, .loop, compact: [.collection, .vector, .limit],
                 .reading(.filters, .field, .metric, .skip, .rev, .includeVector))
         case .aggregate: .init("AGGREGATE", .read, .pool, .reading(.collection, .pipeline, .stream, .batchSize, .hint))
         case .queryToon, .exportToon:

@@ -5,7 +5,7 @@ import Testing
 /// The arithmetic of the vector index (`nexa_codes.h`). Where an entry lies depends on it, so all kernels have to agree to the bit.
 @Suite(.serialized)
 struct CodeTests {
-    private static let kinds = [NEXA_CODE_BINARY, NEXA_CODE_INT4, NEXA_CODE_INT8]
+    private static let kinds = [NEXA_CODE_BINARY, NEXA_CODE_INT4, NEXA_CODE_INT8, NEXA_CODE_FLOAT32]
 
     /// The kernels that this processor runs, the portable one first. Afterwards the best one is in use again.
     private func forEachKernel(_ body: (nexa_codes_kernel) throws -> Void) rethrows {
@@ -127,7 +127,7 @@ struct CodeTests {
 
     /// The errors of estimates have the standard deviation that is told for them, and no direction. For a binary code it is that of RaBitQ:
     /// about 2 |r| |q| sqrt((pi / 2 - 1) / d).
-    @Test(arguments: [100, 128, 768], kinds)
+    @Test(arguments: [100, 128, 768], kinds.filter { $0 != NEXA_CODE_FLOAT32 })
     func estimatesAreAsGoodAsPromised(_ dimensions: Int, _ kind: nexa_code_kind) {
         var (random, seed) = generator("estimatesAreAsGoodAsPromised")
         let d = nexa_codes_padded(dimensions)

@@ -16,16 +16,19 @@ struct VectorIndexSearchTests {
         private(set) var current: [[Float]] = []
         private let index: VectorIndex
 
-        init(_ count: Int, dimensions: Int, metric: VectorMetric = .cosine, seed defaultSeed: UInt64) throws {
+        init(
+            _ count: Int, dimensions: Int, metric: VectorMetric = .cosine, precision: VectorPrecision? = nil,
+            groupCount: Int = 60, seed defaultSeed: UInt64
+        ) throws {
             seed = SeededGenerator.seed(default: defaultSeed)
-            vectors = ClusteredVectors(dimensions: dimensions, seed: seed)
+            vectors = ClusteredVectors(dimensions: dimensions, groupCount: groupCount, seed: seed)
             var options = VectorIndexOptions()
             options.vectorCountMin = 1_000
             options.clusterVectorCount = 64
             options.seed = seed
             test = try TestStore(vectors: options)
             things = try test.collection()
-            index = try test.createVectorIndex(on: things, dimensions: dimensions, metric: metric)
+            index = try test.createVectorIndex(on: things, dimensions: dimensions, metric: metric, precision: precision)
             try add(count)
             try settle()
             #expect(index.current != nil)
@@ -58,14 +61,14 @@ struct VectorIndexSearchTests {
         /// The share of the exact results that the index finds, for `count` new vectors.
         func recall(
             _ count: Int = 50, filter: MessagePackValue = .null, limit: Int = 10, metric: VectorMetric = .cosine,
-            length: Float = 1
+            length: Float = 1, effort: SearchEffort = .balanced
         ) throws -> Double {
             var (found, wanted) = (0, 0)
             for _ in 0..<count {
                 let query = WantedVectors.vector(.floats(vectors.next().map { length * $0 }))
                 var report: VectorSearch.Report?
                 let hits = try test.search(query, filter: filter, in: things, report: &report) {
-                    ($0.limit, $0.metric) = (limit, metric)
+                    ($0.limit, $0.metric, $0.effort) = (limit, metric, effort)
                 }
                 let exact = try test.search(query, filter: filter, in: things) {
                     ($0.limit, $0.metric, $0.isExact) = (limit, metric, true)
@@ -97,6 +100,27 @@ struct VectorIndexSearchTests {
         #expect(report?.vectorsCompared ?? .max < 6_000)
         #expect(try fixture.recall(metric: metric) >= 0.95, "seed \(fixture.seed)")
         #expect(try fixture.recall(limit: 100, metric: metric) >= 0.95, "seed \(fixture.seed)")
+    }
+
+    /// In a single group the neighbours lie in most of the clusters, in many groups in few.
+    @Test(arguments: [(1, 48), (1, 8), (2_000, 16)])
+    func effortsFindTheirShareOfAnyVectors(_ groupCount: Int, _ dimensions: Int) throws {
+        let fixture = try Fixture(8_000, dimensions: dimensions, groupCount: groupCount, seed: 41)
+        for (effort, least) in [(SearchEffort.fast, 0.85), (.balanced, 0.94), (.thorough, 0.98)] {
+            for limit in [10, 50] {
+                #expect(
+                    try fixture.recall(200, limit: limit, effort: effort) >= least, "seed \(fixture.seed), \(effort), \(limit)")
+            }
+        }
+    }
+
+    @Test(arguments: VectorPrecision.allCases)
+    func everyPrecisionFindsTheNearest(_ precision: VectorPrecision) throws {
+        let fixture = try Fixture(3_000, dimensions: 100, precision: precision, seed: 42)
+        for number in stride(from: 0, to: 3_000, by: 5) { try fixture.replace(number) }
+        let least = precision == .float32 ? 1 : 0.97
+        #expect(try fixture.recall(effort: .percentage(100)) >= least, "seed \(fixture.seed)")
+        #expect(try fixture.test.checkVectorIndexes(of: fixture.things) == 1)
     }
 
     @Test func productsAreFoundForVectorsOfAnyLength() throws {

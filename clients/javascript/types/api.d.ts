@@ -310,7 +310,7 @@ export interface VectorIndexOptions {
   metric?: VectorMetric;
   dimensions?: number;
   /** How exactly the index stores vectors; the default depends on the dimensions. */
-  precision?: 'binary' | 'int4' | 'int8';
+  precision?: 'binary' | 'int4' | 'int8' | 'float32';
 }
 
 export type VectorMetric = 'cosine' | 'dot' | 'l2';
