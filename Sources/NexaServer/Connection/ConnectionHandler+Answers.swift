@@ -81,17 +81,26 @@ extension ConnectionHandler {
 
     /// Ends a burst of requests, or the return of a task: records latencies, reports commits to the loop and sends the answers.
     func endBurst() {
+        let awaitsRound = commitCount > 0 && machine.answers.isHeld
         if answeredCount > 0 {
             let nanoseconds = MonotonicClock.nanoseconds() &- arrival
             loop.metrics.record(nanoseconds: nanoseconds, count: answeredCount, in: .read)
-            loop.answered(answeredCount)
+            // A connection that waits for the sync anyway gains nothing if the loop is free during it.
+            if !awaitsRound { loop.answered(answeredCount) }
             answeredCount = 0
         }
         if commitCount > 0 {
             loop.committed(commitCount)
             commitCount = 0
         }
-        flush()
+        // The end of the round sends what may leave then. If the answers in front of a write left before a sync on this loop, a
+        // client's next requests would come in two parts from then on, each with a sync of its own.
+        if !awaitsRound {
+            flush()
+        } else if !isWaiting {
+            isWaiting = true
+            loop.wait(self)
+        }
         updateAccount()
         finishIfDone()
     }
