@@ -15,10 +15,12 @@ uint64_t nexa_skiplist_estimate(
     uint64_t leaves = 0;
     uint32_t at = first.leaf;
     for (;;) {
-        /* The furthest link that does not lead beyond the end: one of level n passes 4^n leaves on average. */
+        /* The furthest link that does not lead beyond the end: one of level n passes 4^n leaves on average, but may
+         * pass a single one. So it is taken only when four times as many were counted, and short ranges are counted by leaf. */
         const leaf *leaf = leaf_at(list, at);
         uint32_t next = NIL;
         unsigned level = leaf->height;
+        while (level > 1 && leaves < (uint64_t)1 << 2 * level) level--;
         while (level > 0) {
             next = next_leaf(leaf, --level);
             if (next != NIL && begins_below(list, leaf_at(list, next), &target)) break;

@@ -1,9 +1,11 @@
-/// Estimates how many entries a range of keys has, to compare ways of reading them. Uses only what is in memory anyway, the
-/// towers of the memtables and the indexes of the tables, and reads no entry.
+/// Estimates how many entries a range of keys has, to compare ways of reading them. Uses the towers of the memtables, the
+/// indexes of the tables and at most one block of each table.
+
+import CSupport
 
 extension Engine {
     /// Deletions and old versions count as well; range deletions are not considered. Exact for a few new entries, else within a
-    /// factor of two or so. With `mayBlock` false it throws `wouldBlock` where a table is not open yet.
+    /// factor of two or so. With `mayBlock` false it throws `wouldBlock` where it needs the disk.
     package func estimatedEntryCount(
         from lower: [UInt8], below upper: [UInt8], mayBlock: Bool = true
     ) throws(StorageError) -> Int {
@@ -70,16 +72,24 @@ extension TableBounds.Slot {
         let table = table.takeUnretainedValue()
         let entryCount = Int(table.file.entryCount)
         if compareKeys(lower, smallest) <= 0 && compareKeys(upper, largest) > 0 { return entryCount }
-        guard let index = try table.reader(mayBlock: mayBlock).index else { return 0 }
-        return index.estimatedCount(lower, upper, entryCount: entryCount)
+        return try table.reader(mayBlock: mayBlock).estimatedCount(lower, upper, entryCount: entryCount, mayBlock)
     }
 }
 
-extension TableIndex {
-    /// Half of each of the two blocks at the ends is counted, or a quarter of the block when both ends lie in one.
-    fileprivate func estimatedCount(_ lower: UnsafeRawBufferPointer, _ upper: UnsafeRawBufferPointer, entryCount: Int) -> Int {
-        let blockCount = ordinal(upper, .max) - ordinal(lower, .max)
-        let quarters = blockCount > 0 ? 4 * blockCount : 1
-        return max(1, entryCount * quarters / (4 * count))
+extension TableReader {
+    /// Half of each of the two blocks at the ends is counted, or a quarter of the block when both ends lie in one. If a whole block
+    /// lies between them, it tells the entries of a block: one of index entries has far more than one of documents in the same table.
+    fileprivate func estimatedCount(
+        _ lower: UnsafeRawBufferPointer, _ upper: UnsafeRawBufferPointer, entryCount: Int, _ mayBlock: Bool
+    ) throws(StorageError) -> Int {
+        guard let index else { return 0 }
+        let first = index.ordinal(lower, .max)
+        let blockCount = index.ordinal(upper, .max) - first
+        if blockCount < 2 { return max(1, entryCount / (blockCount == 1 ? 1 : 4) / index.count) }
+        var pin = BlockPin()
+        let second = try block(first + 1, of: index, promote: false, mayBlock: mayBlock, pin: &pin)
+        let count = blockCount * Int(second.pointee.entry_count)
+        pin.release()
+        return min(entryCount, count)
     }
 }
