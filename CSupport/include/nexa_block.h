@@ -56,18 +56,15 @@ nexa_status nexa_block_open(const uint8_t *raw, size_t raw_len, uint8_t *scratch
 /* Prefetches the memory that a look-up in a checked block reads first: the bytes at `start`, and the block's restarts. The
  * addresses may be outdated: a prefetch never fails. */
 static inline void nexa_block_prefetch(const void *start, const void *restarts) {
-    for (int at = 0; at < 4; at++) __builtin_prefetch((const char *)start + at * 64);
+    for (int at = 0; at < 6; at++) __builtin_prefetch((const char *)start + at * 64);
     for (int at = 0; at < 2; at++) __builtin_prefetch((const char *)restarts + at * 64);
 }
 
-/* Prefetches the slot of the block cache that says where a block lies. */
+/* Prefetches a line that says where a block lies: a slot of the block cache, or rows of a table's index. */
 static inline void nexa_block_prefetch_slot(const void *slot) { __builtin_prefetch(slot); }
 
 /* The newest entry of exactly `key` with an LSN of at most `lsn`. The entry's key is the caller's `key`. */
 bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry);
-
-/* Ordinal of the first entry at or behind (key, lsn); `entry_count` where there is none. For blocks of restart interval 1. */
-uint32_t nexa_block_ordinal(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn);
 
 /* The entry at an ordinal of a block of restart interval 1: key and value lie in the block. */
 void nexa_block_entry_at(const nexa_block *block, uint32_t ordinal, nexa_entry *entry);

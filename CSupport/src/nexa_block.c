@@ -245,11 +245,14 @@ typedef struct place {
  * as well; one that shares less is above it; only one that shares exactly `match` bytes has to be compared. */
 static place locate(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn) {
     if (!key) key = (const uint8_t *)"";
-    __builtin_prefetch(block->raw + block->restarts_offset);
+    for (int at = 0; at < 4; at++) __builtin_prefetch(block->raw + block->restarts_offset + at * 64);
     uint32_t below = restarts_below(block, key, key_len, lsn);
     uint32_t restart = below == 0 ? 0 : below - 1;
     place place = {.ordinal = restart * block->restart_interval, .value_offset = restart_value_offset(block, restart)};
     uint32_t offset = restart_offset(block, restart);
+    /* The keys up to the next restart take a few lines, which are read one after the other. */
+    __builtin_prefetch(block->raw + offset + 64);
+    __builtin_prefetch(block->raw + offset + 128);
     size_t match = 0;
     for (; place.ordinal < block->entry_count; place.ordinal++) {
         header header = read_header(block, offset);
@@ -301,11 +304,6 @@ bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len,
     entry->lsn = header_lsn(block, &place.header);
     entry->kind = place.header.tag & 3;
     return true;
-}
-
-uint32_t nexa_block_ordinal(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn) {
-    /* Every entry is a restart: how many are below the target is the answer, and the entries themselves are hardly touched. */
-    return restarts_below(block, key ? key : (const uint8_t *)"", key_len, lsn);
 }
 
 void nexa_block_entry_at(const nexa_block *block, uint32_t ordinal, nexa_entry *entry) {

@@ -19,6 +19,8 @@ struct IndexBatch: ~Copyable {
     private var entries: ContiguousArray<Entry> = []
     private var place = 0
 
+    init() { entries.reserveCapacity(24) }
+
     /// Entries that are left, the current one among them.
     var count: Int { entries.count - place }
     var isEmpty: Bool { place == entries.count }
@@ -64,7 +66,7 @@ struct IndexBatch: ~Copyable {
                 entries = reversed
                 return first
             }
-            reversed.append(contentsOf: entries[start..<end])
+            for place in start..<end { reversed.append(entries[place]) }
             end = start
         }
         entries = reversed
@@ -87,7 +89,7 @@ struct IndexBatch: ~Copyable {
     }
 
     /// Loads the documents of the next entries into the processor's cache: see `DocumentWorker.prefetch`.
-    func prefetch(_ reader: Reader) {
-        reader.prefetch(min(count, Self.prefetchCountMax)) { bytes(entries[place + $0].document) }
+    func prefetch(_ count: Int, _ reader: Reader) {
+        reader.prefetch(count) { bytes(entries[place + $0].document) }
     }
 }

@@ -15,6 +15,9 @@ final class IndexScan: DocumentSource, SourceDocuments {
     /// For DISTINCT: only the first document with each value of the index's first field is returned.
     private let isDistinct: Bool
 
+    /// Documents that are wanted: those of later entries are not prepared until it is known that some of these do not match.
+    private let wantedCount: Int
+
     private var run = 0
     private var order: IntervalOrder
     /// The interval that is walked; nil: the next one has to be found.
@@ -54,6 +57,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
         self.collection = collection
         self.runs = runs
         self.isDistinct = isDistinct
+        wantedCount = count ?? .max
         batchCountMax = isDistinct ? 1 : max(1, min(count ?? .max, IndexBatch.countMax))
         order = IntervalOrder(runs[0], count: count)
     }
@@ -103,8 +107,9 @@ final class IndexScan: DocumentSource, SourceDocuments {
     private func prepare() throws(StorageError) {
         preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn)
         guard preparedCount == 0 else { return }
-        batch.prefetch(reader)
-        preparedCount = min(batch.count, IndexBatch.prefetchCountMax)
+        let missingCount = wantedCount - entryCount + 1
+        preparedCount = min(batch.count, IndexBatch.prefetchCountMax, missingCount > 0 ? missingCount : .max)
+        batch.prefetch(preparedCount, reader)
     }
 
     private func findDocument() throws(StorageError) -> StoredValue? {
@@ -204,7 +209,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
             if entries.isValid, interval.upper.withUnsafeBytes({ isBelow(entries.key, $0) }) { return true }
             self.interval = nil
         }
-        switch try order.next(engine, reader, at: snapshot.lsn, &batch, collection) {
+        switch try order.next(engine, reader, at: snapshot.lsn, &batch, collection, firstEntries) {
         case .interval(let next):
             interval = next
             resumeKey = nil
@@ -289,6 +294,21 @@ final class IndexScan: DocumentSource, SourceDocuments {
                 entryCount += 1
                 try entries?.next()
             } catch { throw DocumentError(error) }
+        }
+        return true
+    }
+
+    /// Calls `body` with the key of each entry's document, which is not read; false: time is up, go on later.
+    func forEachKey(
+        _ clock: inout StepClock, _ cancellation: Cancellation, _ body: (UnsafeRawBufferPointer) -> Void
+    ) throws(DocumentError) -> Bool {
+        while !isAtEnd {
+            if try clock.isTimeUp(after: 0, cancellation) { return false }
+            if batch.isEmpty { try fill() }
+            if batch.isEmpty { continue }
+            entryCount += 1
+            body(documentKey)
+            batch.pass()
         }
         return true
     }

@@ -1,3 +1,4 @@
+import CSupport
 import NexaStorage
 
 /// The intervals of a run in the order of its walk.
@@ -36,9 +37,9 @@ struct IntervalOrder {
         case end
     }
 
-    /// `batch` has to be empty.
+    /// `batch` has to be empty; `piece` is scratch memory.
     mutating func next(
-        _ engine: Engine, _ reader: Reader, at lsn: LSN, _ batch: inout IndexBatch, _ collection: Collection
+        _ engine: Engine, _ reader: Reader, at lsn: LSN, _ batch: inout IndexBatch, _ collection: Collection, _ piece: ShortRange
     ) throws(StorageError) -> Next {
         if !run.isBackward {
             guard place < run.intervals.count else { return .end }
@@ -57,7 +58,7 @@ struct IntervalOrder {
                 start = Self.key(from: start, to: end, share: share)
                 share *= 4
             }
-            try Self.read(start, end, reader, at: lsn, &batch, collection)
+            try Self.read(start, end, reader, at: lsn, &batch, collection, piece)
             end = start
             // The first values of the piece may have more entries in front of it. All their entries are returned next, as an
             // interval of their own.
@@ -73,9 +74,9 @@ struct IntervalOrder {
     }
 
     private static func read(
-        _ lower: [UInt8], _ upper: [UInt8], _ reader: Reader, at lsn: LSN, _ batch: inout IndexBatch, _ collection: Collection
+        _ lower: [UInt8], _ upper: [UInt8], _ reader: Reader, at lsn: LSN, _ batch: inout IndexBatch, _ collection: Collection,
+        _ piece: ShortRange
     ) throws(StorageError) {
-        let piece = ShortRange()
         let isRead = try lower.span.withUnsafeBytes { lower throws(StorageError) in
             try upper.span.withUnsafeBytes { upper throws(StorageError) in
                 try reader.copy(from: lower, below: upper, countMax: copiedCountMax, at: lsn, to: piece)
@@ -95,7 +96,7 @@ struct IntervalOrder {
 
     /// A key between `start` and `end`, with about `share` of the keys between them behind it, as estimated from their bytes.
     static func key(from start: [UInt8], to end: [UInt8], share: Double) -> [UInt8] {
-        let common = zip(start, end).prefix { $0 == $1 }.count
+        let common = nexa_common_prefix(start, start.count, end, end.count)
         func word(_ key: [UInt8]) -> UInt64 {
             (common..<common + 8).reduce(0) { $0 << 8 | UInt64($1 < key.count ? key[$1] : 0) }
         }
@@ -103,6 +104,8 @@ struct IntervalOrder {
         guard low < high else { return start }
         let distance = max(1, UInt64(Double(high - low) * share))
         guard distance < high - low else { return start }
-        return end[..<common] + withUnsafeBytes(of: (high - distance).bigEndian) { Array($0) }
+        return (0..<common + 8).map {
+            $0 < common ? end[$0] : UInt8(truncatingIfNeeded: (high - distance) >> (8 * (common + 7 - $0)))
+        }
     }
 }

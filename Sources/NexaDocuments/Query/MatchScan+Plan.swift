@@ -235,16 +235,23 @@ private struct PlanChoice {
             return false
         }
         let wish = PlanWish(order: request.order, count: request.count, countsOnly: request.countsOnly)
-        for index in collection.indexes where index.usableFrom <= snapshot.lsn && index.mayHelp(bounds, request) {
+        for index in collection.indexes where index.usableFrom <= snapshot.lsn && index.hasFields(of: bounds) {
             let facts = try index.facts(engine, reader, at: snapshot.lsn)
             let planned = PlannedIndex(index, facts)
             guard facts.contains(.isThere), let candidate = Planner.candidate(bounds, planned, 0, wish), candidate.isExact,
                 let found = candidate.parts?.first?.bounds, found.boundCount > 0
             else { continue }
             let run = IndexRun(index, found, mayRepeat: false, isBackward: candidate.isBackward)
-            let entryCount = try Self.estimate([run], engine, collection, snapshot.lsn, keyRange, reader.mayBlock)
             let documentCount = try Self.estimate(nil, engine, collection, snapshot.lsn, keyRange, reader.mayBlock)
-            guard Planner.isBest(candidate, planned, entryCount: entryCount, documentCount: documentCount, wish) else { continue }
+            func isBest(_ entryCount: Int) -> Bool {
+                Planner.isBest(candidate, planned, entryCount: entryCount, documentCount: documentCount, wish)
+            }
+            // The first few in the order of the index cost the same however many entries follow them.
+            var entryCount = request.count ?? .max
+            if entryCount > IndexBatch.countMax || !isBest(.max) {
+                entryCount = try Self.estimate([run], engine, collection, snapshot.lsn, keyRange, reader.mayBlock)
+                guard isBest(entryCount) else { continue }
+            }
             plan.access = .indexes([.init(name: planned.name, keys: planned.keys, bounds: found)])
             plan.order = request.order == nil ? .none : .index
             plan.isFiltered = false
@@ -293,6 +300,12 @@ private struct PlanChoice {
 }
 
 extension Index {
+    /// Whether each condition is on a field of the index: only then can its entries be exactly the matches.
+    fileprivate func hasFields(of bounds: FilterBounds) -> Bool {
+        bounds.names(definition.keys[0].path.text)
+            && bounds.conditions.allSatisfy { condition in definition.keys.contains { $0.path.text == condition.path } }
+    }
+
     /// Whether the index is considered: its first field is bounded or part of the order, or the hint names it.
     fileprivate func mayHelp(_ bounds: FilterBounds, _ request: MatchRequest) -> Bool {
         if let hint = request.hint { return definition.name == hint }

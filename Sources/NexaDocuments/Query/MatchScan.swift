@@ -62,10 +62,13 @@ struct MatchScan {
         }
     }
 
-    /// Index entries that were read so far.
-    var entryCount: Int {
-        if case .index(let scan) = source { scan.entryCount } else { 0 }
+    /// Where the documents come from, if that is an index.
+    var indexScan: IndexScan? {
+        if case .index(let scan) = source { scan } else { nil }
     }
+
+    /// Index entries that were read so far.
+    var entryCount: Int { indexScan?.entryCount ?? 0 }
 
     /// Whether the index scan has so few entries that one batch holds them all. Reads this batch.
     func hasFewEntries() throws(DocumentError) -> Bool {

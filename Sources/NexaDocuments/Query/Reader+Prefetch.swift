@@ -7,7 +7,7 @@ extension Reader {
     func prefetch(_ count: Int, _ key: (Int) -> UnsafeRawBufferPointer) {
         // For a single document nothing is gained.
         guard count > 1 else { return }
-        for place in 0..<count { prefetch(hash: DocumentWorker.hash(key(place))) }
+        for place in 0..<count { prefetch(key(place), hash: DocumentWorker.hash(key(place))) }
         withUnsafeTemporaryAllocation(of: ExpectedBlock.self, capacity: DocumentWorker.prefetchCountMax) { blocks in
             var blockCount = 0
             for place in 0..<count {

@@ -34,8 +34,8 @@ struct LoadedBlock {
         }
     }
 
-    /// Room for the prefixes of a block of the usual shape; one with more restarts is searched without.
-    private static func prefixCapacity(rawByteCount: Int) -> Int { rawByteCount / 512 + 4 }
+    /// Room for the prefixes of a block of index entries, some 12 bytes each; one with more restarts is searched without.
+    private static func prefixCapacity(rawByteCount: Int) -> Int { rawByteCount / 192 + 4 }
 
     private static func prefixesOffset(rawByteCount: Int) -> Int { (headerByteCount + rawByteCount + 7) & ~7 }
 

@@ -67,6 +67,12 @@ package final class Reader {
         view.prefetch(hash: hash)
     }
 
+    /// The same for a key that is probably in a table.
+    package func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+        prefetch(hash: hash)
+        view.version.prefetch(key, hash: hash)
+    }
+
     /// The second step, for `get`s of many keys: prefetches the entry, some 100 ns after `prefetch` and some 100 ns before `get`.
     /// False: no memtable has the key, but a table may.
     package func prefetchEntry(hash: UInt64) -> Bool {

@@ -27,6 +27,16 @@ extension View {
 }
 
 extension Version {
+    /// Prefetches the key's lines of the filters and indexes below L0.
+    func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+        for level in 1..<Self.levelCount {
+            let slots = bounds.level(level)
+            let index = TableBounds.firstIndex(in: slots, notBelow: key)
+            guard index < slots.count, compareBytes(key, slots[index].smallest) >= 0 else { continue }
+            slots[index].table._withUnsafeGuaranteedRef { $0.prefetch(key, hash: hash) }
+        }
+    }
+
     /// Prefetches the place of the block in which `get` will find the key, if the bounds and filters are right.
     func expectBlock(_ key: UnsafeRawBufferPointer, hash: UInt64) -> ExpectedBlock? {
         for slot in bounds.level(0) where slot.mayContain(key, hash: hash) {

@@ -2,16 +2,34 @@ import CSupport
 
 /// The index of an open table, decoded once: which data block may hold a key, and where each block lies.
 ///
+/// A search compares prefixes: the 16 bytes of a separator behind those that all have in common. Fewer would be equal for most
+/// blocks of a table with several collections or indexes. It finds the group of rows by `groupEnds`, which is small enough to stay
+/// in the processor's cache, and loads the whole group at once: one wait for memory instead of one for each step of a bisection.
+///
 /// Immutable after `init`. `@unchecked Sendable`: its memory is not written afterwards.
 final class TableIndex: @unchecked Sendable {
+    /// Two halves, because a `UInt128` would pad the row to 32 bytes.
+    private struct Row {
+        var high: UInt64
+        var low: UInt64
+        var offset: UInt64
+
+        var prefix: UInt128 { UInt128(high) << 64 | UInt128(low) }
+    }
+
+    private static var groupRowCount: Int { 16 }
+
     /// Data blocks.
     let count: Int
     let byteCount: Int
     private let block: UnsafeMutablePointer<nexa_block>
     private let raw: UnsafeMutablePointer<UInt8>
-    private let prefixes: UnsafeMutablePointer<UInt64>
-    /// Offsets of the blocks, and the end of the last one.
-    private let offsets: UnsafeMutablePointer<UInt64>
+    /// One for each block, then rows with the highest prefix and the end of the last block, up to a whole group.
+    private let rows: UnsafeMutablePointer<Row>
+    /// The last prefix of each group.
+    private let groupEnds: UnsafeMutableBufferPointer<UInt128>
+    /// What all separators begin with.
+    private var common = UnsafeRawBufferPointer(start: nil, count: 0)
 
     /// Nil: the bytes are not an index of blocks that lie behind each other from 0 to `dataEnd`.
     init?(raw bytes: UnsafeRawBufferPointer, blockCount: UInt64, dataEnd: UInt64) {
@@ -23,21 +41,23 @@ final class TableIndex: @unchecked Sendable {
         block = .allocate(capacity: 1)
         block.initialize(to: nexa_block())
         raw = .allocate(capacity: bytes.count)
-        prefixes = .allocate(capacity: count)
-        offsets = .allocate(capacity: count + 1)
-        byteCount = bytes.count + (2 * count + 1) * 8
+        groupEnds = .allocate(capacity: count / Self.groupRowCount + 1)
+        rows = .allocate(capacity: groupEnds.count * Self.groupRowCount)
+        byteCount = bytes.count + groupEnds.count * (MemoryLayout<UInt128>.stride + Self.groupRowCount * MemoryLayout<Row>.stride)
         UnsafeMutableRawPointer(raw).copyMemory(from: bytes.baseAddress!, byteCount: bytes.count)
-        guard openRawBlock(raw, bytes.count, prefixes, count, block), readHandles(dataEnd) else { return nil }
+        guard openRawBlock(raw, bytes.count, nil, 0, block), readRows(dataEnd) else { return nil }
     }
 
     deinit {
         block.deallocate()
         raw.deallocate()
-        prefixes.deallocate()
-        offsets.deallocate()
+        rows.deallocate()
+        groupEnds.deallocate()
     }
 
-    private func readHandles(_ dataEnd: UInt64) -> Bool {
+    private func readRows(_ dataEnd: UInt64) -> Bool {
+        common = UnsafeRawBufferPointer(rebasing: separator(0).key.prefix(Int(block.pointee.common_len)))
+        rows.initialize(repeating: Row(high: .max, low: .max, offset: dataEnd), count: groupEnds.count * Self.groupRowCount)
         var entry = nexa_entry()
         var end: UInt64 = 0
         for ordinal in 0..<count {
@@ -45,24 +65,74 @@ final class TableIndex: @unchecked Sendable {
             guard let handle = BlockHandle(UnsafeRawBufferPointer(start: entry.value, count: Int(entry.value_len))),
                 handle.offset == end, handle.lies(from: end, to: dataEnd)
             else { return false }
-            offsets[ordinal] = end
+            rows[ordinal] = row(UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len)), offset: end)
             end = handle.end
         }
-        offsets[count] = end
+        for group in groupEnds.indices { groupEnds[group] = rows[(group + 1) * Self.groupRowCount - 1].prefix }
         return end == dataEnd
     }
 
-    /// Ordinal of the only block that can hold the first entry at or behind (key, lsn) with that key; `count` when none can.
+    /// `key` begins with `common`. A short one is filled with zeros, so a lower key never has a higher prefix.
     @inline(__always)
+    private func row(_ key: UnsafeRawBufferPointer, offset: UInt64 = 0) -> Row {
+        let count = key.count - common.count
+        guard count > 0, let start = key.baseAddress else { return Row(high: 0, low: 0, offset: offset) }
+        let rest = start.assumingMemoryBound(to: UInt8.self) + common.count
+        return Row(
+            high: nexa_load_be64_padded(rest, count), low: count > 8 ? nexa_load_be64_padded(rest + 8, count - 8) : 0,
+            offset: offset)
+    }
+
+    /// Ordinal of the only block that can hold the first entry at or behind (key, lsn) with that key; `count` when none can.
     func ordinal(_ key: UnsafeRawBufferPointer, _ lsn: LSN) -> Int {
-        Int(nexa_block_ordinal(block, key.bytePointer, key.count, lsn))
+        guard nexa_common_prefix(key.bytePointer, key.count, common.bytePointer, common.count) == common.count else {
+            return compareKeys(key, common) < 0 ? 0 : count
+        }
+        let prefix = row(key).prefix
+        var low = countBelow(prefix)
+        guard rows[low].prefix == prefix else { return low }
+        var high = prefix == .max ? count : countBelow(prefix + 1)
+        while low < high {
+            let middle = (low + high) / 2
+            let other = separator(middle)
+            let order = nexa_internal_compare(other.key.bytePointer, other.key.count, other.lsn, key.bytePointer, key.count, lsn)
+            if order < 0 { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// Prefetches the rows that `ordinal` reads for a key within the table's bounds.
+    func prefetch(_ key: UnsafeRawBufferPointer) {
+        let start = UnsafeRawPointer(rows + firstRow(ofGroupWith: row(key).prefix))
+        for line in 0...Self.groupRowCount * MemoryLayout<Row>.stride / 64 { nexa_block_prefetch_slot(start + 64 * line) }
     }
 
     @inline(__always)
-    func offset(_ ordinal: Int) -> UInt64 { offsets[ordinal] }
+    private func firstRow(ofGroupWith prefix: UInt128) -> Int {
+        // The last group ends with the highest prefix, so there is one whose end is not lower.
+        var (group, left) = (0, groupEnds.count)
+        while left > 1 {
+            let half = left &>> 1
+            group &+= half & (groupEnds[group &+ half &- 1] < prefix ? -1 : 0)
+            left &-= half
+        }
+        return group &* Self.groupRowCount
+    }
+
+    /// The number of blocks whose prefix is lower. No branch depends on a comparison.
+    @inline(__always)
+    private func countBelow(_ prefix: UInt128) -> Int {
+        let first = firstRow(ofGroupWith: prefix)
+        var below = first
+        for place in 0..<Self.groupRowCount { below &+= rows[first &+ place].prefix < prefix ? 1 : 0 }
+        return below
+    }
+
+    @inline(__always)
+    func offset(_ ordinal: Int) -> UInt64 { rows[ordinal].offset }
 
     func handle(_ ordinal: Int) -> BlockHandle {
-        BlockHandle(offset: offsets[ordinal], byteCount: UInt32(offsets[ordinal + 1] - offsets[ordinal]))
+        BlockHandle(offset: offset(ordinal), byteCount: UInt32(offset(ordinal + 1) - offset(ordinal)))
     }
 
     /// The separator of a block: at or above its last entry, below the first one of the next block.

@@ -86,6 +86,13 @@ final class TableHandle: Sendable {
         return Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { $0.expectBlock(key) }
     }
 
+    /// Prefetches what `filterAllows` and `expectBlock` will read.
+    func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+        prefetchFilter(hash)
+        guard let pointer = UnsafeRawPointer(bitPattern: opened.load(ordering: .acquiring)) else { return }
+        Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { $0.index?.prefetch(key) }
+    }
+
     /// Prefetches the line of the filter that `filterAllows` will read.
     @inline(__always)
     func prefetchFilter(_ hash: UInt64) {

@@ -29,6 +29,32 @@ import Testing
         }
     }
 
+    /// The index compares 16 bytes of keys first, filled up with zeros.
+    @Test func findsKeysThatDifferLateOrOnlyInLength() throws {
+        let seed = SeededGenerator.seed(default: 0x7AB2)
+        print("seed \(seed)")
+        var generator = SeededGenerator(seed: seed)
+        for round in 0..<40 {
+            func randomKey() -> [UInt8] {
+                let run = [UInt8](repeating: [0, 7, 255][generator.below(3)], count: 1 + generator.below(24))
+                return [UInt8](repeating: 7, count: round % 4 * 5) + run + generator.bytes(generator.below(2))
+            }
+            let keys = Set((0...round * 4).map { _ in randomKey() }).sorted { $0.lexicographicallyPrecedes($1) }
+            let value = [UInt8](repeating: 1, count: 600)
+            let model = EntryModel(entries: keys.flatMap { key in [9, 5, 2].map { TestEntry(key: key, lsn: $0, value: value) } })
+            var options = TableFixture.smallBlocks
+            options.filterBitsPerKey = 0
+            let table = try TableFixture().makeTable(model, options: options)
+            let iterator = table.makeIterator()
+            for key in keys + (0..<50).map({ _ in randomKey() }) + [[0], [7], [255]] {
+                let lsn = LSN(generator.below(11))
+                #expect(try table.lookup(key, at: lsn) == model.lookup(key, at: lsn))
+                try key.withUnsafeBytes { try iterator.seek($0, .max) }
+                #expect((iterator.isValid ? Array(iterator.key) : nil) == keys.first { !$0.lexicographicallyPrecedes(key) })
+            }
+        }
+    }
+
     @Test func infoSaysWhatIsInTheTable() throws {
         var model = EntryModel(entries: [
             TestEntry(key: [2], lsn: 8, value: [1, 2, 3]), TestEntry(key: [2], lsn: 4, kind: .delete),

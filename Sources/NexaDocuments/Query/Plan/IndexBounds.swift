@@ -93,9 +93,13 @@ struct IndexBounds: Equatable, Sendable {
         let open = index.keys[fixedCount...]
         var wanted = order.filter { !fixed.contains($0.path) }
         if wanted.count > open.count, wanted.last?.isDocumentKey ?? false { wanted.removeLast() }
-        guard wanted.elementsEqual(open, by: { $0.path == $1.path }) else { return nil }
-        if zip(wanted, open).allSatisfy({ $0.isDescending == $1.isDescending }) { return .forward }
-        return zip(wanted, open).allSatisfy { $0.isDescending != $1.isDescending } ? .backward : nil
+        guard wanted.count == open.count else { return nil }
+        var reversedCount = 0
+        for place in wanted.indices {
+            guard wanted[place].path == open[fixedCount + place].path else { return nil }
+            if wanted[place].isDescending != open[fixedCount + place].isDescending { reversedCount += 1 }
+        }
+        return reversedCount == 0 ? .forward : reversedCount == wanted.count ? .backward : nil
     }
 
     enum Direction: Sendable { case forward, backward }
