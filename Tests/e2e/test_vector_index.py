@@ -276,3 +276,14 @@ def test_the_index_follows_vectors_that_are_replaced_by_others(make_node, cloud,
     with node.wire(timeout=60) as link:
         link.connect(dialect="plain")
         assert recall(other, searching(link, effort="thorough")) >= 0.95
+
+
+def test_a_restored_backup_answers_the_same(node, cloud, tmp_path, make_node):
+    made = tool("backup", "create", str(tmp_path / "copies"), "--port", str(node.port), "--json")
+    other = make_node("other", "--memory", "64MiB")
+    restored = tool("backup", "restore", str(tmp_path / "copies"), json.loads(made.stdout)["name"], str(other.data))
+    assert restored.returncode == 0, restored
+    with node.wire() as link, other.start().wire() as copy:
+        link.connect(dialect="plain")
+        copy.connect(dialect="plain")
+        assert [searching(copy, effort="fast")(query) for query in cloud.queries] == [searching(link, effort="fast")(query) for query in cloud.queries]

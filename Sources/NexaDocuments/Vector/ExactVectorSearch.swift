@@ -17,6 +17,7 @@ final class ExactVectorSearch {
     }
 
     var plan: QueryPlan { matches.plan }
+    var entryCount: Int { matches.entryCount }
     var scannedCount: Int { matches.scannedCount }
     var matchedCount: Int { matches.matchedCount }
 

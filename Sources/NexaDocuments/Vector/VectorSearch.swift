@@ -72,7 +72,8 @@ package final class VectorSearch {
         reason = plan.reason
         if plan.reason == .index, let found = plan.found {
             let search = VectorIndexSearch(
-                store.engine, collection, filter, presence, snapshot, reader, plan.choice, found, targets, spec.effort,
+                store.engine, collection, filter, presence, snapshot, reader, plan.choice, found, plan.makeFilterKeys(), targets,
+                spec.effort,
                 mayBlock: spec.mayBlock)
             way = .index(search, name: found.index.definition.name)
             let work = search.expectedWork ?? (.max, .max)
@@ -149,6 +150,8 @@ package final class VectorSearch {
         package var clustersThere = 0
         /// Vectors whose distances were estimated.
         package var vectorsCompared = 0
+        /// Entries of other indexes that were read for the filter.
+        package var entriesRead = 0
         /// Documents that were read, and those of them that match the filter.
         package var documentsRead = 0
         package var documentsMatched = 0
@@ -160,6 +163,7 @@ package final class VectorSearch {
         switch way {
         case .exact(let search):
             report = Report(access: .documents(search.plan), reason: reason)
+            report.entriesRead = search.entryCount
             report.documentsRead = search.scannedCount
             report.documentsMatched = search.matchedCount
         case .index(let search, let name):
@@ -171,6 +175,7 @@ package final class VectorSearch {
         for search in searches {
             report.clustersRead += search.clusterCount
             report.clustersThere = search.clustersThere
+            report.entriesRead += search.entryCount
             report.vectorsCompared += search.vectorCount
             report.documentsRead += search.scannedCount
         }

@@ -20,6 +20,8 @@ struct ClusterCandidates: ~Copyable {
     var distanceMax = Float.infinity
     /// The largest deviation among those that were added.
     private(set) var deviationMax: Float = 0
+    /// Vectors from this distance on may have been left out because of `countMax`; nil: none were.
+    private(set) var cutDistance: Float?
     private var heap: ContiguousArray<Candidate> = []
     private var keys = ByteArena(capacity: 8 << 10)
     private let prefix: UInt32
@@ -34,6 +36,7 @@ struct ClusterCandidates: ~Copyable {
         keys.removeAll()
         distanceMax = .infinity
         deviationMax = 0
+        cutDistance = nil
     }
 
     /// Takes a vector that is nearer than `distanceMax`.
@@ -50,7 +53,7 @@ struct ClusterCandidates: ~Copyable {
             keyByteCount: UInt32(truncatingIfNeeded: Collection.prefixByteCount + documentKey.count))
         guard let countMax else { return heap.append(candidate) }
         heap.insert(candidate, keeping: countMax) { $0.distance > $1.distance }
-        if heap.count == countMax { distanceMax = heap[0].distance }
+        if heap.count == countMax { (distanceMax, cutDistance) = (heap[0].distance, heap[0].distance) }
     }
 
     /// Ends the collection: from now on `next` takes candidates out.

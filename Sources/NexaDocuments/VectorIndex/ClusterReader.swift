@@ -11,6 +11,8 @@ final class ClusterReader {
     private let id: UInt32
     private let lsn: LSN
     private let reader: Reader
+    /// Only these documents are candidates; nil: all.
+    private let keys: FilterKeys?
     private let bounds: (lower: [UInt8], upper: [UInt8])
     private var iterator: EngineIterator?
     private let query: UnsafeMutableRawPointer
@@ -23,7 +25,8 @@ final class ClusterReader {
     private(set) var vectorCount = 0
     private(set) var clusterCount = 0
 
-    init(_ table: CentroidTable, _ id: UInt32, _ reader: Reader, at lsn: LSN) {
+    init(_ table: CentroidTable, _ id: UInt32, _ reader: Reader, at lsn: LSN, among keys: FilterKeys?) {
+        self.keys = keys
         self.table = table
         self.id = id
         self.reader = reader
@@ -99,6 +102,7 @@ final class ClusterReader {
         _ candidates: inout ClusterCandidates, _ codeByteCount: Int
     ) {
         vectorCount += 1
+        if let keys, !keys.mayContain(documentKey) { return }
         guard codeByteCount > 0 else { return candidates.add(documentKey, distance: -.infinity, deviation: 0) }
         var (a, b) = (factors.a, factors.b)
         nexa_code_estimate(
@@ -128,6 +132,7 @@ final class ClusterReader {
             if let place = block.place(of: newerKeys.bytes(at: start, count: end - start)) { distances[place] = .nan }
             start = end
         }
+        let keys = keys
         var next = 0
         while true {
             let place = nexa_codes_first_below(distances.baseAddress!, next, block.count, candidates.distanceMax)
@@ -135,6 +140,7 @@ final class ClusterReader {
             next = place + 1
             let key = block.key(at: place)
             guard !key.isEmpty else { throw damage(cluster) }
+            if let keys, !keys.mayContain(key) { continue }
             var deviation: Float = 0
             if codeByteCount > 0 {
                 let factors = block.factors(at: place)

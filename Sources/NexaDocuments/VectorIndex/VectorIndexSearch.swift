@@ -26,6 +26,7 @@ final class VectorIndexSearch {
     }
 
     private let filter: CompiledFilter
+    private let keys: FilterKeys?
     private let presence: Presence?
     private let snapshot: Snapshot
     private let reader: Reader
@@ -69,17 +70,22 @@ final class VectorIndexSearch {
 
     /// Clusters that are read in the order of their distances.
     private static let orderedClusterCount = 4
-    /// With a filter every vector of the clusters is a candidate: after so many, documents are looked up.
+    /// If a filter needs more candidates than this, it costs less to keep all than to pick the nearest.
+    private static let boundedCountMax = 3_000
+    /// Where all are kept, documents are looked up after so many.
     private static let candidateCountMax = 100_000
     /// A document is not looked up if it is too far away even where its estimate is wrong by so many deviations.
     private let deviationFactor: Float
     /// Candidates that are kept where all documents match.
     private let candidateCount: Int
 
+    /// The share of the candidates that is expected to match the filter.
+    private var expectedShare: Double
     private var own = Progress()
     /// Documents that were looked up, and matches among them.
     private(set) var scannedCount = 0
     private(set) var matchedCount = 0
+    var entryCount: Int { keys?.count ?? 0 }
     var clusterCount: Int { clusters.clusterCount }
     var vectorCount: Int { clusters.vectorCount }
 
@@ -89,9 +95,10 @@ final class VectorIndexSearch {
     init(
         _ engine: Engine, _ collection: Collection, _ filter: CompiledFilter, _ presence: Presence?, _ snapshot: Snapshot,
         _ vectorReader: VectorReader, _ choice: VectorSearchChoice, _ found: VectorSearchPlan.FoundIndex,
-        _ targets: [VectorTarget], _ effort: SearchEffort, mayBlock: Bool
+        _ keys: FilterKeys?, _ targets: [VectorTarget], _ effort: SearchEffort, mayBlock: Bool
     ) {
         self.filter = filter
+        self.keys = keys
         self.presence = presence
         self.snapshot = snapshot
         self.vectorReader = vectorReader
@@ -101,10 +108,13 @@ final class VectorIndexSearch {
         let isCoarse = found.index.definition.precision == .binary
         deviationFactor = isCoarse || effort == .thorough ? 2 : 1.5
         candidateCount = isCoarse ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
+        let estimated = choice.filteredCount.map { Double($0) / Double(choice.documentCount) } ?? 0.25
+        expectedShare = keys != nil || filter.matchesEverything ? 1 : min(1, max(estimated, 0.001))
         reader = engine.makeReader(mayBlock: mayBlock)
         table = found.table
         metric = found.index.definition.metric
-        clusters = ClusterReader(found.table, found.clusters.id, engine.makeReader(mayBlock: mayBlock), at: snapshot.lsn)
+        clusters = ClusterReader(
+            found.table, found.clusters.id, engine.makeReader(mayBlock: mayBlock), at: snapshot.lsn, among: keys)
         candidates = ClusterCandidates(collectionID: collection.id)
     }
 
@@ -122,6 +132,11 @@ final class VectorIndexSearch {
     private var takesAll: Bool { filter.matchesEverything && presence == nil }
 
     func step(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Outcome {
+        if let keys {
+            guard try keys.read(&clock, cancellation) else { return .paused }
+            // The estimate that chose this way counts deleted entries, too.
+            if choice.isCheaper(keys.count) { return .leftToScan(.narrowFilter) }
+        }
         while target < targets.count {
             switch phase {
             case .start:
@@ -141,7 +156,12 @@ final class VectorIndexSearch {
                 case .leftToScan(let reason): return .leftToScan(reason)
                 case .done: break
                 }
-                if try wantsMore(targets[target]) {
+                if !takesAll, let cut = candidates.cutDistance, cut <= limit(of: targets[target]) {
+                    // Fewer documents match than expected, and candidates were left out that may be results.
+                    expectedShare = min(expectedShare / 4, Double(own.matched + 1) / Double(own.examined + 1))
+                    targets[target].restart()
+                    phase = .start
+                } else if try wantsMore(targets[target]) {
                     phase = .clusters
                 } else {
                     target += 1
@@ -171,14 +191,16 @@ final class VectorIndexSearch {
         nearPlace = 0
         own = Progress(vectorStart: clusters.vectorCount)
         candidates.removeAll()
-        candidates.countMax = takesAll ? candidateCount : nil
+        let count = Double(candidateCount) / expectedShare
+        candidates.countMax = takesAll || count < Double(Self.boundedCountMax) ? Int(count) : nil
         depthWanted = depth(forNearest: Double(choice.wantedCount))
         return true
     }
 
-    /// How many clusters have to be read to find the nearest `wanted` vectors. Deleted vectors act as a filter does.
+    /// How many clusters have to be read to find the nearest `wanted` candidates. The more vectors are deleted or not among
+    /// `keys`, the farther away these are.
     private func depth(forNearest wanted: Double) -> Int {
-        let thinning = max(1, Double(table.trainedCount) / Double(max(1, choice.documentCount)))
+        let thinning = max(1, Double(table.trainedCount) / Double(max(1, min(keys?.count ?? .max, choice.documentCount))))
         return table.header.depths.depth(
             effort, wanted: wanted * thinning, vectorCount: table.trainedCount, clusterCount: table.clusterCount)
     }
@@ -191,7 +213,7 @@ final class VectorIndexSearch {
 
     /// False: the step's time is up.
     private func readClusters(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
-        while own.depth < depthWanted, candidates.count < Self.candidateCountMax {
+        while own.depth < depthWanted, candidates.countMax != nil || candidates.count < Self.candidateCountMax {
             if nearPlace == near.count { takeNearest() }
             guard nearPlace < near.count else { break }
             let byteCount = try clusters.read(near[nearPlace], query.rotated, &candidates)
@@ -263,7 +285,9 @@ final class VectorIndexSearch {
         var limit = limit(of: target)
         while true {
             if place == group.count {
-                if !takesAll, choice.isRare(matchedCount: own.matched, among: own.examined) { return .leftToScan(.rareMatches) }
+                if !takesAll, keys == nil, choice.isRare(matchedCount: own.matched, among: own.examined) {
+                    return .leftToScan(.rareMatches)
+                }
                 guard nextGroup(limit) else { return .done }
             }
             let candidate = group[place]

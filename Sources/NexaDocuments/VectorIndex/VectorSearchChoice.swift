@@ -20,6 +20,10 @@ package struct VectorSearchChoice {
     package var documentCountMin = 10_000
     /// The cost of the look-up of a document, where that of a document in a scan is 1.
     static let lookUpCost = 5.0
+    /// The cost of reading an index entry, as a share of a look-up.
+    private static let entryShare = 0.12
+    /// The same for passing over a near vector by its key, with the farther ones that are compared on the way to it.
+    private static let keyCheckShare = 0.06
 
     package var isExact = false
     package var index = IndexState.ready
@@ -28,6 +32,8 @@ package struct VectorSearchChoice {
     package var wantedCount = 10
     /// The documents that are read to find all matches of the filter without the vector index; nil: all.
     package var filteredCount: Int?
+    /// Entries of indexes name these documents.
+    package var isFilterIndexed = false
 
     package init(documentCount: Int) { self.documentCount = documentCount }
 
@@ -45,10 +51,19 @@ package struct VectorSearchChoice {
     }
 
     /// Whether it is cheaper to score this many documents than to read clusters until enough documents of the filter are found.
-    private func isCheaper(_ filteredCount: Int) -> Bool {
+    func isCheaper(_ filteredCount: Int) -> Bool {
         // Of the documents that the clusters lead to, at most this share matches.
         let share = Double(filteredCount) / Double(documentCount)
-        return Double(filteredCount) <= Double(Self.documentsRead(wantedCount, share: share))
+        let passedCount = Double(Self.documentsRead(wantedCount, share: share))
+        return Double(filteredCount) <= (isFilterIndexed ? passedCount * Self.keyCheckShare : passedCount)
+    }
+
+    /// Whether the entries that the filter leads to are read before the clusters (`FilterKeys`): they cost less than the look-ups
+    /// that they save.
+    package var readsFilterKeys: Bool {
+        guard isFilterIndexed, let filteredCount else { return false }
+        let passedCount = Self.documentsRead(wantedCount, share: Double(filteredCount) / Double(documentCount))
+        return Double(filteredCount) * Self.entryShare <= Double(passedCount)
     }
 
     /// About how many documents have to be looked up in the order of their distances to find the nearest ones that match, if this

@@ -41,12 +41,16 @@ struct VectorSearchPlan {
         if choice.reason == .index, !filter.matchesEverything {
             let matches = try Self.matches(store, collection, filter, snapshot, mayBlock: spec.mayBlock)
             choice.filteredCount = try matches.documentCount(engine, collection, mayBlock: spec.mayBlock)
+            choice.isFilterIndexed = matches.indexScan != nil
             self.matches = matches
         }
         self.choice = choice
         self.found = found
         reason = choice.reason
     }
+
+    /// For a search by the clusters; they take the place of `matches`.
+    func makeFilterKeys() -> FilterKeys? { choice.readsFilterKeys ? matches?.indexScan.map(FilterKeys.init) : nil }
 
     /// The documents of the filter, by whatever way costs least.
     static func matches(

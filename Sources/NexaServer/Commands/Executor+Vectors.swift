@@ -153,6 +153,7 @@ extension Executor {
             .init("documents_returned", .int(Int64((0..<search.targetCount).reduce(0) { $0 + search.resultCount(of: $1) }))),
             .init("milliseconds", .double(explained.milliseconds)),
         ]
+        if report.entriesRead > 0 { entries.append(.init("keys_examined", .int(Int64(report.entriesRead)))) }
         if let recall = explained.recall { entries.append(.init("recall", .double(recall))) }
         MessagePackValue.map(entries).encode(into: output)
         end(mark, session, output)

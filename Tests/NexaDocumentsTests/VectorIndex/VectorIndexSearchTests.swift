@@ -174,6 +174,25 @@ struct VectorIndexSearchTests {
         }
     }
 
+    @Test func anIndexOnTheFieldOfAFilterSavesLookUps() throws {
+        let fixture = try Fixture(12_000, dimensions: 64, seed: 43)
+        let (test, things) = (fixture.test, fixture.things)
+        try test.build(test.createIndex(["n": 1], on: things))
+        try test.engine.flush()
+        for number in stride(from: 0, to: 700, by: 7) { try fixture.replace(number) }
+        let query = WantedVectors.vector(.floats(fixture.vectors.next()))
+        let search = try test.makeSearch(query, filter: ["n": ["$lt": 700]], in: things)
+        while try search.step(budget: StepBudget(nanoseconds: 0)) != .done {}
+        #expect(search.report.reason == .index && search.report.entriesRead == 700 && search.report.documentsRead < 60)
+        #expect(TestStore.hits(of: search)[0] == (try test.search(query, filter: ["n": ["$lt": 700]], in: things)))
+        for filter: MessagePackValue in [
+            ["n": ["$lt": 6_000]], ["n": ["$lt": 700]], ["n": ["$lt": 30]], ["n": ["$lt": 700, "$mod": [20, 3]]],
+            ["n": ["$lt": 700, "$mod": [200, 3]]], ["$or": [["n": ["$lt": 400]], ["n": ["$gt": 11_600]]]],
+        ] {
+            #expect(try fixture.recall(filter: filter) >= 0.94, "seed \(fixture.seed), \(filter)")
+        }
+    }
+
     @Test func recallStaysWhenHalfOfTheVectorsAreReplaced() throws {
         let fixture = try Fixture(10_000, dimensions: 64, seed: 33)
         let before = try fixture.recall()

@@ -33,6 +33,17 @@ struct VectorSearchChoiceTests {
         }
     }
 
+    @Test func keysOfAnIndexAreReadForFiltersOfMiddleWidth() {
+        var choice = VectorSearchChoice(documentCount: 1_000_000)
+        choice.isFilterIndexed = true
+        choice.filteredCount = 500
+        #expect(choice.reason == .narrowFilter)
+        choice.filteredCount = 5_000
+        #expect(choice.reason == .index && choice.readsFilterKeys)
+        choice.filteredCount = 100_000
+        #expect(choice.reason == .index && !choice.readsFilterKeys)
+    }
+
     @Test func aSearchIsGivenUpWhereAScanCostsLess() {
         var choice = VectorSearchChoice(documentCount: 1_000_000)
         choice.wantedCount = 10
