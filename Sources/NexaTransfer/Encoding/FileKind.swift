@@ -10,13 +10,15 @@ package enum FileKind {
         (Array("7z\u{BC}".unicodeScalars.map { UInt8($0.value) }), "a 7-Zip archive", "unpack it first"),
         (Array("%PDF".utf8), "a PDF", "export the table from the program that it was made with, as CSV"),
         (Array("SQLite format 3".utf8), "an SQLite database", "export a table of it, as CSV"),
-        (Array("PAR1".utf8), "a Parquet file", "write it as JSON lines or CSV"),
+        (Array("PAR1".utf8), "a Parquet file", parquet),
         (Array("{\\rtf".utf8), "a formatted document", "save it as plain text"),
         (Array("<!DOCTYPE".utf8), "a web page", "it may be the message of a failed download"),
         (Array("<html".utf8), "a web page", "it may be the message of a failed download"),
         (Array("<?xml".utf8), "XML", "write it as JSON lines or CSV"),
         ([0x89, 0x50, 0x4E, 0x47], "a picture", "name another file"), ([0xFF, 0xD8, 0xFF], "a picture", "name another file"),
     ]
+    private static let parquet =
+        "the Python client converts it on the way: python -m nexadb.parquet FILE | nexadb import COLLECTION - --format msgpack"
     private static let sheet = "save the sheet as CSV (UTF-8) and import that, or unpack the archive"
 
     private static func unpack(_ program: String) -> String {
