@@ -29,17 +29,19 @@ def install(package: str, program: str) -> str | None:
     return shutil.which(program)
 
 
+def from_conda(directory: pathlib.Path, program: str, packages: list[str], may_install: bool) -> str | None:
+    """The path of a program of conda-forge's packages, which are installed in `directory`; None when that is not possible."""
+    own = directory / "bin" / program
+    if not own.exists() and may_install and (micromamba := shutil.which("micromamba")):
+        subprocess.run([micromamba, "create", "-y", "-q", "-p", str(directory), "-c", "conda-forge", *packages],
+                       stdout=subprocess.DEVNULL, check=False)
+    return str(own) if own.exists() else None
+
+
 def valkey(directory: pathlib.Path, may_install: bool) -> str | None:
     """The path of valkey-server: installed here, or in `directory` from conda-forge, or by apt where the distribution has it."""
-    own = directory / "bin/valkey-server"
-    if found := shutil.which("valkey-server") or (str(own) if own.exists() else None):
-        return found
-    if not may_install:
-        return None
-    if micromamba := shutil.which("micromamba"):
-        subprocess.run([micromamba, "create", "-y", "-q", "-p", str(directory), "-c", "conda-forge", "valkey-server"],
-                       stdout=subprocess.DEVNULL, check=False)
-    return str(own) if own.exists() else install("valkey-server", "valkey-server")
+    found = shutil.which("valkey-server") or from_conda(directory, "valkey-server", ["valkey-server"], may_install)
+    return found or (install("valkey-server", "valkey-server") if may_install else None)
 
 
 def settle(servers: "list[Peer]", limit: float = 10) -> None:

@@ -20,12 +20,14 @@ def greeting(statements: dict[str, tuple[str, tuple[int, ...]]]) -> bytes:
     return struct.pack(">II", 8 + len(parameters), 196608) + parameters + b"".join(prepared) + SYNC
 
 
-def execute(statement: str, *values: int | str | dict) -> bytes:
-    """Carries out a prepared statement; numbers, texts and maps are INT8, TEXT and JSONB, all in their binary form."""
+def execute(statement: str, *values: int | str | dict | bytes) -> bytes:
+    """Carries out a prepared statement; numbers, texts and maps are INT8, TEXT and JSONB, all in their binary form, as bytes are."""
     body = b"\0" + statement.encode() + b"\0" + struct.pack(">HHH", 1, 1, len(values))
     for value in values:
         if isinstance(value, int):
             data = struct.pack(">q", value)
+        elif isinstance(value, bytes):
+            data = value
         else:
             data = value.encode() if isinstance(value, str) else b"\1" + json.dumps(value, separators=(",", ":")).encode()
         body += struct.pack(">I", len(data)) + data

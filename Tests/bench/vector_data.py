@@ -13,6 +13,15 @@ class Data(NamedTuple):
     vectors: np.ndarray
     queries: np.ndarray
 
+    @property
+    def parts(self) -> np.ndarray:
+        """For filters: a number below 1,000 for each vector, which has nothing to do with it."""
+        return np.arange(len(self.vectors)) * 7_368_787 % 1_000
+
+    def selected(self, below: int | None) -> np.ndarray | None:
+        """The numbers of the vectors whose part is below a number; None for no filter."""
+        return None if below is None else np.flatnonzero(self.parts < below)
+
     def truth(self, selected: np.ndarray | None = None) -> np.ndarray:
         """The numbers of the nearest vectors of each query, among `selected` ones."""
         found = faiss.knn(self.queries, self.vectors if selected is None else self.vectors[selected], NEAREST)[1]
@@ -36,6 +45,13 @@ def make(count: int, dimensions: int) -> Data:
             vectors[part] += (rng.standard_normal((len(part), dimensions), dtype=np.float32) * spread) @ bases[group]
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
     return Data(vectors[:count], vectors[count:])
+
+
+def read(path: str) -> Data:
+    """The rows of a .npy file, made of length 1; some of them, by chance, are the queries instead."""
+    vectors = np.random.default_rng(SEED).permutation(np.load(path).astype(np.float32))
+    vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
+    return Data(vectors[:-QUERIES], vectors[-QUERIES:])
 
 
 def recall(found: list, truth: np.ndarray) -> float:

@@ -1,6 +1,9 @@
-"""hnswlib and faiss: indexes in the memory of this process, searched by one thread, without documents, writes to disk or a network."""
+"""hnswlib and faiss: indexes in the memory of this process, searched by one thread, without documents, writes to disk or a network.
+
+They have no fields to filter by: the matching vectors are worked out beforehand, outside of the measured time."""
 
 import time
+from collections.abc import Callable
 
 import faiss
 import hnswlib
@@ -8,12 +11,32 @@ import numpy as np
 from vector_data import NEAREST, Data
 
 LINKS, BUILD_EFFORT = 16, 200
-#: Candidates that a search of the graph holds, or lists that it reads.
-EFFORTS = {"hnswlib": (20, 40, 80, 160, 320), "faiss HNSW": (20, 40, 80, 160, 320), "faiss IVF": (2, 4, 8, 16, 32, 64)}
+#: Candidates that a search of a graph holds, and lists that a search of lists reads.
+GRAPH_EFFORTS = (10, 20, 40, 80, 160, 320, 640, 1000)
+LIST_EFFORTS = (4, 8, 16, 32, 64, 128, 256, 512)
 
 
-class Hnswlib:
-    title = "hnswlib"
+class Library:
+    def searcher(self, effort: int, below: int | None) -> Callable[[np.ndarray], np.ndarray]:
+        raise NotImplementedError
+
+    def found(self, queries: np.ndarray, effort: int, below: int | None) -> list:
+        return list(self.searcher(effort, below)(queries))
+
+    def rate(self, queries: np.ndarray, effort: int, below: int | None, seconds: float) -> float:
+        """One query a call, as a request has one."""
+        search = self.searcher(effort, below)
+        begin, count = time.monotonic(), 0
+        while time.monotonic() - begin < seconds:
+            search(queries[count % len(queries)][None])
+            count += 1
+        return count / (time.monotonic() - begin)
+
+
+class Hnswlib(Library):
+    efforts = GRAPH_EFFORTS
+    #: Its filter is a function of Python, which would be measured in its place.
+    has_filters = False
 
     def __init__(self, data: Data, threads: int):
         count, dimensions = data.vectors.shape
@@ -24,32 +47,35 @@ class Hnswlib:
         self.build_seconds = time.monotonic() - begin
         self.byte_count = self.index.index_file_size()
 
-    def search(self, queries: np.ndarray, effort: int) -> np.ndarray:
+    def searcher(self, effort: int, below: int | None) -> Callable[[np.ndarray], np.ndarray]:
         self.index.set_ef(effort)
-        return self.index.knn_query(queries, NEAREST, num_threads=1)[0]
+        return lambda queries: self.index.knn_query(queries, NEAREST, num_threads=1)[0]
 
 
-class Faiss:
-    def __init__(self, data: Data, threads: int, title: str):
+class Faiss(Library):
+    has_filters = True
+
+    def __init__(self, data: Data, threads: int, is_graph: bool):
         count, dimensions = data.vectors.shape
-        self.title = title
+        self.data, self.is_graph = data, is_graph
+        self.efforts = GRAPH_EFFORTS if is_graph else LIST_EFFORTS
         faiss.omp_set_num_threads(threads)
         begin = time.monotonic()
-        if title == "faiss HNSW":
+        if is_graph:
             self.index = faiss.IndexHNSWFlat(dimensions, LINKS)
             self.index.hnsw.efConstruction = BUILD_EFFORT
         else:
             self.index = faiss.index_factory(dimensions, f"IVF{max(16, count // 256)},Flat")
-            self.index.train(data.vectors)
+            self.index.train(data.vectors[:count // 4])
         self.index.add(data.vectors)
         self.build_seconds = time.monotonic() - begin
         self.byte_count = len(faiss.serialize_index(self.index))
         faiss.omp_set_num_threads(1)
 
-    def search(self, queries: np.ndarray, effort: int, selected: np.ndarray | None = None) -> np.ndarray:
-        selector = None if selected is None else faiss.IDSelectorBatch(selected)
-        if self.title == "faiss HNSW":
+    def searcher(self, effort: int, below: int | None) -> Callable[[np.ndarray], np.ndarray]:
+        selector = None if below is None else faiss.IDSelectorBatch(self.data.selected(below))
+        if self.is_graph:
             parameters = faiss.SearchParametersHNSW(efSearch=effort, sel=selector)
         else:
             parameters = faiss.SearchParametersIVF(nprobe=effort, sel=selector)
-        return self.index.search(queries, NEAREST, params=parameters)[1]
+        return lambda queries: self.index.search(queries, NEAREST, params=parameters)[1]

@@ -1,0 +1,31 @@
+"""The tables of `vectors.py`."""
+
+RECALLS = (0.95, 0.99)
+#: What a filter matches, and the number that `part` is below.
+FILTERS = {"10 %": 100, "1 %": 10, "0.1 %": 1}
+
+
+def rate_at(points: list[dict], recall: float) -> str:
+    """Queries a second at a recall, between the two efforts around it; if none reaches it, the best one with its recall."""
+    for lower, upper in zip([None, *points], points, strict=False):
+        if upper["recall"] >= recall:
+            if lower is None:
+                return f"{upper['rate']:,.0f}"
+            share = (recall - lower["recall"]) / (upper["recall"] - lower["recall"])
+            return f"{lower['rate'] * (upper['rate'] / lower['rate']) ** share:,.0f}"
+    return f"({points[-1]['rate']:,.0f} at {points[-1]['recall']:.3f})" if points else ""
+
+
+def table(head: list[str], rows: list[list[str]]) -> list[str]:
+    return ["| " + " | ".join(head) + " |", "|---" * len(head) + "|", *("| " + " | ".join(row) + " |" for row in rows), ""]
+
+
+def tables(size: str, engines: dict[str, dict], upkeep: list[list[str]]) -> list[str]:
+    rows = [[name, *(rate_at(own["all"], recall) for recall in RECALLS), *(rate_at(own.get(part, []), RECALLS[0]) for part in FILTERS),
+             f"{own['build_seconds']:.1f}", f"{own['bytes_each']:,.0f}"] for name, own in engines.items()]
+    lines = table([size, *(f"recall {recall}" for recall in RECALLS), *(f"filter {part}" for part in FILTERS), "build, s", "bytes a vector"], rows)
+    if "nexadb" in engines:
+        lines += table(["effort", "recall", "1 connection", "16 connections", "50 vectors a request"],
+                       [[point["effort"], f"{point['recall']:.3f}", *(f"{point[load]:,.0f}" for load in ("rate", "parallel", "batched"))]
+                        for point in engines["nexadb"]["all"]])
+    return lines + (table(["NexaDB, balanced", ""], upkeep) if upkeep else [])
