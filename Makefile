@@ -38,7 +38,7 @@ bench: build ## Compare with Redis (and the engine with RocksDB's db_bench) in o
 bench-indexes: build ## Queries by index, grouping and creates beside indexes, with PostgreSQL in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/indexes.py $(ARGS)
 
-bench-vectors: build ## Vector searches by index through the protocol, beside hnswlib and faiss in one run
+bench-vectors: build ## Vector searches by index through the protocol, beside hnswlib, faiss and pgvector in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/pip install -q --disable-pip-version-check numpy faiss-cpu hnswlib
 	@.venv-e2e/bin/python Tests/bench/vectors.py $(ARGS)
 
@@ -66,8 +66,9 @@ package-test: package ## Install each package where this checkout is not, use, u
 docs-swift: build ## The API reference of the Swift client, with DocC, into .build/docs/swift
 	@$(BUILD) --target NexaClient && clients/swift/docs.sh
 
-lint: ## The style of all Swift and Python, strict (warnings of the compilers end each build)
+lint: build ## The style of all Swift and Python; links, files, flags and settings that the pages name
 	@Tests/scripts/lint.sh
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python -m pytest -q Tests/e2e/test_documented_names.py
 
 freeze-release: build ## Keep what this version stores and offers as a release that later ones are checked against (NAME=...)
 	@Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
