@@ -92,7 +92,7 @@ class Comparison:
         return points
 
     def restart(self, node: Nexa) -> None:
-        self.upkeep.append([f"most resident memory with --memory {self.options.memory}", f"{node.peak_bytes() >> 20:,} MiB"])
+        self.upkeep.append([f"resident MiB with --memory {self.options.memory}", f"{node.resident_bytes() >> 20:,}, at most {node.peak_bytes() >> 20:,}"])
         for how in (signal.SIGKILL, signal.SIGTERM):
             node.process.send_signal(how)
             node.process.wait()
