@@ -4,6 +4,7 @@ leader, and a line a second with who leads and how many writes were acknowledged
 
     make failover        (or .venv-e2e/bin/python cluster/failover.py; CLUSTER_DATA and CLUSTER_PORT as for `cluster/local`)
 """
+import logging
 import os
 import signal
 import subprocess
@@ -54,6 +55,8 @@ def leader() -> str | None:
 
 
 def main() -> None:
+    # Each writer's client warns of the lost leader, which would bury the lines of the seconds.
+    logging.getLogger("nexadb").setLevel(logging.ERROR)
     subprocess.run([LOCAL, "start"], check=True)
     writers, killed = Writers(), None
     for thread in writers.threads:

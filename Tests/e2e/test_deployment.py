@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -62,6 +63,14 @@ def test_a_local_cluster_starts_is_shown_survives_a_lost_disk_and_stops(local):
     assert cluster.run("clean").returncode == 0 and not cluster.data.exists()
 
 
+def test_the_failover_demonstration_loses_nothing_and_prints_only_its_own_lines(local):
+    cluster, _ = local()
+    variables = {"NEXADB_BIN": str(BINARY), "CLUSTER_DATA": str(cluster.data), "CLUSTER_PORT": str(cluster.port), "HAPROXY": ""}
+    ran = subprocess.run([sys.executable, CLUSTER / "failover.py"], capture_output=True, text=True, timeout=120, env=environment(variables))
+    assert (ran.returncode, ran.stderr) == (0, ""), ran.stdout + ran.stderr
+    assert "kill -9 n1" in ran.stdout and " 0 of them are lost" in ran.stdout, ran.stdout
+
+
 def command_of(pid: int) -> bytes:
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes()
@@ -72,8 +81,9 @@ def command_of(pid: int) -> bytes:
 @needs_haproxy
 def test_haproxy_finds_the_leader_for_writes_and_followers_for_reads(local):
     cluster, shown = local(HAPROXY)
-    reads, writes = 30, 31
+    reads, writes, http = 30, 31, 32
     assert f"writes 127.0.0.1:{cluster.port + writes} -> n1" in shown, shown
+    assert f"http   127.0.0.1:{cluster.port + http} -> n1" in shown.splitlines(), shown
     with cluster.link(writes) as link:
         create(link, "proxied", "a", n=1)
 
