@@ -18,6 +18,8 @@ pkg-config --exists libargon2 2>/dev/null || packages+=(libargon2-dev)
 pkg-config --exists re2 2>/dev/null || packages+=(libre2-dev)
 # Loaded at run time by `nexadb shell` at a terminal, for arrow keys and history.
 PATH=$PATH:/sbin ldconfig -p | grep -q libedit.so.2 || packages+=(libedit2)
+# For the compilers only: see release.sh.
+PATH=$PATH:/sbin ldconfig -p | grep libjemalloc.so.2 >/dev/null || packages+=(libjemalloc2)
 if [ "$want" = test ] || [ "$want" = package ]; then
     python3 -c 'import venv, ensurepip' 2>/dev/null || packages+=(python3-venv)
 fi
