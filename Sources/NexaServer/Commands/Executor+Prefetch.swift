@@ -10,7 +10,8 @@ extension Executor {
     /// were served. Answers the byte count of the frames that it looked at, 0 when there is at most one: then there is nothing to gain.
     ///
     /// Only a hint: it changes nothing, refuses nothing, and passes by what is not a plain frame with a key in the collection that was used last.
-    package func prefetch(_ frames: UnsafeRawBufferPointer, _ session: Session) -> Int {
+    /// `database` is the session's: a copy of the whole session would count four references.
+    package func prefetch(_ frames: UnsafeRawBufferPointer, in database: [UInt8]) -> Int {
         var position = 0
         for _ in 0..<DocumentWorker.prefetchCountMax {
             let rest = UnsafeRawBufferPointer(rebasing: frames[position...])
@@ -18,7 +19,7 @@ extension Executor {
             // A single frame is executed at once, which leaves no time to load anything before.
             if position == 0, frame.byteCount == frames.count { return 0 }
             position += frame.byteCount
-            if let names = KeyNames(frame) { note(names, session) }
+            if let names = KeyNames(frame) { note(names, database) }
         }
         worker.prefetch()
         return position
@@ -26,11 +27,11 @@ extension Executor {
 
     /// The same for single requests of several connections: announce each, up to `prefetchCountMax`, then call `prefetchAnnounced`. `input`
     /// must stay until then.
-    package func announce(_ input: UnsafeRawBufferPointer, _ session: Session) {
+    package func announce(_ input: UnsafeRawBufferPointer, in database: [UInt8]) {
         guard let frame = Self.lookAhead.plainFrame(input), frame.byteCount == input.count, let names = KeyNames(frame) else {
             return
         }
-        note(names, session)
+        note(names, database)
     }
 
     package func prefetchAnnounced() { worker.prefetch() }
@@ -38,12 +39,12 @@ extension Executor {
     private static let lookAhead = FrameParser()
 
     @inline(__always)
-    private func note(_ names: KeyNames, _ session: Session) {
+    private func note(_ names: KeyNames, _ database: [UInt8]) {
         let id: UInt32?
-        if session.database.isEmpty {
+        if database.isEmpty {
             id = worker.lastCollectionID(database: Bytes(start: nil, count: 0), name: names.collection)
         } else {
-            id = session.database.span.withUnsafeBytes { worker.lastCollectionID(database: $0, name: names.collection) }
+            id = database.span.withUnsafeBytes { worker.lastCollectionID(database: $0, name: names.collection) }
         }
         if let id { worker.willRead(id, key: names.key) }
     }

@@ -47,6 +47,12 @@ package struct AnswerQueue: ~Copyable {
     /// The newest position that an answer waits for, 0 when none does.
     package var heldLSN: LSN { isHeld ? marks[marks.count - 1].lsn : 0 }
 
+    /// Whether the very first answer waits for a position above `acknowledged`, and none for other nodes: then nothing can be done
+    /// before the log has moved further.
+    package func isBlocked(at acknowledged: LSN) -> Bool {
+        isHeld && concernCount == 0 && marks[firstMark].offset == start && marks[firstMark].lsn > acknowledged
+    }
+
     /// The answer that begins at `byteOffset` in `bytes` waits until `lsn` is acknowledged. Then the latency of its request is
     /// recorded as `latencyClass`; nil: more answers to the request follow, and it is recorded with the last one.
     package mutating func hold(from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?) {
@@ -133,7 +139,7 @@ package struct AnswerQueue: ~Copyable {
             firstMark += 1
         }
         if firstMark == marks.count {
-            marks.removeAll(keepingCapacity: marks.capacity <= 64)
+            if marks.capacity > 64 { marks = [] } else { marks.removeLast(firstMark) }
             firstMark = 0
             return bytes.byteCount
         }

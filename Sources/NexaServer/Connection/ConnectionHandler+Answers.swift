@@ -113,7 +113,7 @@ extension ConnectionHandler {
 
     /// Hands the acknowledged prefix of the answers to the socket, as far as the client takes them.
     func flush() {
-        guard let outlet, !isFlushing else { return }
+        guard machine.answers.byteCount > 0 || machine.answers.isHeld, !isFlushing, let outlet else { return }
         isFlushing = true
         defer { isFlushing = false }
         var acknowledged: LSN
@@ -185,6 +185,9 @@ extension ConnectionHandler {
         loop.metrics.add(sentByteCount, to: .bytesSent)
         loop.metrics.add(to: .flushes)
     }
+
+    /// The connection has nothing to do until the log is acknowledged beyond this position.
+    func isBlocked(at acknowledged: LSN) -> Bool { machine.phase != .closed && machine.answers.isBlocked(at: acknowledged) }
 
     /// The log moved, or failed.
     func logMoved() {

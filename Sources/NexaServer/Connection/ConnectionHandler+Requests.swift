@@ -77,7 +77,7 @@ extension ConnectionHandler {
         missingByteCount = 0
         loop: while true {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
-            if offset >= prefetched { prefetched = offset + executor.prefetch(rest, session) }
+            if offset >= prefetched, !rest.isEmpty { prefetched = offset + executor.prefetch(rest, in: session.database) }
             switch machine.decide(rest) {
             case .execute(let frame), .control(let frame):
                 execute(frame, on: executor, into: output)

@@ -234,7 +234,11 @@ final class LoopContext {
         var released = spare
         spare = []
         swap(&released, &waiting)
-        for connection in released { connection.logMoved() }
+        // Under load several groups are on their way, and most connections wait for a later one.
+        let acknowledged = node.logHasFailed ? .max : node.engine.acknowledgedLSN
+        for connection in released {
+            if connection.isBlocked(at: acknowledged) { waiting.append(connection) } else { connection.logMoved() }
+        }
         released.removeAll(keepingCapacity: true)
         spare = released
         if isIdle { port.endWaiting() }

@@ -104,7 +104,7 @@ final class SocketConnection: PolledDescriptor {
     /// Announces the document that the input will look up, if that is a single request. Several requests are prefetched by
     /// `serveNext`.
     func announceRequest() {
-        if let input, handler.inbound == nil { handler.loop.executor.announce(input, handler.session) }
+        if let input, handler.inbound == nil { handler.loop.executor.announce(input, in: handler.session.database) }
     }
 
     /// After `announceRequest` of some connections of the loop.

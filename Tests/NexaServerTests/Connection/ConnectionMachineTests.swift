@@ -197,6 +197,17 @@ private func script(_ machine: borrowing ConnectionMachine, _ input: [UInt8]) ->
         #expect(queue.isHeld == false)
     }
 
+    @Test func aQueueIsBlockedOnlyWhileNoByteMayLeave() {
+        var queue = AnswerQueue()
+        #expect(queue.isBlocked(at: 0) == false)
+        queue.bytes.append([1, 1, 1, 2, 2])
+        queue.hold(from: 3, until: 7, arrival: 1, .write)
+        #expect(queue.isBlocked(at: 6) == false)
+        queue.consume(3)
+        #expect(queue.isBlocked(at: 6) == true)
+        #expect(queue.isBlocked(at: 7) == false)
+    }
+
     @Test func writesOfOneBurstLeaveTogether() {
         var queue = AnswerQueue()
         for index in 0..<4 {
