@@ -9,11 +9,9 @@ bool nexa_skiplist_prefetch_entry(const nexa_skiplist *list, uint64_t hash) {
         uint64_t slot = atomic_load_explicit(&list->slots[at & list->slot_mask], memory_order_relaxed);
         if (slot == 0) return false;
         if (slot >> 32 != hash >> 32) continue;
-        /* A small document with its key lies in two lines or three. */
+        /* A document of 100 bytes with its key and timestamps lies in five lines. */
         const uint8_t *entry = (const uint8_t *)node_at(list, (uint32_t)slot);
-        __builtin_prefetch(entry);
-        __builtin_prefetch(entry + 64);
-        __builtin_prefetch(entry + 128);
+        for (int line = 0; line < 5; line++) __builtin_prefetch(entry + 64 * line);
         return true;
     }
     return true;

@@ -55,20 +55,37 @@ struct FieldWalk {
         entryStart = position
         let tag = base.load(fromByteOffset: position, as: UInt8.self)
         if tag & 0xE0 == 0xA0 {
-            nameStart = position + 1
+            nameStart = position &+ 1
             nameCount = Int(tag & 0x1F)
         } else if !readLongName(tag) {
             return false
         }
-        valueStart = nameStart + nameCount
+        valueStart = nameStart &+ nameCount
         guard valueStart < byteCount else { return false }
-        let valueByteCount = nexa_mp_skip(base + valueStart, byteCount - valueStart)
+        let valueByteCount = Self.byteCount(ofValueAt: base + valueStart, within: byteCount &- valueStart)
         guard valueByteCount > 0 else { return false }
-        position = valueStart + valueByteCount
-        remaining -= 1
+        position = valueStart &+ valueByteCount
+        remaining &-= 1
         return true
     }
 
+    /// 0: the value is malformed, or longer than `left`, which is at least 1. Short texts and small numbers need no call.
+    @inline(__always)
+    private static func byteCount(ofValueAt value: UnsafeRawPointer, within left: Int) -> Int {
+        let tag = value.load(as: UInt8.self)
+        if tag < 0x80 { return 1 }
+        guard tag & 0xE0 == 0xA0 else { return nexa_mp_skip(value, left) }
+        return Int(tag & 0x1F) < left ? 1 &+ Int(tag & 0x1F) : 0
+    }
+
+    /// Steps over `count` entries that have `byteCount` bytes together. The caller has checked that they are there.
+    @inline(__always)
+    mutating func skip(_ count: Int, byteCount: Int) {
+        position += byteCount
+        remaining -= count
+    }
+
+    @inline(__always)
     private mutating func readLongName(_ tag: UInt8) -> Bool {
         let left = byteCount - position
         switch tag {

@@ -9,26 +9,39 @@ import NexaWire
 ///
 /// They always come first and in this order, so that an update finds them without a search.
 struct StoredLayout {
-    static let timestampFieldByteCount = 12 + 1 + TimestampFormatter.byteCount
+    static var timestampFieldByteCount: Int { 12 + 1 + TimestampFormatter.byteCount }
 
+    /// A walk that stands before the first of the user's entries.
+    let userFields: FieldWalk
     /// Entries of the map, the server's own included.
-    let fieldCount: Int
-    /// Offset of the 26 bytes of `_created_at` in the document.
-    let createdAtOffset: Int
-    /// Offset of the 26 bytes of `_updated_at`.
-    var updatedAtOffset: Int { createdAtOffset + Self.timestampFieldByteCount }
+    var fieldCount: Int { userFields.fieldCount }
     /// Offset of the first of the user's entries.
-    let userFieldsStart: Int
+    var userFieldsStart: Int { userFields.position }
+    /// Offset of the 26 bytes of `_created_at` in the document.
+    var createdAtOffset: Int { updatedAtOffset - Self.timestampFieldByteCount }
+    /// Offset of the 26 bytes of `_updated_at`.
+    var updatedAtOffset: Int { userFieldsStart - TimestampFormatter.byteCount }
 
     /// Finds the parts of a stored document; nil if it is not laid out as drawn: damage.
+    @inline(__always)
     init?(_ document: UnsafeRawBufferPointer) {
-        guard var walk = FieldWalk(document), walk.fieldCount >= 3 else { return nil }
-        guard walk.next(), walk.isNamed("_id") else { return nil }
-        guard walk.next(), walk.isNamed("_created_at"), walk.value.count == 1 + TimestampFormatter.byteCount else { return nil }
-        createdAtOffset = walk.valueStart + 1
-        guard walk.next(), walk.isNamed("_updated_at"), walk.value.count == 1 + TimestampFormatter.byteCount else { return nil }
-        fieldCount = walk.fieldCount
-        userFieldsStart = walk.position
+        guard var walk = FieldWalk(document), walk.fieldCount >= 3, walk.next(), walk.isNamed("_id"),
+            document.count - walk.position >= 2 * Self.timestampFieldByteCount
+        else { return nil }
+        let timestamps = document.baseAddress! + walk.position
+        guard Self.isTimestamp(named: "_created_at", at: timestamps),
+            Self.isTimestamp(named: "_updated_at", at: timestamps + Self.timestampFieldByteCount)
+        else { return nil }
+        walk.skip(2, byteCount: 2 * Self.timestampFieldByteCount)
+        userFields = walk
+    }
+
+    /// Whether the entry is one that `writeName` and `writeTimestamp` have written.
+    @inline(__always)
+    private static func isTimestamp(named name: StaticString, at entry: UnsafeRawPointer) -> Bool {
+        let count = name.utf8CodeUnitCount
+        return entry.load(as: UInt8.self) == 0xA0 | UInt8(count) && compareBytes(entry + 1, name.utf8Start, count) == 0
+            && entry.load(fromByteOffset: 1 + count, as: UInt8.self) == 0xA0 | UInt8(TimestampFormatter.byteCount)
     }
 
     static func damage(_ document: DocumentView) -> DocumentError {

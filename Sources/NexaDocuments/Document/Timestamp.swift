@@ -11,7 +11,7 @@ package struct TimestampFormatter {
     package static let byteCount = 26
 
     private var second = Int64.min
-    private var text: InlineArray<26, UInt8> = .init(repeating: 0)
+    private var text: InlineArray<20, UInt8> = .init(repeating: 0)
 
     package init() {}
 
@@ -22,8 +22,17 @@ package struct TimestampFormatter {
         let seconds = remainder < 0 ? quotient - 1 : quotient
         let fraction = remainder < 0 ? remainder + 1_000_000 : remainder
         if seconds != second { format(seconds: seconds) }
-        putDigits(Int(fraction), count: 6, at: 20)
-        for index in 0..<26 { target.storeBytes(of: text[index], toByteOffset: index, as: UInt8.self) }
+        withUnsafeBytes(of: &text) { target.copyMemory(from: $0.baseAddress!, byteCount: 20) }
+        let digits = UInt32(truncatingIfNeeded: fraction)
+        Self.putPair(digits / 10_000, to: target + 20)
+        Self.putPair(digits / 100 % 100, to: target + 22)
+        Self.putPair(digits % 100, to: target + 24)
+    }
+
+    /// Writes a number below 100 as two digits.
+    @inline(__always)
+    private static func putPair(_ number: UInt32, to target: UnsafeMutableRawPointer) {
+        target.storeBytes(of: UInt16(truncatingIfNeeded: 0x3030 | (number / 10) << 8 | number % 10).bigEndian, as: UInt16.self)
     }
 
     private mutating func format(seconds: Int64) {

@@ -43,7 +43,7 @@ struct UpdateFields {
         _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer = .none
     ) throws(DocumentError) {
         fields.removeAll(keepingCapacity: true)
-        slots.removeAll(keepingCapacity: true)
+        if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none
         setsOwnID = false
         usesOperators = false
@@ -101,12 +101,17 @@ struct UpdateFields {
         if !listedOperators.isEmpty { sums.removeAll() }
         splice.begin()
         note.removeAll(keepingCapacity: true)
-        guard var walk = FieldWalk(document.bytes), walk.next(), walk.next(), walk.next() else {
-            throw StoredLayout.damage(document)
-        }
+        guard var walk = StoredLayout(document.bytes)?.userFields else { throw StoredLayout.damage(document) }
         var place = 0
+        /// The stored fields that stay and are not in the splice yet: where they begin, and the place of the first.
+        var kept = (start: walk.position, place: 0)
+        func appendKept(upTo end: Int) {
+            splice.append(UnsafeRawBufferPointer(rebasing: document.bytes[kept.start..<end]), fieldCount: place - kept.place)
+        }
         while walk.next() {
             if let index = find(walk.name) {
+                appendKept(upTo: walk.entryStart)
+                kept = (walk.position, place + 1)
                 fields[index].isUsed = true
                 if fields[index].increment.isEmpty {
                     splice.append(fields[index].entry, fieldCount: 1)
@@ -116,12 +121,11 @@ struct UpdateFields {
                     return try program.apply(to: document, isNew: false, at: microseconds, splice: &splice, note: &note)
                 }
                 ChangeNote.mark(place, in: &note)
-            } else {
-                splice.append(walk.entry, fieldCount: 1)
             }
             place += 1
         }
         guard walk.isWhole else { throw StoredLayout.damage(document) }
+        appendKept(upTo: walk.position)
         for index in fields.indices where !fields[index].isUsed {
             if fields[index].increment.isEmpty {
                 splice.append(fields[index].entry, fieldCount: 1)

@@ -34,7 +34,7 @@ package enum Varint {
     }
 
     /// The value at `position`, which moves behind it; nil, with `position` unmoved, when the bytes are not a valid value.
-    @inlinable
+    @inlinable @inline(__always)
     package static func decode(_ bytes: UnsafeRawBufferPointer, at position: inout Int) -> UInt64? {
         var index = position
         guard index < bytes.count else { return nil }

@@ -28,6 +28,7 @@ package struct BatchCursor {
     package init(_ payload: UnsafeRawBufferPointer) { bytes = payload }
 
     /// The next operation, nil at the end.
+    @inline(__always)
     package mutating func next() throws(MalformedBatch) -> BatchOperation? {
         guard position < bytes.count else { return nil }
         let start = position
@@ -52,11 +53,12 @@ package struct BatchCursor {
     /// Whether an operation follows.
     package var isAtEnd: Bool { position >= bytes.count }
 
+    @inline(__always)
     private mutating func slice() -> UnsafeRawBufferPointer? {
         guard let length = Varint.decode(bytes, at: &position), length <= UInt64(bytes.count - position) else { return nil }
         let start = position
         position += Int(length)
-        return UnsafeRawBufferPointer(rebasing: bytes[start..<position])
+        return UnsafeRawBufferPointer(start: bytes.baseAddress! + start, count: Int(length))
     }
 }
 

@@ -39,7 +39,7 @@ extension CommitPipeline {
             if let refusal = state.pointee.refusal { throw refusal }
             guard ring.hasRoom(for: state.pointee.nextLSN + LSN(recordCount) - 1) else { return .ring }
             guard state.pointee.buffers.prepare(recordByteCount) else { return .logBuffer }
-            if state.pointee.active.hasRoom(for: tableByteCount),
+            if Unmanaged.passUnretained(state.pointee.active)._withUnsafeGuaranteedRef({ $0.hasRoom(for: tableByteCount) }),
                 state.pointee.activeRangeDeletes + rangeDeletes <= CommitPipeline.rangeDeleteCountMax
             {
                 return nil

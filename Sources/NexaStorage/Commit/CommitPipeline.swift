@@ -129,8 +129,9 @@ final class CommitPipeline: Sendable {
         state.pointee.batchCount += 1
         state.pointee.operationCount += UInt64(batch.count)
         state.pointee.batchByteCount += UInt64(batch.byteCount)
-        let slot = state.pointee.active
-        slot.promise(tableByteCount)
+        // No references are counted: a memtable stays until its batches are applied, a log buffer until its records are filled.
+        let slot = Unmanaged.passUnretained(state.pointee.active)
+        slot._withUnsafeGuaranteedRef { $0.promise(tableByteCount) }
         let (buffer, place) = state.pointee.buffers.reserve(recordByteCount, lsn: lsn, needsSync: durability == .disk)
         positions.noteReserved(lsn)
         gate.unlock()
@@ -139,16 +140,18 @@ final class CommitPipeline: Sendable {
         RecordHeader.fill(
             place, type: type, codec: record.codec, lsn: lsn, epoch: epoch, operationCount: UInt32(batch.count),
             storedByteCount: record.stored.count, rawByteCount: batch.byteCount, payloadHash: record.hash)
-        buffer.markFilled(recordByteCount)
-        Self.apply(batch.bytes, to: slot.table, lsn: lsn)
-        slot.settle(tableByteCount)
+        buffer._withUnsafeGuaranteedRef { $0.markFilled(recordByteCount) }
+        slot._withUnsafeGuaranteedRef { slot in
+            Self.apply(batch.bytes, to: slot.table, lsn: lsn)
+            slot.settle(tableByteCount)
+        }
         ring.publish(lsn)
         return lsn
     }
 
     /// Inserts every operation; the space was reserved, so it is there.
     static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
-        var counter = BatchCounter(table.tally)
+        var counter = BatchCounter()
         var cursor = BatchCursor(payload)
         while let operation = try! cursor.next() {
             let inserted =
@@ -156,9 +159,9 @@ final class CommitPipeline: Sendable {
                 ? table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
                 : table.insert(kind: operation.kind, key: operation.key, value: operation.value, lsn: lsn)
             precondition(inserted, "a memtable refused an entry whose space was reserved")
-            counter.take(operation)
+            if let tally = table.tally { counter.take(operation, tally) }
         }
-        counter.finish(lsn)
+        if let tally = table.tally { counter.finish(lsn, tally) }
     }
 
     /// Range deletes of one memtable, at most: after each new one a reader cuts all of them into fragments.

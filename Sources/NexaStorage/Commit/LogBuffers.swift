@@ -85,15 +85,15 @@ package struct LogBuffers {
         return true
     }
 
-    /// The place of the next record; `prepare` has returned true.
+    /// The place of the next record; `prepare` has returned true. The buffer stays until the record is marked filled.
     package mutating func reserve(
         _ byteCount: Int, lsn: LSN, needsSync: Bool
-    ) -> (buffer: LogBuffer, place: UnsafeMutableRawPointer) {
+    ) -> (buffer: Unmanaged<LogBuffer>, place: UnsafeMutableRawPointer) {
         let place = active.memory + active.reserved
         active.reserved += byteCount
         active.lastLSN = lsn
         if needsSync { active.needsSync = true }
-        return (active, place)
+        return (.passUnretained(active), place)
     }
 
     /// Everything reserved so far, oldest first (a sealed buffer may be empty); committers go on in the other buffer. When

@@ -162,6 +162,8 @@ final class LogRole: Sendable {
         guard !isPoisoned.load(ordering: .acquiring) else { return }
         pipeline.gate.withLock { pipeline.state.pointee.buffers.take(into: &confined.pointee.taken) }
         guard !confined.pointee.taken.isEmpty || (synced && confined.pointee.unsyncedSince != nil) else { return }
+        // All of them first: after a failed write they are freed, and no committer may still copy into one then.
+        for buffer in confined.pointee.taken { buffer.waitUntilFilled() }
         let start = MonotonicClock.nanoseconds()
         let succeeded = attempt { writer throws(StorageError) in try writeTaken(writer, synced: synced, now: start) }
         nanoseconds.add(MonotonicClock.nanoseconds() &- start, ordering: .relaxed)
@@ -181,7 +183,6 @@ final class LogRole: Sendable {
         var needsSync = synced
         writer.witnessMax = positions.shown
         for buffer in confined.pointee.taken where !buffer.isEmpty {
-            buffer.waitUntilFilled()
             try writer.append(buffer.records, durable: positions.durable)
             byteCount.add(UInt64(buffer.records.count), ordering: .relaxed)
             last = buffer.lastLSN

@@ -38,42 +38,32 @@ struct CountChange: Equatable, Sendable {
 /// Counts the operations of one batch on their way into a memtable. Each run of operations on one prefix is noted as one change,
 /// so that no reader counts half of a batch that fills one collection.
 struct BatchCounter {
-    private let tally: EntryTally?
-    private let replacingBits: UInt8
-    private let isCounted: (@Sendable (UnsafeRawBufferPointer) -> Bool)?
     private var prefix: UInt32 = 0
     private var change = CountChange()
     private var isOneChange = true
 
-    /// Counts nothing without a tally.
-    init(_ tally: EntryTally?) {
-        self.tally = tally
-        replacingBits = tally?.counting.replacingBits ?? 0
-        isCounted = tally?.counting.isCounted
-    }
-
+    /// The tally is passed with each call, because a property would count a reference for each batch.
     @inline(__always)
-    mutating func take(_ operation: BatchOperation) {
-        guard tally != nil, let prefix = EntryCounting.prefix(of: operation.key), prefix != 0 else { return }
+    mutating func take(_ operation: BatchOperation, _ tally: EntryTally) {
+        guard let prefix = EntryCounting.prefix(of: operation.key), prefix != 0 else { return }
         if prefix != self.prefix {
             if self.prefix != 0 {
-                tally?.note(change, under: self.prefix)
+                tally.note(change, under: self.prefix)
                 isOneChange = false
             }
             self.prefix = prefix
             change = CountChange()
         }
         switch operation.kind {
-        case .put: if operation.value.isEmpty || operation.value[0] & replacingBits == 0 { change.count += 1 }
-        case .delete: if isCounted?(operation.key) ?? true { change.count -= 1 }
+        case .put: if operation.value.isEmpty || operation.value[0] & tally.counting.replacingBits == 0 { change.count += 1 }
+        case .delete: if tally.counting.isCounted(operation.key) { change.count -= 1 }
         case .rangeDelete: if Self.isWhole(operation) { change = CountChange(replaces: true) }
         }
     }
 
     /// After the last operation of the batch with this LSN.
-    func finish(_ lsn: LSN) {
-        guard let tally else { return }
-        if prefix != 0 { tally.note(change, under: prefix) }
+    func finish(_ lsn: LSN, _ tally: EntryTally) {
+        if change != CountChange() { tally.note(change, under: prefix) }
         tally.recent.note(isOneChange && !change.replaces ? (prefix, change.count) : nil, at: lsn)
     }
 

@@ -51,8 +51,7 @@ package final class Reader {
     ) throws(StorageError) -> StoredValue? {
         refresh()
         let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
-        // No reference is counted: the property `view` keeps the object, and only this thread changes that property.
-        switch Unmanaged.passUnretained(view)._withUnsafeGuaranteedRef({ $0.find(key, hash: hash, at: lsn) }) {
+        switch withView({ $0.find(key, hash: hash, at: lsn) }) {
         case .value(let bytes, let lsn): return StoredValue(bytes: bytes, lsn: lsn)
         case .deleted: return nil
         case .absent:
@@ -64,7 +63,7 @@ package final class Reader {
     /// then overlap with what the caller does meanwhile.
     package func prefetch(hash: UInt64) {
         refresh()
-        view.prefetch(hash: hash)
+        withView { $0.prefetch(hash: hash) }
     }
 
     /// The same for a key that is probably in a table.
@@ -76,8 +75,7 @@ package final class Reader {
     /// The second step, for `get`s of many keys: prefetches the entry, some 100 ns after `prefetch` and some 100 ns before `get`.
     /// False: no memtable has the key, but a table may.
     package func prefetchEntry(hash: UInt64) -> Bool {
-        for table in view.tables where table._withUnsafeGuaranteedRef({ $0.prefetchEntry(hash: hash) }) { return true }
-        return false
+        withView { $0.prefetchEntry(hash: hash) }
     }
 
     /// For a key that no memtable has: prefetches the place of its block. `ExpectedBlock.prefetch` then prefetches the block,
@@ -115,6 +113,12 @@ package final class Reader {
         pin.pointee.release()
         view = engine.emptyView
         generation = 0
+    }
+
+    /// Counts no reference: the property `view` keeps the object, and only this thread changes that property.
+    @inline(__always)
+    private func withView<Result>(_ body: (View) -> Result) -> Result {
+        Unmanaged.passUnretained(view)._withUnsafeGuaranteedRef(body)
     }
 
     @inline(__always)

@@ -8,6 +8,12 @@ extension View {
         for slot in version.bounds.level(0) { slot.table._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
     }
 
+    /// Prefetches the key's entry in the newest memtable that has one; false: none has.
+    func prefetchEntry(hash: UInt64) -> Bool {
+        for table in tables where table._withUnsafeGuaranteedRef({ $0.prefetchEntry(hash: hash) }) { return true }
+        return false
+    }
+
     /// The newest version of `key`, whose `filterHash` is `hash`, at or below `lsn` in the memtables; when it is absent, the
     /// tables of `version` may have one.
     @inline(__always)

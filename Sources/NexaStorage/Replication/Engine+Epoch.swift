@@ -69,7 +69,7 @@ extension CommitPipeline {
         positions.noteReserved(lsn)
         gate.unlock()
         record.fill(place, lsn: lsn, epoch: epoch)
-        buffer.markFilled(recordByteCount)
+        buffer.takeUnretainedValue().markFilled(recordByteCount)
         ring.publish(lsn)
         return lsn
     }

@@ -133,7 +133,7 @@ extension CommitPipeline {
             record.copy(to: target)
             target += record.header.recordByteCount
         }
-        buffer.markFilled(chunk.recordByteCount)
+        buffer.takeUnretainedValue().markFilled(chunk.recordByteCount)
         for (record, payload) in zip(records, input.payloads) where record.header.type != .epochStart {
             Self.apply(payload, to: slot.table, lsn: record.header.lsn)
             if record.header.type == .ddl { catalogObservers.notify(record.header.lsn, payload) }
