@@ -1,4 +1,4 @@
-"""The plain dialect: what the original plan promises its users, and what our own clients negotiate on top of it."""
+"""The plain dialect: what it promises every client, and what our own clients negotiate on top of it."""
 import math
 import struct
 import threading
