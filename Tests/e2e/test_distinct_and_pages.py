@@ -1,4 +1,6 @@
 """DISTINCT, and pages that go on where one ended: over the protocol in both dialects, HTTP, the shell, and on a follower."""
+import json
+
 import msgpack
 import pytest
 from test_http import Http
@@ -152,6 +154,15 @@ def test_distinct_over_http_and_in_the_shell(node, name):
     assert api("POST", f"/collections/{name}/distinct", {})[0] == 400
     ran = tool("shell", "--port", str(node.port), "--mode", "json", "-e", f'db.{name}.distinct("city", {{age: {{$lt: 30}}}})')
     assert ran.returncode == 0 and ran.stdout == '["Bern", "Oslo", "Rome"]\n', ran
+
+
+def test_the_shell_shows_a_page_with_its_token(node, name):
+    with node.wire() as link:
+        fill(link, name)
+    ran = tool("shell", "--port", str(node.port), "-e", f'QUERY {{collection: "{name}", page: true, limit: 2}}')
+    assert ran.returncode == 0, ran.stderr
+    page = json.loads(ran.stdout)
+    assert [each["_id"] for each in page["documents"]] == ["a", "b"] and page["next"]
 
 
 def test_followers_answer_both(cluster):

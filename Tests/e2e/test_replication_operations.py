@@ -112,7 +112,11 @@ def test_verify_names_the_collection_that_differs(tmp_path, make_node):
         assert last.startswith("NOT EQUAL") and "default.changed" in last and "default.more" in last and "default.same" in last
         assert "DIFFERS (21)" in answer.stdout and "(catalog)" not in last
         # A node alone, and one that is not there.
-        assert verify(left, left).returncode == 0
+        with left.wire() as link:
+            create(link, "single", "only")
+        alone = verify(left, left)
+        assert alone.returncode == 0
+        assert next(line for line in alone.stdout.splitlines() if "default.single" in line).split()[2] != "0"
         right.kill()
         assert verify(left, right).returncode == 5
     finally:

@@ -464,6 +464,11 @@ def test_the_password_is_asked_for_and_not_shown(make_node, tmp_path):
     assert "root" in one.run("show users", prompt="shop> ")
     assert "s3cret" not in one.raw
     assert one.close() == 0
+    users = Terminal.of("user", "list", "--port", str(node.port), "--user", "root", term="dumb")
+    users.read_until("Password for root: ")
+    users.type("s3cret pass\r")
+    users.read_until("root +admin")
+    users.child.close()
     wrong = Terminal(node.port, f"nexadb://root@127.0.0.1:{node.port}/shop", term="dumb")
     wrong.read_until("Password for root: ")
     wrong.type("guess\r")

@@ -63,7 +63,7 @@ struct ClusterVerify: ParsableCommand {
                 [row.identity.text, row.hashes[0].map { Console.grouped($0.entryCount) } ?? "-"]
                     + row.hashes.map { hash in
                         guard let hash else { return "missing" }
-                        if hash == row.hashes[0] { return String(hash.sum ^ hash.exclusiveOr, radix: 16) }
+                        if hash == row.hashes[0] { return String(hash.sum, radix: 16) }
                         return "DIFFERS (\(Console.grouped(hash.entryCount)))"
                     })
         }

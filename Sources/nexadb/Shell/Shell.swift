@@ -47,7 +47,8 @@ struct Shell: ParsableCommand {
         try ToolExit.guarded {
             let (address, files) = try addressAndFiles()
             let isPrompted = commands.isEmpty && files.isEmpty && Console.isInputTerminal
-            let target = try loggedIn(ShellTarget(address: address, node))
+            var target = try ShellTarget(address: address, node)
+            target.options = target.options.askingForPassword()
             for warning in target.warnings { Console.note("note: " + warning) }
             let connection = try ShellConnection(target)
             var session = ShellSession(
@@ -73,14 +74,6 @@ struct Shell: ParsableCommand {
         let addresses = words.filter { $0.hasPrefix("nexadb://") || $0.hasPrefix("nexadbs://") }
         guard addresses.count <= 1 else { throw ValidationError("more than one address") }
         return (addresses.first, words.filter { !addresses.contains($0) })
-    }
-
-    /// Asks for the password if a user was given without one and the input is a terminal.
-    private func loggedIn(_ target: ShellTarget) throws -> ShellTarget {
-        guard let user = target.options.username, target.options.password == nil, Console.isInputTerminal else { return target }
-        var target = target
-        target.options.password = Console.readSecret("Password for \(user): ").flatMap { $0.isEmpty ? nil : $0 }
-        return target
     }
 
     private func greet(_ connection: ClientConnection) {

@@ -117,7 +117,9 @@ struct ShellSession {
     }
 
     private func runRaw(_ type: MessageType, _ payload: MessagePackValue) throws -> Int {
-        if type == .query || type == .aggregate { return try query(payload, type: type) }
+        // A page that is no stream comes as one map, with the token of the next page.
+        let isPage = ![.null, false].contains(payload["page"] ?? .null) && payload["stream"] != true
+        if type == .aggregate || (type == .query && !isPage) { return try query(payload, type: type) }
         let reply = try connection.request(type, payload)
         if reply.type != .success { Console.note(reply.type.name) }
         return try show(reply.payload)

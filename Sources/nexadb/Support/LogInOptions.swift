@@ -61,3 +61,13 @@ struct LogInOptions: ParsableArguments {
         }
     }
 }
+
+extension ClientConnection.Options {
+    /// Asks for the password if a user was given without one and the input is a terminal.
+    func askingForPassword() -> Self {
+        guard let username, password == nil, Console.isInputTerminal else { return self }
+        var options = self
+        options.password = Console.readSecret("Password for \(username): ").flatMap { $0.isEmpty ? nil : $0 }
+        return options
+    }
+}

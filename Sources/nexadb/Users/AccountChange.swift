@@ -18,7 +18,7 @@ enum AccountChange {
     }
 
     func send(to node: NodeOptions) throws -> Outcome {
-        let connection = try ClientConnection.open(node.endpoint(), node.clientOptions(name: "nexadb-user"))
+        let connection = try node.connectForAccounts()
         let answer = try connection.request(type, payload).payload
         return Outcome(message: answer["message"]?.stringValue ?? "done", apiKey: answer["api_key"]?.stringValue)
     }

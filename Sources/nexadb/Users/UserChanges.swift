@@ -83,7 +83,7 @@ struct UserList: ParsableCommand {
 
     func run() throws {
         try ToolExit.guarded {
-            let connection = try ClientConnection.open(node.endpoint(), node.clientOptions(name: "nexadb-user"))
+            let connection = try node.connectForAccounts()
             let answer = try connection.request(.listUsers).payload
             if json { return Console.say(JSONText.write(answer)) }
             for user in answer["users"]?.mapValue ?? [] {

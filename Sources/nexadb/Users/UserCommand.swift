@@ -1,4 +1,5 @@
 import ArgumentParser
+import NexaBlockingClient
 import NexaDocuments
 import NexaServer
 
@@ -41,6 +42,12 @@ struct UserPlace: ParsableArguments {
             Console.complain("\(error)")
             throw ToolExit.failed
         }
+    }
+}
+
+extension NodeOptions {
+    func connectForAccounts() throws -> ClientConnection {
+        try ClientConnection.open(endpoint(), clientOptions(name: "nexadb-user").askingForPassword())
     }
 }
 
