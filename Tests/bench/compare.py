@@ -122,13 +122,14 @@ class Comparison:
         """Every cell on each server in turn; another one is first in each run."""
         mix, _ = grid.MIXES[piece.part]
         with self.servers(*grid.NAMES) as servers:
-            loaded = set()
+            space = ["--mix", mix, "--records", str(self.options.records), "--document-bytes", str(piece.document_bytes)]
+            if mix != "create":
+                # Apart from the first cell, so that the flush of what was loaded does not fall into it.
+                for peer in servers:
+                    subprocess.run([self.options.generator, "bench", *peer.bench_arguments(), *space, "--load-only"], check=True, capture_output=True)
             for connections, depth in self.options.cells:
                 for peer in grid.in_turn(servers, piece.run):
-                    result = self.measure(
-                        servers, peer, piece.part, "--mix", mix, "-c", str(connections), "-d", str(depth), "--records", str(self.options.records),
-                        "--document-bytes", str(piece.document_bytes), *(["--no-load"] if peer in loaded else []))
-                    loaded.add(peer)
+                    result = self.measure(servers, peer, piece.part, *space, "-c", str(connections), "-d", str(depth), "--no-load")
                     print(f"  run {piece.run + 1}  {piece.part:8} {grid.size_name(piece.document_bytes):>6} {connections:4} x {depth:<3} {peer.name:8} "
                           f"{thousands(result['requests_per_second']):>9}/s", file=sys.stderr)
             if piece.part == "reads":
