@@ -151,6 +151,7 @@ final class CommitPipeline: Sendable {
 
     /// Inserts every operation; the space was reserved, so it is there.
     static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
+        let tally = table.tally
         var counter = BatchCounter()
         var cursor = BatchCursor(payload)
         while let operation = try! cursor.next() {
@@ -159,9 +160,9 @@ final class CommitPipeline: Sendable {
                 ? table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
                 : table.insert(kind: operation.kind, key: operation.key, value: operation.value, lsn: lsn)
             precondition(inserted, "a memtable refused an entry whose space was reserved")
-            if let tally = table.tally { counter.take(operation, tally) }
+            if let tally { counter.take(operation, tally) }
         }
-        if let tally = table.tally { counter.finish(lsn, tally) }
+        if let tally { counter.finish(lsn, tally) }
     }
 
     /// Range deletes of one memtable, at most: after each new one a reader cuts all of them into fragments.

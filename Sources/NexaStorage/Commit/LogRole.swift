@@ -9,8 +9,16 @@ import Synchronization
 
 /// Writes groups of records.
 final class LogRole: Sendable {
+    enum Holder: UInt8, AtomicRepresentable {
+        case nobody
+        /// A thread in `Engine.flushLogInline`: it looks for newer records when it is done.
+        case committer
+        /// The log thread, or a thread that needs the role for something else: it does not look.
+        case other
+    }
+
     private let pipeline: CommitPipeline
-    private let isHeld = Atomic<Bool>(false)
+    private let holder = Atomic<Holder>(.nobody)
     private let isPoisoned = Atomic<Bool>(false)
     /// See `Engine.lacksRoom`.
     let lacksRoom = Atomic<Bool>(false)
@@ -56,13 +64,13 @@ final class LogRole: Sendable {
     /// Records are reserved and not written yet, and the log has not failed.
     var hasWork: Bool { !isPoisoned.load(ordering: .acquiring) && pipeline.positions.hasPending }
 
-    /// Writes one group on this thread if the role is free. False when another thread has it: that one checks for more to write
-    /// after it has released the role.
-    func runInline() -> Bool {
-        guard tryTake() else { return false }
+    /// Writes one group on this thread if the role is free. Answers who had the role: `nobody` if the group was written.
+    func runInline(as caller: Holder) -> Holder {
+        let found = tryTake(as: caller)
+        guard found == .nobody else { return found }
         runGroup(synced: false)
         release()
-        return true
+        return .nobody
     }
 
     /// Writes everything pending and syncs it, whatever durability it was committed with. Waits for the role.
@@ -127,8 +135,11 @@ final class LogRole: Sendable {
 
     // MARK: - Taking the role
 
-    private func tryTake() -> Bool {
-        isHeld.compareExchange(expected: false, desired: true, ordering: .sequentiallyConsistent).exchanged
+    private func tryTake() -> Bool { tryTake(as: .other) == .nobody }
+
+    /// Answers who had the role.
+    private func tryTake(as caller: Holder) -> Holder {
+        holder.compareExchange(expected: .nobody, desired: caller, ordering: .sequentiallyConsistent).original
     }
 
     /// Waits until the role is free, which may take as long as a sync: for the few callers that cannot do without it.
@@ -136,10 +147,10 @@ final class LogRole: Sendable {
         while !tryTake() { waitForRole() }
     }
 
-    /// Sequentially consistent, as `tryTake` is: when a committer has found the role taken, the holder sees its reserved record
-    /// in the check that follows the release.
+    /// Sequentially consistent, as `tryTake` is: when a committer has found the role taken, another committer that holds it
+    /// sees the reserved record in the check that follows the release.
     private func release() {
-        isHeld.store(false, ordering: .sequentiallyConsistent)
+        holder.store(.nobody, ordering: .sequentiallyConsistent)
         if waiterCount.load(ordering: .sequentiallyConsistent) > 0 { groupBell.withLock { groupBell.broadcast() } }
     }
 
@@ -147,7 +158,7 @@ final class LogRole: Sendable {
     func waitForRole() {
         waiterCount.add(1, ordering: .sequentiallyConsistent)
         groupBell.withLock {
-            if isHeld.load(ordering: .sequentiallyConsistent) { _ = groupBell.wait(nanoseconds: 1_000_000) }
+            if holder.load(ordering: .sequentiallyConsistent) != .nobody { _ = groupBell.wait(nanoseconds: 1_000_000) }
         }
         waiterCount.subtract(1, ordering: .sequentiallyConsistent)
     }

@@ -5,7 +5,8 @@
 // The log thread is asleep while nothing is written. The first commit wakes it. From then on it checks every few milliseconds for
 // records that no event loop has flushed and that were committed before its last check. (Newer ones belong to a group that is
 // still being made, which would need a second sync if a part of it were taken now.) It also syncs what durability `os` left
-// unsynced, writes the MARK of an idle log, and goes back to sleep. So event loops that flush inline never pay for a wake-up.
+// unsynced, writes the MARK when nothing was written between two checks, and goes back to sleep. So event loops that flush inline
+// never pay for a wake-up.
 //
 // While it is awake clients write, and flushes and compactions that are not urgent wait until it sleeps: they would take
 // processor time and disk from those clients, and they cost less in all when they take more at once. When no client writes any
@@ -16,8 +17,7 @@ import Synchronization
 
 /// Threads and their wake-ups.
 final class BackgroundWorkers: Sendable {
-    /// How often an awake log thread checks for work, and after how many checks without a commit it goes to sleep.
-    static let tickNanoseconds: UInt64 = 5_000_000
+    /// After how many checks without a commit (`EngineOptions.logTickMilliseconds`) the log thread goes to sleep.
     static let idleTicks = 10
     /// How often a log thread without commits checks whether clients still read, and after how many checks the deferred work
     /// begins although they do.
@@ -167,6 +167,8 @@ final class BackgroundWorkers: Sendable {
         var quietTicks = 0
         /// The newest LSN at the last check.
         var seen: LSN = 0
+        /// What was written at the last check that found nothing to write.
+        var seenWritten: LSN = 0
         var seenByteCount = 0
         while true {
             let holdsRangeDeletes = quietTicks > Self.idleTicks && engine.holdsRangeDeletes
@@ -191,7 +193,7 @@ final class BackgroundWorkers: Sendable {
                     isLogAsleep.store(false, ordering: .sequentiallyConsistent)
                     quietTicks = 0
                 } else if !logIsCalled && !mustStop {
-                    _ = logBell.wait(nanoseconds: Self.tickNanoseconds)
+                    _ = logBell.wait(nanoseconds: UInt64(engine.options.logTickMilliseconds) * 1_000_000)
                 }
                 defer { logIsCalled = false }
                 return logIsCalled
@@ -202,12 +204,19 @@ final class BackgroundWorkers: Sendable {
                 takesActive.store(true, ordering: .relaxed)
                 wakeFlush()
             }
+            let positions = engine.pipeline.positions
             if engine.log.hasWork {
                 quietTicks = 0
-                let positions = engine.pipeline.positions
                 let end = wasCalled ? positions.reserved : seen
                 seen = positions.reserved
-                while positions.written < end && engine.log.hasWork && engine.log.runInline() {
+                while positions.written < end && engine.log.hasWork && engine.log.runInline(as: .other) == .nobody {
+                    engine.log.syncIfDue(now: MonotonicClock.nanoseconds(), unsyncedLimit: unsyncedLimit)
+                }
+            } else if !wasCalled, positions.written != seenWritten {
+                // Between two groups of a busy log. A MARK would make the next sync write a second page.
+                quietTicks = 0
+                seenWritten = positions.written
+                if positions.durable < seenWritten {
                     engine.log.syncIfDue(now: MonotonicClock.nanoseconds(), unsyncedLimit: unsyncedLimit)
                 }
             } else if !wasCalled {

@@ -6,7 +6,7 @@ extension Engine {
     @discardableResult
     package func stepLog() -> Bool {
         guard log.hasWork else { return false }
-        return log.runInline()
+        return log.runInline(as: .other) == .nobody
     }
 
     /// What the log thread does when no client commits, as if `unsyncedMilliseconds` had passed: syncs what durability `os` left

@@ -159,14 +159,15 @@ package final class Engine: Sendable {
     }
 
     /// When the log role is free, writes and syncs what is pending on this thread, without a thread switch, and returns true.
-    /// Otherwise the holder of the role hands what this thread committed to the log thread when it is done. With `handsOver`
-    /// false the caller promises to call once more, without it, before it does anything else for long.
+    /// Otherwise what this thread committed is written as soon as the holder of the role is done. With `handsOver` false the
+    /// caller promises to call once more, without it, before it does anything else for long.
     @discardableResult
     package func flushLogInline(handsOver: Bool = true) -> Bool {
         guard log.hasWork else { return true }
-        guard log.runInline() else { return false }
-        if handsOver && log.hasWork { background.wakeLog() }
-        return true
+        let holder = log.runInline(as: .committer)
+        // Without a call the log thread would leave the records for two of its ticks.
+        if holder == .other || (holder == .nobody && handsOver && log.hasWork) { background.wakeLog() }
+        return holder == .nobody
     }
 
     /// Blocks until everything committed so far is on disk, whatever durability it was committed with.

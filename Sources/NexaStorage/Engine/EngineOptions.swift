@@ -54,6 +54,8 @@ package struct EngineOptions: Sendable {
     package var batchByteCountMax = 64 << 20
     /// How long records of durability `os` may stay unsynced while nothing else syncs them.
     package var unsyncedMilliseconds = 100
+    /// How often the log thread looks for work that nobody has called it for, while there are writes.
+    package var logTickMilliseconds = 5
     /// How long a writer waits for room before it is refused with `overloaded`.
     package var writeStallMilliseconds = 10_000
     /// Called every `recoveryProgressMilliseconds` with the progress of the replay of a long log.
