@@ -1,5 +1,6 @@
 """The servers of a comparison: started on their own directories and free ports of the loopback, stopped by their process ids."""
 
+import contextlib
 import os
 import pathlib
 import shutil
@@ -104,6 +105,17 @@ class Redis(Peer):
             [program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(directory), "--daemonize", "no",
              "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--auto-aof-rewrite-percentage", "0"],
             directory)
+        self.wait_until_ready()
+
+    def wait_until_ready(self, limit: float = 30) -> None:
+        """Returns when it answers PING, has ended, or the time is over; the first request then names what is wrong."""
+        deadline = time.monotonic() + limit
+        while self.process.poll() is None and time.monotonic() < deadline:
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), limit) as link:
+                link.sendall(b"PING\r\n")
+                if link.recv(64).startswith(b"+PONG"):
+                    return
+            time.sleep(0.01)
 
     def bench_arguments(self) -> list[str]:
         return ["--target", "redis", "--port", str(self.port)]
