@@ -24,7 +24,7 @@ export PKG_CONFIG_PATH=$libraries${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 # What `nexadb --version` tells; outside a checkout NEXA_COMMIT may say it.
 commit=$(git describe --always --abbrev=12 --dirty=-changed --exclude='*' 2>/dev/null || true)
 export NEXA_COMMIT=${NEXA_COMMIT:-${commit:-unknown}}
-# The compilers take a sixth less time with jemalloc and huge pages. Tests run without it, as the node does.
+# The compilers take up to a tenth less time with jemalloc and huge pages. Tests run without it, as the node does.
 allocator=$(clang -print-file-name=libjemalloc.so.2 2>/dev/null || true)
 if [ "$command" = build ] && [ -e "$allocator" ]; then export LD_PRELOAD=$allocator MALLOC_CONF=thp:always; fi
 compile() { "${SWIFT:-swift}" "$command" -c release -Xswiftc -enforce-exclusivity=unchecked "$@"; }
