@@ -39,6 +39,10 @@ final class LogSegmentPreparer: @unchecked Sendable {
         self.options = options
     }
 
+    /// How far a segment is written before the next one is requested. Every start begins a segment: without this delay a node that
+    /// is started again and again would take a whole segment each time, and its first syncs would wait for the zeros.
+    var requestOffset: UInt64 { UInt64(min(options.segmentByteCount, options.starterByteCount) / 4) }
+
     /// Has the thread prepare this segment's file; returns at once.
     func request(_ id: UInt64) {
         guard options.preparesInBackground else { return }

@@ -23,6 +23,8 @@ package final class LogWriter: @unchecked Sendable {
     private var capacity: UInt64
     private var failure: StorageError?
     private var lastIsMark = true
+    /// When the records reach this offset, the next segment is prepared; `.max` once that was asked for.
+    private var preparationOffset = UInt64.max
     /// Memory for a MARK or END record.
     private let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: LogWriter.noteByteCount, alignment: 8)
 
@@ -98,6 +100,10 @@ package final class LogWriter: @unchecked Sendable {
         }
         try write(UnsafeRawBufferPointer(rebasing: records[runStart..<position]))
         lastIsMark = false
+        if end.offset >= preparationOffset {
+            preparationOffset = .max
+            segments.preparer.request(end.segmentID + 1)
+        }
     }
 
     /// Lets readers of the log have what was appended, on disk or not: it will not change any more.
@@ -157,7 +163,7 @@ extension LogWriter {
         end.offset = UInt64(LogFileHeader.blockByteCount)
         lastIsMark = true
         segments.begin(LogSegments.Segment(id: segmentID, firstLSN: end.lsn + 1, startChain: end.chain, end: nil))
-        segments.preparer.request(segmentID + 1)
+        preparationOffset = segments.preparer.requestOffset
     }
 
     /// A begun segment under the name of the next one means that another process wrote to this log.

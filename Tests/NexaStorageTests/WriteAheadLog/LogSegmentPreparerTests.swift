@@ -45,6 +45,21 @@ import Testing
         #expect(found.payloads.count == Int(writer.end.lsn))
     }
 
+    @Test func startsWithFewRecordsTakeNoWholeSegments() throws {
+        var fixture = fixture
+        fixture.options = LogOptions(segmentByteCount: 2 << 20, starterByteCount: 64 << 10, preparesInBackground: true)
+        for start in 0..<5 {
+            let writer = try start == 0 ? fixture.start() : fixture.start(try fixture.recover().log)
+            try writer.append([[UInt8](repeating: 7, count: 500)])
+            try writer.sync()
+            // Time for a thread that would prepare the next one.
+            usleep(20_000)
+            try writer.close()
+        }
+        let byteCounts = try disk.list(LogFixture.directory).map { try disk.byteCount(of: Path.join(LogFixture.directory, $0)) }
+        #expect(byteCounts == [UInt64](repeating: 64 << 10, count: 5))
+    }
+
     @Test func givenUpSegmentsAreUsedAgain() throws {
         let writer = try fixture.start()
         for _ in 0..<20 {
