@@ -1,8 +1,14 @@
 import NexaClient
+import Synchronization
 import Testing
 
 /// A node that is killed again and again under load.
 @Suite(.serialized) struct ChaosTests {
+    /// The tasks whose write has ended since the last kill.
+    private final class Answered: Sendable {
+        let tasks = Mutex<Set<Int>>([])
+    }
+
     /// Every write that was acknowledged is there, and none is there twice, though the client sends what got lost again.
     @Test func killsLoseNoAcknowledgedWriteAndDoubleNone() async throws {
         let node = try NodeProcess()
@@ -12,6 +18,7 @@ import Testing
         let written = client.collection("written")
         try await client.ping()
         let isOver = Flag()
+        let answered = Answered()
         let acknowledged = try await withThrowingTaskGroup(of: [Int].self) { group in
             for task in 0..<16 {
                 group.addTask {
@@ -25,6 +32,7 @@ import Testing
                             // With operation ids nothing stays unknown while the node comes back in time.
                             Issue.record("\(error)")
                         }
+                        answered.tasks.withLock { _ = $0.insert(task) }
                         number += 16
                     }
                     return numbers
@@ -32,8 +40,11 @@ import Testing
             }
             var pauses: [Duration] = []
             for _ in 0..<20 {
-                try await Task.sleep(for: .milliseconds(100))
+                // The client gives a write up that is lost six times. So each has to end between two kills, however slow the disk.
+                while answered.tasks.withLock(\.count) < 16 { try await Task.sleep(for: .milliseconds(5)) }
+                try await Task.sleep(for: .milliseconds(50))
                 node.kill()
+                answered.tasks.withLock { $0 = [] }
                 try node.start()
                 try await node.waitUntilListening()
                 let back = ContinuousClock.now
