@@ -32,8 +32,9 @@ package enum MessageError: Error, Equatable, Sendable {
 
 /// A message that is no bulk: everything but WAL_BATCH and SNAPSHOT_CHUNK, whose headers are `BatchHeader` and `ChunkHeader`.
 package enum ReplicationMessage: Equatable, Sendable {
-    case hello(Hello)
-    case welcome(Welcome)
+    // The three largest are indirect: every event and effect has the size of the largest message, and these are rare.
+    indirect case hello(Hello)
+    indirect case welcome(Welcome)
     case snapshotBegin(SnapshotBegin)
     case snapshotManifest(SnapshotManifest)
     case snapshotGet(SnapshotGet)
@@ -50,7 +51,7 @@ package enum ReplicationMessage: Equatable, Sendable {
     case switchover(Switchover)
     case switchoverProgress(SwitchoverProgress)
     case nodeStatus
-    case nodeStatusReply(NodeStatus)
+    indirect case nodeStatusReply(NodeStatus)
     case slotAdmin(SlotAdmin)
     case slotAdminReply(SlotAdminReply)
     case verify(Verify)

@@ -151,13 +151,16 @@ extension ReplicaNode {
     package mutating func durable(onNodes count: Int) -> LSN {
         guard leading != nil else { return 0 }
         leading!.positions.removeAll(keepingCapacity: true)
-        for (index, downstream) in downstreams.enumerated() where downstream.phase == .streaming {
-            leading!.positions.append(downstream.durable)
-            for relayed in downstream.relayed
+        // By index: this runs for every ACK, and a copy of a stream's state counts several references.
+        for index in downstreams.indices {
+            guard case .streaming = downstreams[index].phase else { continue }
+            let durable = downstreams[index].durable
+            leading!.positions.append(durable)
+            for relayed in downstreams[index].relayed
             where !downstreams.contains(where: { $0.node == relayed.node })
                 && !downstreams[..<index].contains(where: { $0.relayed.contains { $0.node == relayed.node } })
             {
-                leading!.positions.append(min(relayed.durable, downstream.durable))
+                leading!.positions.append(min(relayed.durable, durable))
             }
         }
         guard count > 1 else { return log.durable }

@@ -11,7 +11,7 @@ import NexaStorage
 struct Downstream: Sendable {
     enum Phase: Equatable, Sendable {
         /// Its hello waits for a chain to be read.
-        case asked(Hello)
+        indirect case asked(Hello)
         /// It cuts its log or pulls a snapshot.
         case preparing
         /// Its STREAM_START_AT waits for a chain to be read.

@@ -37,7 +37,7 @@ extension ClusterSimulation {
     func strike() {
         let voters = machines.indices.filter { configuration.isVoter(machines[$0].id) }
         let spared = min(configuration.fenceQuorum, configuration.commitQuorum) - 1
-        let calm = voters.filter { machines[$0].core?.role == .follower }
+        let calm = voters.filter { machines[$0].role == .follower }
         guard !isHealed, disaster.stage == .none, spared > 0 else { return }
         guard calm.count >= spared else { return schedule.add(.disaster, at: now + 50_000) }
         let first = random.below(calm.count)
@@ -66,16 +66,18 @@ extension ClusterSimulation {
         schedule.add(.operate, at: now + 50_000 + UInt64(random.below(100_000)))
         if let chosen = disaster.chosen {
             // The chosen node crashed before it became leader: start again.
-            if machines[chosen.index].life != chosen.life || machines[chosen.index].core == nil { disaster.chosen = nil }
+            if machines[chosen.index].life != chosen.life || !machines[chosen.index].isRunning { disaster.chosen = nil }
             return
         }
         let left = machines.indices.filter { !disaster.isHeld[$0] }
         let voters = left.filter { configuration.isVoter(machines[$0].id) }
+        // The operator cannot see the log of a paused machine, and frames of the lost ones may still wait there.
+        guard left.allSatisfy({ machines[$0].standsStillUntil < now }) else { return }
         // A former leader repeatedly becomes a candidate by itself; that does not prevent the recovery.
-        guard now >= disaster.settledAt, voters.allSatisfy({ [.follower, .candidate].contains(machines[$0].core?.role) })
+        guard now >= disaster.settledAt, voters.allSatisfy({ [.follower, .candidate].contains(machines[$0].role) })
         else { return }
         let candidates = voters.filter(belongs)
-        guard let best = candidates.max(by: { machines[$0].core!.log.durablePosition < machines[$1].core!.log.durablePosition })
+        guard let best = candidates.max(by: { machines[$0].core.log.durablePosition < machines[$1].core.log.durablePosition })
         else { return }
         for index in left where !voters.contains(index) && !isPrefix(machines[index].disk, of: machines[best].disk) {
             burn(index)

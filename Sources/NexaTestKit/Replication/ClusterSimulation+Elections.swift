@@ -26,7 +26,7 @@ extension ClusterSimulation {
     var mustElect: Bool {
         guard hasElections else { return false }
         guard let majority else { return beginMajority() }
-        if majority.members.contains(where: { isOpen(machines[$0].gate) && machines[$0].core?.role == .leader }) {
+        if majority.members.contains(where: { isOpen(machines[$0].gate) && machines[$0].role == .leader }) {
             report.electedCount += 1
             return false
         }
@@ -45,7 +45,7 @@ extension ClusterSimulation {
     /// leader if that is possible.
     private func beginMajority() -> Bool {
         let voters = machines.indices.filter { present.isVoter(machines[$0].id) }
-        let members = voters.filter { machines[$0].core.map { $0.promise.standing == .member } == true && $0 != believedLeader }
+        let members = voters.filter { machines[$0].standing == .member && $0 != believedLeader }
         let isPossible = canElectByRecord() ?? (members.count >= present.electionQuorum)
         guard disaster.stage == .none, isPossible, hasAgreedMembers else { return false }
         let chosen = thirdParty == nil ? Array(members.prefix(present.electionQuorum)) : electorateByRecord
@@ -62,17 +62,17 @@ extension ClusterSimulation {
 
     /// Disconnects one follower from the leader in a cluster that has converged. Nothing else happens.
     func beginCalm() {
-        let leader = machines.firstIndex { $0.core?.role == .leader }!
+        let leader = machines.firstIndex { $0.role == .leader }!
         let other = (leader + 1 + random.below(machines.count - 1)) % machines.count
         note("calm; n\(other) does not hear n\(leader)")
         cut[leader][other] = true
         cut[other][leader] = true
-        calm = .since(leader: leader, epoch: machines[leader].core!.promise.epoch, end: now + 1_000_000)
+        calm = .since(leader: leader, epoch: machines[leader].core.promise.epoch, end: now + 1_000_000)
     }
 
     var isCalmOver: Bool {
         guard case .since(let leader, let epoch, let end) = calm else { return false }
-        if machines[leader].core?.role != .leader || machines[leader].core?.promise.epoch != epoch {
+        if machines[leader].role != .leader || machines[leader].core.promise.epoch != epoch {
             judge.violate("n\(leader) was deposed while it served: \(machines.map(describe).joined(separator: "; "))")
         }
         if now >= end { report.calmCount += 1 }

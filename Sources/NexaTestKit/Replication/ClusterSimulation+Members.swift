@@ -18,12 +18,12 @@ extension ClusterSimulation {
     func changeMembers() {
         guard !isHealed, majority == nil else { return }
         schedule.add(.changeMembers, at: now + 20_000 + UInt64(random.below(120_000)))
-        let leaders = machines.indices.filter { machines[$0].core?.role == .leader }
+        let leaders = machines.indices.filter { machines[$0].role == .leader }
         guard let leader = leaders.randomElement(using: &random) else { return }
         let machine = machines[random.below(machines.count)]
-        let isMember = machines[leader].core!.configuration.member(machine.id) != nil
+        let isMember = machines[leader].core.configuration.member(machine.id) != nil
         // At least three voters have to remain.
-        guard !isMember || machines[leader].core!.configuration.voterCount > 3 else { return }
+        guard !isMember || machines[leader].core.configuration.voterCount > 3 else { return }
         note("the operator wants \(machine.name) \(isMember ? "out" : "in")")
         deliver(.changeMembers(MemberChange(isMember ? .remove : .add, name: machine.name, address: machine.name)), to: leader)
     }

@@ -10,8 +10,8 @@ extension ClusterSimulation {
     // MARK: - Connections
 
     func connect(_ index: Int, _ life: Int, _ session: SessionID, to target: Int?) {
-        guard machines[index].life == life, machines[index].core != nil else { return }
-        guard let target, target != index, machines[target].core != nil, !isCut(index, target), !isCut(target, index) else {
+        guard machines[index].life == life, machines[index].isRunning else { return }
+        guard let target, target != index, machines[target].isRunning, !isCut(index, target), !isCut(target, index) else {
             // The connection is refused at once, or fails after a delay.
             schedule.add(.event(index, life: life, .closed(session)), at: now + latency() * (random.chance(0.5) ? 1 : 50))
             return

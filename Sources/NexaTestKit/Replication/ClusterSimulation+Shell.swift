@@ -9,9 +9,10 @@ extension ClusterSimulation {
     func perform(_ index: Int) {
         let wanted = effects
         for effect in wanted { perform(effect, on: index) }
-        guard let core = machines[index].core else { return }
-        if core.log.durable > machines[index].disk.synced && rules.contains(.acknowledgesOnlyDurable) {
-            judge.violate("n\(index) takes LSN \(core.log.durable) for durable; its disk has \(machines[index].disk.synced)")
+        guard machines[index].isRunning else { return }
+        let durable = machines[index].core.log.durable
+        if durable > machines[index].disk.synced && rules.contains(.acknowledgesOnlyDurable) {
+            judge.violate("n\(index) takes LSN \(durable) for durable; its disk has \(machines[index].disk.synced)")
         }
     }
 
@@ -26,7 +27,7 @@ extension ClusterSimulation {
         case .appendEpochStart(let epoch): queue(.epochStart(epoch), on: index)
         case .sealWrites: queue(.seal, on: index)
         case .persistPromise(let promise, let cluster):
-            queue(.promise(promise, cluster, committed: machines[index].core!.log.commitHint), on: index)
+            queue(.promise(promise, cluster, committed: machines[index].core.log.commitHint), on: index)
         case .persistMembers(let members): queue(.members(members), on: index)
         case .membersChanged(let reply): if reply.isDone { report.memberChangeCount += 1 }
         case .retain(let lsn): machines[index].retainFrom = lsn
@@ -43,8 +44,8 @@ extension ClusterSimulation {
         case .completeReadIndex(let id, let outcome): completeRead(id, outcome, on: index)
         case .committed(let lsn):
             machines[index].committed = lsn
-            if machines[index].core!.role == .leader {
-                let epoch = machines[index].core!.promise.epoch
+            if machines[index].core.role == .leader {
+                let epoch = machines[index].core.promise.epoch
                 judge.committed(
                     lsn, by: epoch, machines, leader: index, deciders: changesMembers ? ([], 0) : deciders(under: epoch))
             } else {
@@ -116,7 +117,7 @@ extension ClusterSimulation {
     }
 
     func carryOut(_ work: SimulatedWork, on index: Int) {
-        guard machines[index].core != nil else { return }
+        guard machines[index].isRunning else { return }
         switch work {
         case .sync(let lsn, let generation):
             machines[index].isSyncing = false
@@ -175,7 +176,7 @@ extension ClusterSimulation {
 
     /// Commits a record on a leader, or on a former leader that has not sealed its log yet.
     func commit(on index: Int) -> LogPosition? {
-        guard !machines[index].isSealed, machines[index].core != nil else { return nil }
+        guard !machines[index].isSealed, machines[index].isRunning else { return nil }
         let epoch = machines[index].openEpoch
         machines[index].disk.append(epoch: epoch, hash: random.next(), beginsEpoch: false, leaderDurable: .max)
         let disk = machines[index].disk
@@ -187,7 +188,7 @@ extension ClusterSimulation {
 
     private func install(_ session: SessionID, _ generation: UInt64, on index: Int) {
         guard let number = machines[index].connections[session], connections[number].clientOpen, connections[number].serverOpen,
-            machines[connections[number].server].core != nil, !isCut(connections[number].server, index), !random.chance(0.1)
+            machines[connections[number].server].isRunning, !isCut(connections[number].server, index), !random.chance(0.1)
         else {
             return deliver(.snapshotFailed(session, reason: "the connection broke"), to: index)
         }

@@ -6,6 +6,8 @@ import NexaStorage
 
 struct SimulatedThirdParty: Sendable {
     var record: LeadershipRecord?
+    /// The epoch of the record that was lost last.
+    var lostEpoch: Epoch?
     /// Nodes that cannot reach it at the moment.
     var isCut: [Bool]
     var isDown = false
@@ -71,6 +73,7 @@ extension ClusterSimulation {
         case 3:
             guard thirdParty!.random.chance(0.2) else { return }
             note("the record is lost")
+            thirdParty!.lostEpoch = thirdParty!.record?.epoch ?? thirdParty!.lostEpoch
             thirdParty!.record = nil
         default: healThirdParty()
         }
@@ -100,7 +103,7 @@ extension ClusterSimulation {
     var electorateByRecord: [Int] {
         guard let record = thirdParty?.record else { return [] }
         let voters = machines.indices.filter { record.voters.contains(machines[$0].id) }
-        let members = voters.filter { machines[$0].core.map { $0.promise.standing != .newcomer } == true }
+        let members = voters.filter { machines[$0].hasJoined }
         guard members.count >= needed(by: record) else { return [] }
         let former = members.filter { $0 == believedLeader }
         return Array((members.filter { $0 != believedLeader } + former).prefix(needed(by: record)))
@@ -113,6 +116,8 @@ extension ClusterSimulation {
         // The leader was deposed, or the record is lost. The judge then only checks that later leaders have the committed
         // records.
         guard let record = thirdParty.record, record.epoch == epoch else { return ([], 0) }
+        // A repeated claim has begun the lost record again. Like no record, it lets only all voters together elect a leader.
+        guard record.isSettled || thirdParty.lostEpoch != epoch else { return ([], 0) }
         return (
             machines.indices.filter { record.voters.contains(machines[$0].id) },
             configuration.commitQuorum(among: record.voters.count)

@@ -39,7 +39,7 @@ extension ClusterSimulation {
 
     private func write(_ client: Int) {
         // Every node that believes it is the leader accepts writes; there may be two.
-        let leaders = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].core != nil }
+        let leaders = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].isRunning }
         guard !leaders.isEmpty else { return }
         let index = leaders[random.below(leaders.count)]
         let admitted = SimulatedClient.Admitted(
@@ -71,20 +71,22 @@ extension ClusterSimulation {
 
     /// Answers the waiting writes whose outcome the machine knows, as a node's connections do.
     func settleWrites(of index: Int) {
-        guard !machines[index].waiting.isEmpty, machines[index].core != nil else { return }
+        let machine = machines[index]
+        guard !machine.waiting.isEmpty, machine.isRunning else { return }
         let now = clock(index)
-        var onNodes: [LSN?] = [nil, nil, nil, nil]
-        let waiting = machines[index].waiting
-        machines[index].waiting.removeAll(keepingCapacity: true)
-        for write in waiting {
+        let leaderships = machine.leaderships
+        // By the number of nodes; `.max`: not asked yet.
+        var onNodes = SIMD4<LSN>(repeating: .max)
+        var keptCount = 0
+        for position in machine.waiting.indices {
+            let write = machine.waiting[position]
             let reached: LSN
             switch write.concern {
-            case .majority: reached = machines[index].committed
+            case .majority: reached = machine.committed
             case .nodes(let count):
-                onNodes[count] = onNodes[count] ?? machines[index].core!.durable(onNodes: count)
-                reached = onNodes[count]!
+                if onNodes[count] == .max { onNodes[count] = machine.core.durable(onNodes: count) }
+                reached = onNodes[count]
             }
-            let leaderships = machines[index].leaderships
             let current = rules.contains(.acknowledgesWithinLeadership) ? leaderships.current : write.leadership
             let verdict = Acknowledgement(
                 of: write.position.lsn, in: write.leadership, for: write.concern, reached: reached, current: current,
@@ -93,9 +95,12 @@ extension ClusterSimulation {
             case .acknowledged: acknowledge(write, on: index)
             case .unknown: report.unknownCount += 1
             case .wait where now >= write.deadline: report.unknownCount += 1
-            case .wait: machines[index].waiting.append(write)
+            case .wait:
+                if keptCount < position { machine.waiting[keptCount] = write }
+                keptCount += 1
             }
         }
+        if keptCount < machine.waiting.count { machine.waiting.removeSubrange(keptCount...) }
     }
 
     private func acknowledge(_ write: SimulatedClient.Write, on index: Int) {
@@ -110,18 +115,20 @@ extension ClusterSimulation {
 
     private func read(_ client: Int) {
         let index = random.below(machines.count)
-        guard let core = machines[index].core, core.role != .failed else { return }
+        let machine = machines[index]
+        guard machine.isRunning, machine.role != .failed else { return }
         report.readCount += 1
         let disk = machines[index].disk
         let visible = machines[index].visible
         let committedOnly = random.chance(0.5)
         let token = clients[client].token
         let request = ReadRequest(concern: committedOnly ? .committed : .local, after: token)
-        if let staleness = core.staleness(now: clock(index)), core.role == .follower, core.log.verifiedEpoch > 0 {
+        let epoch = machine.core.log.verifiedEpoch
+        if let staleness = machine.core.staleness(now: clock(index)), machine.role == .follower, epoch > 0 {
             let age = min(clock(index), staleness)
-            if now > age { judge.claimsFreshness(core.log.verifiedEpoch, moment: now - age, visible: visible, on: index) }
+            if now > age { judge.claimsFreshness(epoch, moment: now - age, visible: visible, on: index) }
         }
-        switch ReadGate.decide(request, core.readView(visible: visible, now: clock(index))) {
+        switch ReadGate.decide(request, machine.core.readView(visible: visible, now: clock(index))) {
         case .read(let position):
             judge.read(position, after: token, committedOnly: committedOnly, disk, on: index)
             clients[client].token = position
@@ -135,7 +142,7 @@ extension ClusterSimulation {
 
     private func askReadIndex() {
         let index = random.below(machines.count)
-        guard machines[index].core != nil else { return }
+        guard machines[index].isRunning else { return }
         let id = WaiterID(nextWaiter)
         nextWaiter += 1
         pendingReads[id] = judge.committedLSN
@@ -184,7 +191,7 @@ extension ClusterSimulation {
     }
 
     private func recycle(_ index: Int) {
-        guard machines[index].core != nil else { return }
+        guard machines[index].isRunning else { return }
         let limit = min(machines[index].retainFrom, machines[index].disk.synced + 1)
         guard limit > machines[index].disk.oldest else { return }
         let span = Int(limit - machines[index].disk.oldest)
@@ -201,12 +208,12 @@ extension ClusterSimulation {
         if isDuel && !isHealed { return duel() }
         if majority != nil && !isHealed { return schedule.add(.operate, at: now + 300_000) }
         schedule.add(.operate, at: now + (isHealed ? 300_000 : UInt64(random.below(isStorm ? 200_000 : 600_000))))
-        let open = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].core?.role == .leader }
+        let open = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].role == .leader }
         if isHealed {
             let canElect = canElectByRecord() ?? (hasElections && memberCount >= present.electionQuorum)
             guard open.isEmpty, !canElect else { return }
             // A former leader repeatedly becomes a candidate by itself; that does not prevent a promotion.
-            guard !machines.contains(where: { $0.core.map { $0.role == .candidate && !$0.standsUpByItself } == true }) else {
+            guard !machines.contains(where: { $0.role == .candidate && !$0.core.standsUpByItself }) else {
                 return
             }
             promoteBest()
@@ -231,7 +238,7 @@ extension ClusterSimulation {
     private func duel() {
         schedule.add(.operate, at: now + 4_000 + UInt64(random.below(random.chance(0.5) ? 30_000 : 150_000)))
         let leader = random.below(2)
-        guard machines[leader].core != nil else { return }
+        guard machines[leader].isRunning else { return }
         for a in cut.indices { for b in cut.indices { cut[a][b] = true } }
         var helpers = machines.indices.filter { $0 != leader && present.isVoter(machines[$0].id) }
         while helpers.count > configuration.fenceQuorum - 1 { helpers.remove(at: random.below(helpers.count)) }
@@ -245,20 +252,20 @@ extension ClusterSimulation {
 
     /// Number of voters that have joined the cluster. If they are too few, there can be no election.
     private var memberCount: Int {
-        machines.count { present.isVoter($0.id) && $0.core.map { $0.promise.standing != .newcomer } == true }
+        machines.count { present.isVoter($0.id) && $0.hasJoined }
     }
 
     /// Promotes the member with the newest position, as `nexadb cluster status` shows it. If too many other members lost their
     /// disks and have not caught up, the promotion is forced, as during the disaster.
     private func promoteBest() {
         let members = machines.indices.filter {
-            present.isVoter(machines[$0].id) && machines[$0].core.map { $0.promise.standing != .newcomer } == true
+            present.isVoter(machines[$0].id) && machines[$0].hasJoined
         }
-        let up = members.filter { machines[$0].core.map { $0.role == .follower || $0.standsUpByItself } == true }
+        let up = members.filter { machines[$0].role == .follower || machines[$0].core.standsUpByItself }
         // If the third party's record was lost before all nodes had joined, no node can know which ones have all records.
         let isForced =
             isHealed && (canElectByRecord().map { !$0 } ?? (disaster.stage == .over && members.count < present.fenceQuorum))
-        guard let best = up.max(by: { machines[$0].core!.log.durablePosition < machines[$1].core!.log.durablePosition }) else {
+        guard let best = up.max(by: { machines[$0].core.log.durablePosition < machines[$1].core.log.durablePosition }) else {
             return
         }
         note("the operator \(isForced ? "forces" : "promotes") n\(best)")

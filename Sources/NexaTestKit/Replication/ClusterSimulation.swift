@@ -239,7 +239,7 @@ package final class ClusterSimulation {
         }
         switch what {
         case .tick(let index, let life):
-            guard machines[index].life == life, machines[index].core != nil else { return }
+            guard machines[index].life == life, machines[index].isRunning else { return }
             deliver(.tick, to: index)
             scheduleTick(index)
         case .event(let index, let life, let event):
@@ -263,7 +263,7 @@ package final class ClusterSimulation {
         case .slowDown: slowDown()
         case .coordinate(let index, let life, let request): coordinate(request, from: index, life: life)
         case .thirdPartyTrouble: troubleThirdParty()
-        case .restart(let index): if machines[index].core == nil && !disaster.isHeld[index] { restart(index) }
+        case .restart(let index): if !machines[index].isRunning && !disaster.isHeld[index] { restart(index) }
         }
     }
 
@@ -286,19 +286,20 @@ package final class ClusterSimulation {
         machines[index].isSealed = true
         machines[index].leaderships = LeadershipLedger()
         machines[index].committed = 0
-        machines[index].core = ReplicaNode(setup, machines[index].disk.state, now: clock(index))
+        machines[index].start(ReplicaNode(setup, machines[index].disk.state, now: clock(index)))
         note("\(machines[index].name) starts, follows \(follow ?? "nobody")")
         effects.removeAll(keepingCapacity: true)
-        machines[index].core!.start(now: clock(index), into: &effects)
+        machines[index].core.start(now: clock(index), into: &effects)
         perform(index)
         scheduleTick(index)
     }
 
     func crash(_ index: Int) {
-        guard let core = machines[index].core else { return }
+        guard machines[index].isRunning else { return }
+        let core = machines[index].core
         report.crashCount += 1
         note("\(machines[index].name) crashes")
-        machines[index].core = nil
+        machines[index].stop()
         machines[index].life += 1
         if random.chance(0.5) { machines[index].disk.commitHint = core.log.commitHint }
         // The file with the slots is written only from time to time, so a node may restart with an older state.
@@ -343,25 +344,25 @@ package final class ClusterSimulation {
         lossPercent = 0
         healThirdParty()
         for a in cut.indices { for b in cut.indices { cut[a][b] = false } }
-        for index in machines.indices where machines[index].core == nil && !disaster.isHeld[index] { restart(index) }
+        for index in machines.indices where !machines[index].isRunning && !disaster.isHeld[index] { restart(index) }
     }
 
     /// Whether all nodes have the leader's log, and a write from after the healing is committed everywhere.
     private var hasConverged: Bool {
-        guard let leader = machines.firstIndex(where: { $0.core?.role == .leader && isOpen($0.gate) }), let lastWrite else {
+        guard let leader = machines.firstIndex(where: { $0.role == .leader && isOpen($0.gate) }), let lastWrite else {
             return false
         }
         let end = machines[leader].disk.end
         if let thirdParty {
             // A request of another node for the leadership may still be in transit.
             let isClaimed = machines.indices.contains { $0 != leader && thirdParty.lastRequestAt[$0] >= now }
-            guard !isClaimed, thirdParty.record?.epoch == machines[leader].core!.promise.epoch else { return false }
+            guard !isClaimed, thirdParty.record?.epoch == machines[leader].core.promise.epoch else { return false }
         }
-        guard lastWrite.epoch == machines[leader].core!.promise.epoch, machines[leader].core!.log.committed >= lastWrite.lsn
+        guard lastWrite.epoch == machines[leader].core.promise.epoch, machines[leader].core.log.committed >= lastWrite.lsn
         else { return false }
         return machines.allSatisfy {
-            $0.core != nil && $0.disk.end == end && $0.disk.synced == end && $0.disk.log.last == machines[leader].disk.log.last
-                && $0.core!.log.committed >= lastWrite.lsn && ($0.core!.role == .leader) == ($0.id == machines[leader].id)
+            $0.isRunning && $0.disk.end == end && $0.disk.synced == end && $0.disk.log.last == machines[leader].disk.log.last
+                && $0.core.log.committed >= lastWrite.lsn && ($0.core.role == .leader) == ($0.id == machines[leader].id)
         }
     }
 
@@ -374,17 +375,18 @@ package final class ClusterSimulation {
     // MARK: - Driving the core
 
     func deliver(_ event: NodeEvent, to index: Int) {
-        guard machines[index].core != nil else { return }
+        guard machines[index].isRunning else { return }
         if isTraced { note("\(machines[index].name) <- \(ClusterSimulation.brief(event))") }
         effects.removeAll(keepingCapacity: true)
-        machines[index].core!.handle(event, now: clock(index), into: &effects)
+        machines[index].core.handle(event, now: clock(index), into: &effects)
         perform(index)
         settleWrites(of: index)
     }
 
     private func scheduleTick(_ index: Int) {
-        guard let core = machines[index].core else { return }
-        let due = core.nextDeadline - min(core.nextDeadline, clock(index))
+        guard machines[index].isRunning else { return }
+        let deadline = machines[index].core.nextDeadline
+        let due = deadline - min(deadline, clock(index))
         schedule.add(.tick(index, life: machines[index].life), at: now + max(1_000, due) + UInt64(random.below(3_000)))
     }
 
@@ -422,7 +424,8 @@ package final class ClusterSimulation {
     }
 
     func describe(_ machine: SimulatedMachine) -> String {
-        guard let core = machine.core else { return "\(machine.name) down" }
+        guard machine.isRunning else { return "\(machine.name) down" }
+        let core = machine.core
         return
             "\(machine.name) \(core.role.rawValue) promised \(core.promise.epoch) end \(machine.disk.epoch(at: machine.disk.end)):\(machine.disk.end) synced \(machine.disk.synced) committed \(core.log.committed) \(core.situation)"
     }

@@ -83,8 +83,9 @@ final class SimulatedMachine {
     let name: String
     let id: NodeID
     var disk: SimulatedDisk
-    /// Nil while the machine is down.
-    var core: ReplicaNode?
+    private(set) var isRunning = false
+    /// Initialised while the machine runs. Not an optional: looking into one copies the core, which costs as much as a step.
+    private let state = UnsafeMutablePointer<ReplicaNode>.allocate(capacity: 1)
     /// Number of the machine's current life. Events from an earlier life are dropped.
     var life = 0
     var gate = WriteGate.closed(leader: nil, address: nil, epoch: 0)
@@ -98,7 +99,7 @@ final class SimulatedMachine {
     /// Readers see no records after this position.
     var shownLimit: LSN = 0
     /// The position that readers of the engine see. The core may not know it yet.
-    var visible: LSN { min(core?.log.applied ?? 0, disk.synced, isOld ? .max : shownLimit) }
+    var visible: LSN { min(isRunning ? core.log.applied : 0, disk.synced, isOld ? .max : shownLimit) }
     /// The node runs the first version with replication, whose readers see all synced records.
     var isOld = false
     /// Writes whose answers wait for other nodes.
@@ -123,4 +124,38 @@ final class SimulatedMachine {
         self.id = id
         self.disk = disk
     }
+
+    deinit {
+        stop()
+        state.deallocate()
+    }
+
+    func start(_ core: ReplicaNode) {
+        stop()
+        state.initialize(to: core)
+        isRunning = true
+    }
+
+    func stop() {
+        if isRunning { state.deinitialize(count: 1) }
+        isRunning = false
+    }
+
+    /// The core of a machine that runs, in place.
+    var core: ReplicaNode {
+        unsafeAddress {
+            precondition(isRunning, "the machine is down")
+            return UnsafePointer(state)
+        }
+        unsafeMutableAddress {
+            precondition(isRunning, "the machine is down")
+            return state
+        }
+    }
+
+    /// Nil while the machine is down.
+    var role: NodeRole? { isRunning ? core.role : nil }
+    var standing: Standing? { isRunning ? core.promise.standing : nil }
+    /// It runs and has joined the cluster.
+    var hasJoined: Bool { isRunning && standing != .newcomer }
 }

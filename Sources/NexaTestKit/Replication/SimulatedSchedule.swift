@@ -24,20 +24,21 @@ enum SimulatedWork: Sendable {
     case chain(ChainQuestion, LSN)
 }
 
+/// Large cases are indirect: the schedule then moves a few words for each.
 enum SimulatedHappening: Sendable {
     case tick(Int, life: Int)
-    case event(Int, life: Int, NodeEvent)
-    case work(Int, life: Int, SimulatedWork)
-    case datagram(from: Int, to: Int, ReplicationMessage)
+    indirect case event(Int, life: Int, NodeEvent)
+    indirect case work(Int, life: Int, SimulatedWork)
+    indirect case datagram(from: Int, to: Int, ReplicationMessage)
     case connect(Int, life: Int, SessionID, target: Int?)
-    case frame(connection: Int, toServer: Bool, SimulatedFrame)
+    indirect case frame(connection: Int, toServer: Bool, SimulatedFrame)
     case hangUp(connection: Int, toServer: Bool)
     case client
     case write(SimulatedClient.Admitted, life: Int)
     case trouble
     case operate
     case disaster
-    case coordinate(Int, life: Int, CoordinationRequest)
+    indirect case coordinate(Int, life: Int, CoordinationRequest)
     case thirdPartyTrouble
     case changeMembers
     case slowDown
