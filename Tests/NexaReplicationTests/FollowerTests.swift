@@ -60,6 +60,16 @@ import Testing
         #expect(bench.tell(batch(1, 3, previous: 0, chain: 5)).stops == [.protocolError])
     }
 
+    @Test func echoesNothingOfAnEarlierConnection() throws {
+        var bench = streaming()
+        bench.tell(batch(1, 3, previous: 0, chain: 5))
+        #expect(bench.tell(.durable(3, generation: 0)).acks.map(\.echo) == [77])
+        bench.tell(.closed(Self.session))
+        let session = try #require(bench.tell(.tick, after: 1_000_000).dialed)
+        bench.tell(.upstreamConnected(session))
+        #expect(bench.tell(welcome(.stream, from: 4, chain: 5, session: session)).acks.map(\.echo) == [0])
+    }
+
     @Test func acknowledgesWhatIsOnDiskNotWhatArrived() {
         var bench = streaming()
         #expect(bench.effects.acks.map(\.durable) == [0])

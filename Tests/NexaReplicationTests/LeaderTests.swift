@@ -215,6 +215,7 @@ import Testing
         let stamps = asked.messages.compactMap { if case .heartbeat(let beat) = $0 { beat.stamp.sentAt } else { nil } }
         #expect(stamps.count == 1)
         #expect(bench.acknowledge(1, durable: 4, echo: stamps[0] - 2).readIndexes.isEmpty)
+        #expect(bench.acknowledge(1, durable: 4, echo: stamps[0] + 1_000_000).readIndexes.isEmpty, "another node's clock")
         #expect(bench.acknowledge(1, durable: 4, echo: stamps[0]).readIndexes == [.read(at: 4)])
     }
 

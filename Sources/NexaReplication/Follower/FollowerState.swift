@@ -64,7 +64,7 @@ struct FollowerState: Sendable {
     var recordEpoch: Epoch = 0
     var nextLook: Microseconds = 0
     var lastAck: Microseconds = 0
-    /// The `sentAt` of the upstream's last frame.
+    /// The `sentAt` of the last frame of this connection. One of another node's clock could confirm a linearizable read.
     var theirClock: Microseconds = 0
     /// The next hello asks for a snapshot: chains differ.
     var wantsSnapshot = false

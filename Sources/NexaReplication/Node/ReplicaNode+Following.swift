@@ -15,6 +15,7 @@ extension ReplicaNode {
         following.session = session
         following.phase = .connecting
         following.lastHeard = now
+        following.theirClock = 0
         effects.append(.connectUpstream(session, address: address))
     }
 

@@ -62,7 +62,8 @@ extension ReplicaNode {
         downstreams[index].isNewcomer = ack.isNewcomer
         downstreams[index].recordEpoch = ack.recordEpoch
         downstreams[index].theirClock = max(downstreams[index].theirClock, ack.sentAt)
-        downstreams[index].echoed = max(downstreams[index].echoed, min(ack.echo, lastStamp))
+        // A stamp that this node has not sent confirms nothing: older versions echo their previous upstream in the first ACK.
+        if ack.echo <= lastStamp { downstreams[index].echoed = max(downstreams[index].echoed, ack.echo) }
         if !(ack.downstream.isEmpty && downstreams[index].relayed.isEmpty) { downstreams[index].relayed = ack.downstream }
         downstreams[index].inFlight.acknowledged(ack.written)
         // The slot keeps the log from the end of this node's disk on: after a crash this log may be shorter than the follower's,
