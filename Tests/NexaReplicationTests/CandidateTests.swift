@@ -91,6 +91,30 @@ import Testing
         #expect(bench.tell(.tick).contains { if case .persistPromise(settled, Bench.cluster) = $0 { true } else { false } })
     }
 
+    /// It crashed before it noted that others had become members, and lost the end of its log: they would never elect it.
+    @Test(arguments: [false, true]) func aFounderMakesWayForALongerLogOnceThatCanWin(hasThirdParty: Bool) {
+        let promise = Promise(epoch: 3, leader: NodeID(name: "a"), standing: .founder)
+        var bench = Bench(
+            "a", of: hasThirdParty ? ["a", "b", "c"] : ["a", "b", "c", "d", "e"],
+            state: DurableState(clusterID: Bench.cluster, promise: promise), hasThirdParty: hasThirdParty)
+        func promises(_ bench: inout Bench, toLogEnd last: LogPosition) -> Bool {
+            let fence = Fence(
+                clusterID: Bench.cluster, epoch: 7, candidate: NodeID(name: "b"), isDry: false, isElection: true, last: last)
+            return bench.tell(.peer(NodeID(name: "b"), .fence(fence))).contains {
+                if case .persistPromise(Promise(epoch: 7, leader: NodeID(name: "b")), _) = $0 { true } else { false }
+            }
+        }
+        let longer = LogPosition(epoch: 3, lsn: 5)
+        var reply = bench.reply(of: "c", epoch: 3, isGranted: false, isDry: true)
+        reply.isNewcomer = true
+        bench.tell(.peer(NodeID(name: "c"), .fenced(reply)))
+        #expect(!promises(&bench, toLogEnd: longer), "two members are too few")
+        reply.isNewcomer = false
+        bench.tell(.peer(NodeID(name: "c"), .fenced(reply)))
+        #expect(!promises(&bench, toLogEnd: bench.node.log.endPosition), "it can win itself")
+        #expect(promises(&bench, toLogEnd: longer))
+    }
+
     /// Whoever asked could not win, and a founder that has promised itself to another is none.
     @Test func aFounderPromisesItselfToNobodyBeforeOthersHaveCaughtUp() {
         let promise = Promise(epoch: 3, leader: NodeID(name: "a"), standing: .founder)

@@ -50,6 +50,23 @@ import Testing
 
     private func position(_ lsn: LSN) -> LogPosition { LogPosition(epoch: 1, lsn: lsn) }
 
+    /// It will not stand, and its refusal comes before any promise, which has to be written first.
+    @Test func aNewcomerWithALongerLogEndsNoElection() {
+        var bench = follower("b")
+        _ = untilItAsks(&bench)
+        bench.tell(.peer(Self.c, .fenced(bench.reply(of: "c", epoch: 1, isGranted: false, isDry: true, last: position(1)))))
+        bench.tell(.tick, after: bench.node.setup.options.electionGrace)
+        bench.tell(.coordination(.acquired(4, nil)))
+        bench.tell(.promisePersisted(Promise(epoch: 4, leader: Self.b)))
+        var refusal = bench.reply(of: "a", epoch: 4, isGranted: false, last: position(9))
+        refusal.promised = 1
+        refusal.isNewcomer = true
+        bench.tell(.peer(Self.a, .fenced(refusal)))
+        #expect(bench.node.role == .candidate)
+        bench.tell(.peer(Self.c, .fenced(bench.reply(of: "c", epoch: 4, isGranted: true, last: position(1)))))
+        #expect(bench.node.role == .leader)
+    }
+
     @Test func aFollowerThatMissesItsLeaderAsksAndStandsWhenAnotherMissesItToo() {
         var bench = follower("b")
         let waited = untilItAsks(&bench)!

@@ -72,6 +72,18 @@ import Testing
         #expect(isRestored())
     }
 
+    /// The record was lost between a claim and its repetition.
+    @Test func aRecordThatItsOwnClaimBeganAgainIsSettledAgain() {
+        var bench = leader()
+        var begun = record(1, a, [a, b])
+        begun.isSettled = false
+        bench.tell(.coordination(.present(begun)))
+        bench.tell(.appended(end: 2, byteCount: 200))
+        bench.tell(.durable(2, generation: 0))
+        bench.acknowledge(1, durable: 2)
+        #expect(requests(bench.tell(.tick, after: 300_000)) == [.restore(record(1, a, [a, b]))])
+    }
+
     @Test func aLeaderWhoseRecordAnotherHasTakenStepsDown() {
         var bench = leader()
         bench.tell(.tick, after: 1_100_000)

@@ -225,8 +225,12 @@ extension ReplicaNode {
             note(reply)
         case .fencing:
             guard !reply.isDry, reply.epoch == state.epoch else { return }
+            if !reply.isGranted, reply.promised >= state.epoch {
+                return giveUp(.outvoted(promised: reply.promised), into: &effects)
+            }
+            // Its refusal needs no disk and comes before every promise: a node that never stands would block all elections.
+            if isAhead(reply.last), state.force == .none, !couldLeadInstead(reply, state) { return }
             guard reply.isGranted else {
-                if reply.promised >= state.epoch { return giveUp(.outvoted(promised: reply.promised), into: &effects) }
                 if isAhead(reply.last), state.force == .none {
                     // This node has left the candidacy to that peer before, and the peer did not lead: the others may do without
                     // it.
@@ -245,6 +249,12 @@ extension ReplicaNode {
         case .acquiring, .promising: return
         }
         stepCandidacy(into: &effects)
+    }
+
+    /// Whether a peer with a longer log is a reason to give up. An operator can force a newcomer to lead, and a founder depends
+    /// on newcomers; otherwise neither their promises count nor those of nodes that are no voters.
+    private func couldLeadInstead(_ reply: Fenced, _ state: Candidacy) -> Bool {
+        configuration.isVoter(reply.node) && (!reply.isNewcomer || state.cause == .told || state.standing == .founder)
     }
 
     private mutating func giveWay(to living: NodeID, _ epoch: Epoch, into effects: inout [NodeEffect]) {

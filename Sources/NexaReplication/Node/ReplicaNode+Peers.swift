@@ -7,7 +7,9 @@ extension ReplicaNode {
     mutating func fromPeer(_ peer: NodeID, _ message: ReplicationMessage, into effects: inout [NodeEffect]) {
         switch message {
         case .fence(let fence): take(fence, from: peer, into: &effects)
-        case .fenced(let reply): take(reply, from: peer, into: &effects)
+        case .fenced(let reply):
+            noteStanding(of: peer, isNewcomer: reply.isNewcomer)
+            take(reply, from: peer, into: &effects)
         case .promoted(let promoted): take(promoted, from: peer, into: &effects)
         case .switchover(let handover): take(handover, from: peer, into: &effects)
         case .members(let notice): take(notice, from: peer, into: &effects)
@@ -36,7 +38,7 @@ extension ReplicaNode {
         if fence.epoch == promise.epoch { return replyFenced(to: peer, epoch: fence.epoch, isGranted: true, into: &effects) }
         // While this founder is indispensable, newcomers elect no other node. A promise to a candidate that cannot win would
         // leave the cluster without a leader.
-        if isIndispensable || refuses(fence) {
+        if (isIndispensable && !makesWay(for: fence)) || refuses(fence) {
             return replyFenced(to: peer, epoch: fence.epoch, isGranted: false, into: &effects)
         }
 
@@ -71,6 +73,22 @@ extension ReplicaNode {
                         last: log.durablePosition, committed: log.committed, leader: living?.node,
                         leaderEpoch: living?.epoch ?? 0,
                         isNewcomer: promise.standing == .newcomer))))
+    }
+
+    private mutating func noteStanding(of peer: NodeID, isNewcomer: Bool) {
+        guard promise.standing == .founder, configuration.isVoter(peer), peer != setup.id else { return }
+        heardMembers.removeAll { $0 == peer }
+        if !isNewcomer { heardMembers.append(peer) }
+    }
+
+    /// A founder may crash after others became members and before it noted that, and come back with a shorter log than theirs.
+    /// They refuse it, so it has to promise itself to one of them, once it knows enough members for that one to win. With a third
+    /// party that takes all voters, because a founder settles no record.
+    private func makesWay(for fence: Fence) -> Bool {
+        guard leading == nil, let last = fence.last, isAhead(last) else { return false }
+        let quorum = fence.isElection && hasElections ? configuration.electionQuorum : configuration.fenceQuorum
+        let memberCount = 2 + heardMembers.count { $0 != fence.candidate }
+        return memberCount >= (setup.hasThirdParty ? configuration.voterCount : quorum)
     }
 
     /// What this node is once it has promised itself to another: it founded nothing.

@@ -71,7 +71,9 @@ extension ReplicaNode {
         if let leading, leading.isOpen {
             // A claim that is older than this leadership has begun a new record: the leadership's own record is missing.
             guard let record, record.epoch >= leading.epoch else { return noteMissingRecord() }
-            if record.epoch > leading.epoch { loseRecord(into: &effects) }
+            if record.epoch > leading.epoch { return loseRecord(into: &effects) }
+            // The same after a repeated claim of this leadership. Left unsettled, the record would allow no failover.
+            if leading.voters.isSettled && !record.isSettled { noteMissingRecord() }
         } else if candidacy?.stage == .asking {
             candidacy!.record = record
             candidacy!.hasLooked = true

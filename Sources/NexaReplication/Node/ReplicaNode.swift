@@ -76,6 +76,8 @@ package struct ReplicaNode: Sendable {
     var candidacy: Candidacy?
     /// It is a candidate although no operator and no leader told it to be one.
     package var standsUpByItself: Bool { candidacy.map { $0.cause != .told } ?? false }
+    /// For a founder: the voters that have told it, in this life, that they are no newcomers.
+    var heardMembers: [NodeID] = []
     var leading: LeaderState?
     var downstreams: [Downstream] = []
     var slots = SlotTable()
