@@ -37,7 +37,7 @@ extension ClusterConfiguration {
 
 extension ReplicaNode {
     /// Whether members of this cluster elect leaders.
-    var hasElections: Bool {
+    package var hasElections: Bool {
         setup.options.failover != .off
             && (configuration.isElective || setup.hasThirdParty && configuration.voterCount > 1)
     }

@@ -28,11 +28,15 @@ extension Executor {
         throw .wouldBlock
     }
 
-    /// The log was sealed after the write had passed the gate, so nothing was committed. The write is treated like one that comes
-    /// after the seal.
+    /// The engine has refused a write as read-only, so nothing was committed. Where the log was sealed after the write had passed
+    /// the gate, the write is treated like one that comes after the seal.
     @inline(never)
-    func sealed(_ error: DocumentError, _ call: Call) -> DocumentError {
-        guard error.code == .readOnly, node.replication != nil, !error.isWouldBlock else { return error }
+    func refusedAsReadOnly(_ error: DocumentError, _ call: Call) -> DocumentError {
+        guard let replication = node.replication, !error.isWouldBlock else { return error }
+        guard gate.isClosed else {
+            replication.writeWasRefused()
+            return error
+        }
         do throws(DocumentError) {
             try admitWrite(call)
             // The gate is open again: the write is executed once more after a millisecond.

@@ -113,7 +113,7 @@ extension Executor {
                 return end(change, call, session, output)
             }
         } catch {
-            let error = gate.isClosed ? sealed(error, call) : error
+            let error = error.code == .readOnly ? refusedAsReadOnly(error, call) : error
             guard !error.isWouldBlock, change.endsWell(with: error) else { throw error }
         }
         return end(change, call, session, output)

@@ -60,7 +60,7 @@ package final class Executor {
             return try run(call, payload, &session, output)
         } catch {
             output.truncate(to: start)
-            let error = gate.isClosed && messages.isWrite(type) ? sealed(error, call) : error
+            let error = error.code == .readOnly && messages.isWrite(type) ? refusedAsReadOnly(error, call) : error
             if error.isWouldBlock {
                 concern = nil
                 return .offload

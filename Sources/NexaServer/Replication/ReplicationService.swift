@@ -229,6 +229,9 @@ package final class ReplicationService: Sendable {
         eventLoop.execute { body(shell.value) }
     }
 
+    /// From any thread: the engine has refused a write as read-only.
+    func writeWasRefused() { post { $0.writeWasRefused() } }
+
     private func logMoved(_ error: StorageError?) {
         if let error { return post { $0.handle(.logFailed(reason: "\(error)")) } }
         guard !isPosted.exchange(true, ordering: .acquiringAndReleasing), let shell else { return }

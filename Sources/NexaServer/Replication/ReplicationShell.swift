@@ -93,13 +93,21 @@ final class ReplicationShell {
     var isPromising: Bool { promisesUnderWay > 0 }
 
     /// Why a node has to be started again.
-    enum RestartReason: Sendable, Equatable {
+    enum RestartReason: Sendable, Equatable, CustomStringConvertible {
         /// Cut the log back to `position`, then follow `upstream`.
         case truncate(to: LogPosition, upstream: String?)
         /// A snapshot is ready to be swapped in at the next open.
         case snapshot(upstream: String?)
         /// The disk was full and has room again.
         case room
+
+        var description: String {
+            switch self {
+            case .truncate(let position, _): "the log is cut back to \(position)"
+            case .snapshot: "a snapshot replaces the data"
+            case .room: "the disk was full"
+            }
+        }
     }
 
     init(
@@ -244,6 +252,14 @@ final class ReplicationShell {
         shownRole = node.role
         shownEpoch = node.promise.epoch
         gate.publish(node.status())
+    }
+
+    /// The engine has refused a write. A leader that can write no tables ends like one whose log has failed, where the others
+    /// can elect a new one: they would otherwise follow a node that takes no writes.
+    func writeWasRefused() {
+        guard node.role == .leader, node.hasElections, let failure = engine.flushFailure else { return }
+        engine.noteFailure(failure)
+        handle(.logFailed(reason: "memtables cannot be flushed: \(failure)"))
     }
 
     /// The engine's positions have moved.

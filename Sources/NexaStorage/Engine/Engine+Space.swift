@@ -8,6 +8,9 @@ extension Engine {
     /// The log, or another file that the node needs to go on, found no room on the disk.
     package var lacksRoom: Bool { log.lacksRoom.load(ordering: .relaxed) }
 
+    /// Why the last flush failed; nil when it did not. Writes are refused with this reason once the memtables are full.
+    package var flushFailure: StorageError? { background.lastFlushFailure }
+
     /// Sets `lacksRoom` if the error says that the disk is full: for files that the engine does not write itself.
     package func noteFailure(_ error: any Error) {
         if (error as? StorageError)?.isWantOfRoom == true { log.lacksRoom.store(true, ordering: .relaxed) }
