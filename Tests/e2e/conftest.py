@@ -10,6 +10,7 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).parent))
 from rig import cluster as rig_cluster  # noqa: E402
+from rig import network as rig_network  # noqa: E402
 from rig import node as rig_node  # noqa: E402
 from rig import proxy as rig_proxy  # noqa: E402
 
@@ -96,15 +97,34 @@ def proxied(tmp_path, rng):
 
 
 @pytest.fixture
-def small_disk(tmp_path):
-    """A file system of 256 MiB of its own, or a skip that says why not."""
-    place = tmp_path / "small"
-    place.mkdir()
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(place)], capture_output=True, text=True)
-    if mounted.returncode:
-        pytest.skip(f"no small file system to fill: {mounted.stderr.strip()}")
-    yield place
-    subprocess.run(["umount", "-l", str(place)], check=True)
+def network():
+    """The test runs in a network of its own, to which it adds hosts; or a skip that says why not."""
+    with rig_network.Network() as made:
+        yield made
+
+
+@pytest.fixture
+def make_disk(tmp_path):
+    """`make_disk("a", 256)` is a file system of 256 MiB of its own, or a skip that says why not."""
+    made = []
+
+    def make(name, mebibytes):
+        place = tmp_path / name
+        place.mkdir()
+        mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", str(place)], capture_output=True, text=True)
+        if mounted.returncode:
+            pytest.skip(f"no small file system to fill: {mounted.stderr.strip()}")
+        made.append(place)
+        return place
+
+    yield make
+    for place in made:
+        subprocess.run(["umount", "-l", str(place)], check=True)
+
+
+@pytest.fixture
+def small_disk(make_disk):
+    return make_disk("small", 256)
 
 
 @pytest.fixture(scope="session")

@@ -1,12 +1,18 @@
 """Clusters that lose their leader and make a new one by themselves, with default settings: sessions read and write all the time, and what they saw is
 judged by `rig/history.py`. NEXA_CHAOS_ROUNDS plays more."""
+import collections
+import math
+import os
 import statistics
+import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
 from rig import wire
-from rig.cluster import admin
+from rig.cluster import Cluster, admin
+from rig.faults import fill_up
 from rig.node import tool
 from rig.sessions import Crew
 
@@ -35,34 +41,96 @@ def until_written(nodes, before: int) -> float:
     raise AssertionError("no writes for a minute")
 
 
-@pytest.mark.parametrize("how", ["killed", "stopped", "cut off"])
-def test_the_others_elect_a_leader_and_nothing_is_lost(proxied, rng, report, chaos_rounds, how):
-    c = proxied()
-    silences = []
-    with Crew(c, rng) as crew:
-        for _ in range(max(2, round(2 * chaos_rounds))):
+def fill_disk(leader, rng):
+    """Fills the leader's disk, and writes until it needs space and refuses."""
+    fill_up(leader.data.parent / "filler", leaving=0)
+    pad = rng.randbytes(1 << 20)
+    with leader.wire() as link:
+        link.ask(wire.CREATE, {"collection": "large", "data": {"_id": "x"}})
+        # Segments that wait for their next use need no new space.
+        for _ in range(600):
+            if link.ask(wire.UPDATE, {"collection": "large", "key": "x", "updates": {"pad": pad}, "w": "majority"}).type != wire.SUCCESS:
+                return
+    raise AssertionError("the disk is full, and the leader takes 600 MiB")
+
+
+def faults(network, leader, rest, rng) -> dict:
+    """What can happen to a leader, by name: how it begins, and how it ends."""
+    own, theirs = [leader.host], [node.host for node in rest]
+    return {
+        "killed": (leader.kill, leader.start),
+        "stopped": (leader.freeze, leader.thaw),
+        "cut off": (lambda: network.split(own, theirs), network.heal),
+        "cannot send": (lambda: network.drop(own, theirs), network.heal),
+        "cannot receive": (lambda: network.drop(theirs, own), network.heal),
+        "disk full": (lambda: fill_disk(leader, rng), (leader.data.parent / "filler").unlink),
+    }
+
+
+@pytest.fixture
+def hosted(tmp_path, network, make_disk):
+    """Three nodes, each with a host and a disk of its own."""
+    c = Cluster(tmp_path, network=network)
+    for node in c.nodes:
+        node.data = make_disk(f"disk-{node.name}", 1024) / "data"
+    try:
+        yield c.start()
+    finally:
+        c.kill()
+
+
+def test_the_others_elect_a_leader_and_nothing_is_lost(hosted, network, rng, report, chaos_rounds):
+    c = hosted
+    names = list(faults(network, c[0], [], rng)) * max(1, round(chaos_rounds))
+    rng.shuffle(names)
+    silences = collections.defaultdict(list)
+    with Crew(c, rng, pause=0.02) as crew:
+        for name in names:
             crew.wait(30)
             old = c.wait_leader()
             before = epoch(old)
-            if how == "killed":
-                old.kill()
-            elif how == "stopped":
-                old.freeze()
-            else:
-                c.proxy.hold(*c.ways(old, rng.choice(["both", "in", "out"])))
-            silences.append(until_written(others(c, old), before))
+            begin, end = faults(network, old, others(c, old), rng)[name]
+            begin()
+            silences[name].append(until_written(others(c, old), before))
             crew.wait(10)
-            if how == "killed":
-                old.start()
-            elif how == "stopped":
-                old.thaw()
-            else:
-                c.proxy.free()
+            end()
             c.settle(c.wait_leader())
     c.settle(c.wait_leader())
     done = crew.judge()
-    report(f"leader {how}: {len(silences)} elections, writes are back after {statistics.median(silences):.1f} s at the median, "
-           f"{max(silences):.1f} s at most; {done}, 0 lost")
+    for name, times in [*sorted(silences.items()), ("any of these", sum(silences.values(), []))]:
+        p99 = sorted(times)[math.ceil(0.99 * len(times)) - 1]
+        report(f"leader {name}: {len(times)} elections, writes are back after {statistics.median(times):.1f} s at the median, "
+               f"{p99:.1f} s at p99, {max(times):.1f} s at most")
+    report(f"in these elections: {done}, 0 lost")
+
+
+def idle_share(seconds: float) -> float:
+    """Waits, and gives the share of that time in which the machine's processors had nothing to do."""
+    def ticks():
+        fields = [int(field) for field in Path("/proc/stat").read_text().split()[1:9]]
+        return fields[3] + fields[4], sum(fields)
+    idle, total = ticks()
+    time.sleep(seconds)
+    idle_after, total_after = ticks()
+    return (idle_after - idle) / (total_after - total)
+
+
+@pytest.mark.skipif(not os.environ.get("NEXA_BUSY_SECONDS"), reason="NEXA_BUSY_SECONDS says for how long")
+def test_a_busy_machine_is_no_reason_for_an_election(cluster, rng, report):
+    seconds = float(os.environ["NEXA_BUSY_SECONDS"])
+    c = cluster()
+    before = [epoch(node) for node in c.nodes]
+    with Crew(c, rng, pause=0.3) as crew:
+        # One busy loop for each processor that other work leaves idle.
+        loops = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(round(idle_share(2) * os.cpu_count()))]
+        try:
+            busy = 1 - idle_share(seconds)
+        finally:
+            [(loop.kill(), loop.wait()) for loop in loops]
+    assert [epoch(node) for node in c.nodes] == before, "\n".join(c.tails())
+    assert busy >= 0.9, "the machine was not busy enough to tell"
+    c.settle(c[0])
+    report(f"{seconds:.0f} s with processors {busy:.0%} busy: no election; {crew.judge()}")
 
 
 def test_one_that_alone_loses_sight_of_the_leader_changes_nothing(proxied, rng):

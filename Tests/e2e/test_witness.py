@@ -5,10 +5,10 @@ import pytest
 
 from rig import wire
 from rig.certificates import Authority
-from rig.cluster import free_ports
+from rig.cluster import Cluster, free_ports
 from rig.node import tool
 from rig.sessions import Crew
-from rig.thirdparty import ETCD, PASSWORD, SHARED_RECORD, Etcd, Witness, witness_tool
+from rig.thirdparty import ETCD, PASSWORD, SHARED_RECORD, Etcd, EtcdMember, Witness, witness_tool
 
 
 @pytest.fixture
@@ -196,3 +196,43 @@ def test_without_the_third_party_nobody_goes_on_alone(cluster, third_party):
     assert follower.replication()["role"] != "leader"
     leader.start()
     c.wait(lambda: write(c.wait_leader(), wtimeout_ms=1000).type == wire.SUCCESS, "a majority write", 30)
+
+
+@pytest.fixture
+def pair_and_etcd(tmp_path, network):
+    """Two nodes and three members of etcd, on five hosts."""
+    if not ETCD:
+        pytest.skip("no etcd: Tests/e2e/setup.sh installs etcd-server")
+    hosts = [network.add_host() for _ in range(3)]
+    members = [EtcdMember(tmp_path / f"etcd-{host.address}", host, hosts) for host in hosts]
+    endpoints = ",".join(f"{host.address}:2379" for host in hosts)
+    c = Cluster(tmp_path, 2, ("--coordination", f"etcd://{endpoints}/pair"), network=network)
+    try:
+        [member.spawn() for member in members]
+        yield c.start(), hosts
+    finally:
+        [each.kill() for each in (c, *members)]
+
+
+def test_two_nodes_lose_nothing_while_etcd_is_partitioned(pair_and_etcd, network, rng):
+    c, etcd = pair_and_etcd
+    with Crew(c, rng) as crew:
+        # No member of etcd has a quorum: the leader goes on with its follower.
+        wait_complete(c)
+        old = c.wait_leader()
+        new = next(node for node in c.nodes if node is not old)
+        before = old.replication()["epoch"]
+        network.split(*([host] for host in etcd))
+        c.wait(lambda: "cannot be used" in coordination(old), "word that etcd does not answer", 60)
+        crew.wait(20)
+        assert write(old, wtimeout_ms=10_000).type == wire.SUCCESS and old.replication()["epoch"] == before
+
+        # The leader keeps only the member that both nodes name first; the follower has the other two, and so the quorum.
+        network.split([old.host, etcd[0]], [new.host, *etcd[1:]])
+        c.wait(lambda: write(new, wtimeout_ms=1000).type == wire.SUCCESS, "a majority write on the side of etcd's quorum", 60)
+        assert write(old, wtimeout_ms=1000).type != wire.SUCCESS
+        crew.wait(20)
+        network.heal()
+        c.settle(new, within=60)
+    c.settle(c.wait_leader())
+    crew.judge()

@@ -5,6 +5,7 @@ import time
 from pathlib import Path
 
 from . import wire
+from .network import Network
 from .node import Node, tool
 from .proxy import Proxy, Way
 
@@ -36,7 +37,7 @@ class ClusterNode(Node):
 
     @property
     def address(self) -> str:
-        return f"127.0.0.1:{self.fixed_port}"
+        return f"{self.ip}:{self.fixed_port}"
 
     def command(self) -> list[str]:
         command = super().command()
@@ -70,19 +71,21 @@ class Cluster:
     """`names[0]` leads at first."""
 
     def __init__(self, directory: Path, count: int = 3, options: tuple[str, ...] = (), with_members: bool = True,
-                 proxy: Proxy | None = None):
-        """With a proxy the nodes know each other by its addresses only; clients go to the nodes themselves."""
+                 proxy: Proxy | None = None, network: Network | None = None):
+        """With a proxy the nodes know each other by its addresses only; clients go to the nodes themselves. In a network each has a host."""
         names = [f"n{index + 1}" for index in range(count)]
         ports = free_ports(2 * count if proxy else count)
         fronts = ports[count:] or ports
-        members = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip(names, fronts, strict=False))
+        hosts = [network.add_host() if network else None for _ in names]
+        addresses = [f"{host.address if host else '127.0.0.1'}:{front}" for host, front in zip(hosts, fronts, strict=True)]
+        members = ",".join(f"{name}={address}" for name, address in zip(names, addresses, strict=True))
         more = ("--members", members) if with_members else ()
         self.nodes = [ClusterNode(Path(directory) / name, name, port, "--memory", "64MiB", "--threads", "1", "--workers", "2",
-                                  *more, *options)
-                      for name, port in zip(names, ports, strict=False)]
+                                  *more, *options, host=host)
+                      for name, port, host in zip(names, ports, hosts, strict=False)]
         self.proxy = proxy
-        for node, front in zip(self.nodes, fronts, strict=False):
-            node.advertised = f"127.0.0.1:{front}"
+        for node, front, address in zip(self.nodes, fronts, addresses, strict=True):
+            node.advertised = address
             if proxy:
                 proxy.front(node.name, front, node.fixed_port)
         for follower in self.nodes[1:]:

@@ -14,6 +14,7 @@ import urllib.request
 from pathlib import Path
 
 from . import wire
+from .network import Host
 
 ROOT = Path(__file__).resolve().parents[3]
 BINARY = Path(os.environ.get("NEXADB_BIN", ROOT / ".build/release/nexadb"))
@@ -44,13 +45,16 @@ def ports_of(line: str) -> tuple[int, int] | None:
     if named:
         return int(named[1]), int(named[2])
     # In a cluster other lines name other nodes, perhaps before this one.
-    spoken = re.search(r"listening on 127\.0\.0\.1:(\d+), metrics on http://127\.0\.0\.1:(\d+)/", line)
+    spoken = re.search(r"listening on [\d.]+:(\d+), metrics on http://[\d.]+:(\d+)/", line)
     return (int(spoken[1]), int(spoken[2])) if spoken else None
 
 
 class Node:
     def __init__(self, data: Path, *options: str, env: dict | None = None, wrapper: list[str] | None = None,
-                 output: Path | None = None, file_size_limit: int | None = None, descriptor_limit: int | None = None):
+                 output: Path | None = None, file_size_limit: int | None = None, descriptor_limit: int | None = None,
+                 host: Host | None = None):
+        """Without a `host` it listens on loopback."""
+        self.host, self.ip = host, host.address if host else "127.0.0.1"
         self.data, self.options, self.wrapper = Path(data), list(options), wrapper or []
         self.env, self.file_size_limit, self.descriptor_limit = env or {}, file_size_limit, descriptor_limit
         self.output_path = output or self.data.parent / f"{self.data.name}.log"
@@ -60,8 +64,8 @@ class Node:
     # Life
 
     def command(self) -> list[str]:
-        return [*self.wrapper, str(BINARY), "serve", "--data-dir", str(self.data), "--host", "127.0.0.1", "--port", "0",
-                "--admin-port", "0", *MORE_FLAGS, *self.options]
+        return [*self.wrapper, str(BINARY), "serve", "--data-dir", str(self.data), "--host", self.ip, "--port", "0",
+                "--admin-port", "0", *(["--insecure", "--admin-host", self.ip] if self.host else []), *MORE_FLAGS, *self.options]
 
     def start(self) -> "Node":
         self.spawn()
@@ -81,7 +85,7 @@ class Node:
         """Starts the process without waiting for its ports."""
         descriptors = self.descriptor_limit or resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         # By a program and not in the forked child: threads of the test run may be anywhere at that moment.
-        limits = ["prlimit", f"--nofile={descriptors}:{descriptors}"]
+        limits = [*(self.host.prefix if self.host else ()), "prlimit", f"--nofile={descriptors}:{descriptors}"]
         if self.file_size_limit:
             limits.append(f"--fsize={self.file_size_limit}:{self.file_size_limit}")
         self.output_path.parent.mkdir(parents=True, exist_ok=True)
@@ -152,7 +156,7 @@ class Node:
             return log.read().decode(errors="replace")
 
     def wire(self, **options) -> wire.Wire:
-        return wire.Wire(self.port, **options)
+        return wire.Wire(self.port, host=self.ip, **options)
 
     @property
     def http_port(self) -> int:
@@ -161,7 +165,7 @@ class Node:
 
     def http(self, path: str, timeout: float = 5) -> tuple[int, str]:
         try:
-            with DIRECT.open(f"http://127.0.0.1:{self.admin_port}{path}", timeout=timeout) as answer:
+            with DIRECT.open(f"http://{self.ip}:{self.admin_port}{path}", timeout=timeout) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()

@@ -106,7 +106,7 @@ class Crew:
         """None when no answer came."""
         try:
             if node not in links:
-                links[node] = wire.Wire(node.fixed_port, timeout=2)
+                links[node] = wire.Wire(node.fixed_port, timeout=2, host=node.ip)
             links[node].send(message, body, flags=wire.TOKEN)
             return links[node].recv()
         except (OSError, wire.Closed):

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from . import wire
 from .certificates import Authority
+from .network import Host
 from .node import BINARY, Node, StartFailed, environment
 
 SHARED_RECORD = 0x67
@@ -96,6 +97,21 @@ class Etcd(Node):
                 ("auth/user/grant", {"user": user, "role": "nexadb"}), ("auth/enable", {})]:
             self.call(path, **fields)
         return self
+
+
+class EtcdMember(Node):
+    """One of several members, each on a host of its own; without TLS and users."""
+
+    def __init__(self, data: Path, host: Host, hosts: list[Host]):
+        super().__init__(data, host=host)
+        self.hosts = hosts
+
+    def command(self) -> list[str]:
+        client, peer = f"http://{self.ip}:2379", f"http://{self.ip}:2380"
+        members = ",".join(f"{host.address}=http://{host.address}:2380" for host in self.hosts)
+        return [ETCD, "--name", self.ip, "--data-dir", str(self.data), "--listen-client-urls", client, "--advertise-client-urls", client,
+                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", members,
+                "--log-level", "error", "--logger", "zap"]
 
 
 def witness_tool(*arguments: str, timeout: float = 20) -> subprocess.CompletedProcess:
