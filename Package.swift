@@ -20,6 +20,9 @@ let settings: [SwiftSetting] =
         .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
     ] + (isStrict ? [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)] : [])
 
+/// For tests whose own code does little: they compile several times faster so. What they call is optimised as in a release.
+let unoptimised = settings + [.unsafeFlags(["-Onone"])]
+
 /// Release builds of programs are one file, the Swift runtime included. Nothing looks up their symbols by name, so they need no table of them.
 let staticRuntime: [LinkerSetting] = [
     .unsafeFlags(
@@ -186,14 +189,14 @@ let package = Package(
             dependencies: [
                 "NexaServer", "NexaReplication", "NexaDocuments", "NexaStorage", "NexaWire", "NexaTestKit",
                 .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
+            ], swiftSettings: unoptimised),
         .testTarget(
             name: "NexaToolsTests",
             dependencies: [
                 "CSupport", "NexaBackup", "NexaDoctor", "NexaReplication", "NexaShell", "NexaBlockingClient", "NexaTransfer",
                 "NexaWire", "NexaStorage", "NexaTestKit",
             ],
-            swiftSettings: settings),
+            swiftSettings: unoptimised),
         .testTarget(
             name: "NexaGatewayTests",
             dependencies: [
@@ -201,11 +204,12 @@ let package = Package(
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: settings),
-        .testTarget(name: "NexaClientTests", dependencies: ["NexaClient", "NexaClientTLS", "NexaWire"], swiftSettings: settings),
+            ], swiftSettings: unoptimised),
+        .testTarget(
+            name: "NexaClientTests", dependencies: ["NexaClient", "NexaClientTLS", "NexaWire"], swiftSettings: unoptimised),
         .testTarget(
             name: "NexaReplicationTests", dependencies: ["NexaReplication", "NexaStorage", "NexaWire", "NexaTestKit"],
-            swiftSettings: settings),
+            swiftSettings: unoptimised),
         .testTarget(name: "SimulationTests", dependencies: ["NexaReplication", "NexaTestKit"], swiftSettings: settings),
         .testTarget(name: "CrashTests", dependencies: ["NexaStorage", "NexaDocuments", "NexaTestKit"], swiftSettings: settings),
     ],

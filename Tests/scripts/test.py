@@ -18,18 +18,18 @@ LOGS = ROOT / ".build" / "test-logs"
 STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "2100"))
 
 
-def stages():
-    """(name, command) in the order of running; each prints a closing line that `counts` knows."""
-    yield "lint", ["Tests/scripts/lint.sh"]
-    yield "swift", ["Tests/scripts/release.sh", "test", "--skip-build", "--no-parallel"]
-    yield "fuzz smoke", ["Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "5")]
-    yield "end to end setup", ["bash", "-c", "Tests/e2e/setup.sh && echo '1 passed, 0 failed'"]
-    yield "released", ["Tests/Released/check.sh"]
-    yield "packages", ["Tests/packages/quick.sh"]
-    yield "end to end", [".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs", "Tests/e2e"]
+def steps():
+    """What runs, one step after the other. A step is a list of lanes that run side by side, and a lane a list of (name, command); each
+    command prints a closing line that `counts` knows. Only stages that keep one core busy and put no load on a node share a step."""
+    yield [[("swift", ["Tests/scripts/release.sh", "test", "--skip-build", "--no-parallel"])]]
+    yield [[("fuzz smoke", ["Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "5")])],
+           [("lint", ["Tests/scripts/lint.sh"]),
+            ("end to end setup", ["bash", "-c", "Tests/e2e/setup.sh && echo '1 passed, 0 failed'"]),
+            ("released", ["Tests/Released/check.sh"]),
+            ("packages", ["Tests/packages/quick.sh"])]]
+    yield [[("end to end", [".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs", "Tests/e2e"])]]
     for client in ("python", "javascript"):
-        if (ROOT / "clients" / client / "test.sh").exists():
-            yield f"client {client}", [f"clients/{client}/test.sh"]
+        yield [[(f"client {client}", [f"clients/{client}/test.sh"])]]
 
 
 def counts(log):
@@ -57,27 +57,10 @@ def counts(log):
 
 def failures(log):
     """What failed in the text `log`, a line each, as the runners name it: they are shown beside the summary, which is read first."""
-    return [line[:300] for line in log.splitlines()
-            if re.match(r"(FAILED|ERROR) \S+::|\S+ Test .* (failed after|recorded an issue)|not ok \d", line)]
-
-
-def finish(stage, log):
-    """Waits for a stage and gives its exit code; ends it with SIGTERM, then SIGKILL, where its time is up or this run is to stop."""
-    try:
-        return stage.wait(STAGE_SECONDS)
-    except (subprocess.TimeoutExpired, Interrupted, KeyboardInterrupt) as reason:
-        os.killpg(stage.pid, signal.SIGTERM)
-        try:
-            stage.wait(10)
-        except subprocess.TimeoutExpired:
-            os.killpg(stage.pid, signal.SIGKILL)
-            stage.wait()
-        if not isinstance(reason, subprocess.TimeoutExpired):
-            log.flush()
-            print("\n".join(pathlib.Path(log.name).read_text(errors="replace").splitlines()[-80:]), flush=True)
-            raise
-        log.write(f"\nended after {STAGE_SECONDS:.0f} s without coming to its end\n".encode())
-        return 124
+    # Swift Testing puts the comment of an issue on the line after it.
+    lines = log.replace("\n↳ ", " ↳ ").splitlines()
+    named = (line[:500] for line in lines if re.match(r"(FAILED|ERROR) \S+::|\S+ Test .* (failed after|recorded an issue)|not ok \d", line))
+    return list(dict.fromkeys(named))
 
 
 class Interrupted(BaseException):
@@ -89,26 +72,71 @@ def interrupt(*_):
     raise Interrupted
 
 
-def run(name, command):
+class Stage:
     """One stage in a session of its own, so that nothing it started outlives it."""
-    print(f"--- {name}", flush=True)
-    started = time.monotonic()
-    path = LOGS / (name.replace(" ", "-") + ".log")
-    with open(path, "wb") as log:
+
+    def __init__(self, name, command):
+        print(f"--- {name}", flush=True)
+        self.name, self.started = name, time.monotonic()
+        self.path = LOGS / (name.replace(" ", "-") + ".log")
+        with open(self.path, "wb") as log:
+            # By a shell, which says so in the log when the command cannot be run.
+            self.process = subprocess.Popen(["sh", "-c", 'exec "$@"', "sh", *command], stdout=log, stderr=subprocess.STDOUT,
+                                            stdin=subprocess.DEVNULL, cwd=ROOT, start_new_session=True)
+
+    def is_over(self):
+        """Also ends it when its time is up."""
+        if self.process.poll() is None and time.monotonic() - self.started > STAGE_SECONDS:
+            self.end()
+            with open(self.path, "a") as log:
+                log.write(f"\nended after {STAGE_SECONDS:.0f} s without coming to its end\n")
+            self.process.returncode = 124
+        return self.process.returncode is not None
+
+    def end(self):
+        """SIGTERM, then SIGKILL."""
+        if self.process.poll() is not None:
+            return
+        os.killpg(self.process.pid, signal.SIGTERM)
         try:
-            stage = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, cwd=ROOT,
-                                     start_new_session=True)
-            status = finish(stage, log)
-        except OSError as error:
-            log.write(f"cannot run {command[0]}: {error}\n".encode())
-            status = 127
-    text = path.read_text(errors="replace")
-    passed, failed, skipped = counts(text)
-    if failed == 0 and (status != 0 or passed == 0):
-        failed = 1
-    if failed:
-        print("\n".join(text.splitlines()[-80:]), flush=True)
-    return name, passed, failed, skipped, time.monotonic() - started, failures(text)
+            self.process.wait(10)
+        except subprocess.TimeoutExpired:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+    def show_last_lines(self):
+        print("\n".join(self.path.read_text(errors="replace").splitlines()[-80:]), flush=True)
+
+    def row(self):
+        """Its line of the summary, once it is over."""
+        text = self.path.read_text(errors="replace")
+        passed, failed, skipped = counts(text)
+        if failed == 0 and (self.process.returncode != 0 or passed == 0):
+            failed = 1
+        if failed:
+            self.show_last_lines()
+        return self.name, passed, failed, skipped, time.monotonic() - self.started, failures(text)
+
+
+def run(lanes):
+    """Runs one step and gives the rows of its stages."""
+    rows, running = [], []
+    try:
+        for lane in lanes:
+            running.append((Stage(*lane[0]), lane[1:]))
+        while running:
+            time.sleep(0.2)
+            for stage, rest in [each for each in running if each[0].is_over()]:
+                running.remove((stage, rest))
+                rows.append(stage.row())
+                if rest:
+                    running.append((Stage(*rest[0]), rest[1:]))
+    except (Interrupted, KeyboardInterrupt):
+        for stage, _ in running:
+            stage.end()
+            stage.show_last_lines()
+        raise
+    return rows
 
 
 def main():
@@ -127,7 +155,7 @@ def main():
         print("0 passed, 1 failed")
         return 1
     rows = [("build", 0, 0, 0, time.monotonic() - started, [])]
-    rows += [run(name, command) for name, command in stages()]
+    rows += [row for lanes in steps() for row in run(lanes)]
     print("\nSummary")
     for name, passed, failed, skipped, seconds, _ in rows:
         print(f"{name:<20} {passed:>6} passed {failed:>4} failed {skipped:>4} skipped {seconds:>6.0f} s")
