@@ -65,6 +65,25 @@ import Testing
         #expect(bench.acknowledge(3, durable: 2).committed == 2)
     }
 
+    /// Of four settled members two make a leader, so three need every committed record.
+    @Test func whatTheOldQuorumCommittedMeanwhileReachesTheNewOneBeforeItIsSettled() throws {
+        var bench = Bench.leader(of: ["a", "b", "c"])
+        for (session, name) in zip(UInt64(1)..., ["b", "c", "d"]) {
+            bench.attach(name, session: session)
+            bench.acknowledge(session, durable: 1)
+        }
+        let first = try #require(written(bench.tell(.changeMembers(MemberChange(.add, name: "d", address: "d:1")))))
+        let second = try #require(written(keep(&bench, first, ["b"])))
+        // While the new members are being written.
+        bench.tell(.appended(end: 2, byteCount: 200))
+        bench.tell(.durable(2, generation: 0))
+        #expect(bench.acknowledge(1, durable: 2).committed == 2)
+        #expect(written(keep(&bench, second, ["b", "c", "d"])) == nil)
+        bench.acknowledge(3, durable: 2)
+        let end = bench.tell(.tick)
+        #expect(reply(end)?.isDone == true && written(end)?.isSettled == true)
+    }
+
     @Test func whatCannotBeIsRefusedWithTheCause() {
         var bench = Bench.leader(of: ["a", "b", "c"])
         func ask(_ change: MemberChange) -> MemberChangeReply? { reply(bench.tell(.changeMembers(change))) }

@@ -7,7 +7,7 @@
 // Why nothing is lost: with one member more or less, each majority of the old members shares a node with each majority of the new
 // ones, and leaders need a majority as long as anything is unsettled. A node that keeps newer members promises nothing to a
 // candidate with older ones. The first step makes sure that no unfinished change of an older leadership is still on enough nodes
-// to matter. The new quorum has everything that is committed before it counts.
+// to matter. The new quorum has everything that is committed before it counts, and before it is settled.
 
 import NexaStorage
 
@@ -131,7 +131,11 @@ extension ReplicaNode {
         func isKept(_ members: ClusterConfiguration) -> Bool {
             members.members.count { $0.isVoter && ($0.id == setup.id || change.kept.contains($0.id)) } >= members.majority
         }
-        if (isKept(next) && isKept(change.previous)) || !setup.rules.contains(.settlesMembers) {
+        // A quorum of the new members needs everything twice: before they are written, and before they are settled, because the
+        // old quorum alone may have committed more meanwhile. Once they are settled, less than a majority can make a leader.
+        if (isKept(next) && isKept(change.previous)) || !setup.rules.contains(.settlesMembers),
+            durable(onQuorumOf: change.steps.last!) >= max(log.committed, leading!.firstLSN!)
+        {
             return finishStep(into: &effects)
         }
         // The members are changed all the same as soon as enough of them answer.
@@ -159,8 +163,6 @@ extension ReplicaNode {
         var change = leading!.members!
         change.previous = change.steps.removeFirst()
         if let next = change.steps.first {
-            // Not before a quorum of the new members has everything.
-            guard durable(onQuorumOf: next) >= max(log.committed, leading!.firstLSN!) else { return }
             change.kept = []
             change.isWritten = false
             leading!.members = change
