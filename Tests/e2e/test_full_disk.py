@@ -57,6 +57,11 @@ def test_a_node_goes_on_by_itself_when_there_is_room_again(make_node, small_disk
     node.start()
     written: list[str] = []
     assert takes_writes(node, "first")
+    if memory == "16MiB":
+        # Enough for the node to prepare a whole segment, so that the log has space when a table finds none.
+        with PlainClient(node.port) as c:
+            written += [c.create("c", {"_id": f"early{number}", "pad": PAD})["_id"] for number in range(20)]
+        wait(lambda: any(path.stat().st_size == 64 * MIB for path in (node.data / "wal").iterdir()), "a prepared segment")
     filler = small_disk / "filler"
     fill_up(filler, leaving=MIB)
     refusal = write_until_refused(node, written)

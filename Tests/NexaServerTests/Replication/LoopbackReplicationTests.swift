@@ -162,7 +162,8 @@ import Testing
                 try writer.send(.create, ["collection": "c", "data": document])
             }
             for _ in 0..<round { #expect(try writer.receive()?.type == .success) }
-            try wait("equal ends") { follower.context.engine.durablePoint == leader.context.engine.durablePoint }
+            // A follower has records before it shows them.
+            try wait("shown records") { follower.context.engine.visibleLSN == leader.context.engine.visibleLSN }
             let reader = try RawClient(port: follower.port)
             #expect(try reader.call(.read, ["collection": "c", "key": "k399"])["text"] == .string(text))
             let sent = try #require(leader.context.replication?.counters)
