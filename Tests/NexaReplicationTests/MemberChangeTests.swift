@@ -28,12 +28,18 @@ import Testing
         return effects
     }
 
-    @Test func aFollowerBecomesAMemberInTwoSteps() throws {
+    /// "a" leads "b" and "c"; "d" follows and is no member. All have its first record.
+    private func leaderWithSpareFollower() -> Bench {
         var bench = Bench.leader(of: ["a", "b", "c"])
         for (session, name) in zip(UInt64(1)..., ["b", "c", "d"]) {
             bench.attach(name, session: session)
             bench.acknowledge(session, durable: 1)
         }
+        return bench
+    }
+
+    @Test func aFollowerBecomesAMemberInTwoSteps() throws {
+        var bench = leaderWithSpareFollower()
         // The members of today, under this leadership.
         let first = try #require(written(bench.tell(.changeMembers(MemberChange(.add, name: "d", address: "d:1")))))
         #expect(first.members.count == 3 && !first.isSettled && first.epoch == 1)
@@ -50,11 +56,7 @@ import Testing
     }
 
     @Test func whileMembersChangeACommitNeedsBothQuorums() throws {
-        var bench = Bench.leader(of: ["a", "b", "c"])
-        for (session, name) in zip(UInt64(1)..., ["b", "c", "d"]) {
-            bench.attach(name, session: session)
-            bench.acknowledge(session, durable: 1)
-        }
+        var bench = leaderWithSpareFollower()
         let first = try #require(written(bench.tell(.changeMembers(MemberChange(.add, name: "d", address: "d:1")))))
         let second = try #require(written(keep(&bench, first, ["b"])))
         _ = bench.tell(.membersPersisted(second))
@@ -67,11 +69,7 @@ import Testing
 
     /// Of four settled members two make a leader, so three need every committed record.
     @Test func whatTheOldQuorumCommittedMeanwhileReachesTheNewOneBeforeItIsSettled() throws {
-        var bench = Bench.leader(of: ["a", "b", "c"])
-        for (session, name) in zip(UInt64(1)..., ["b", "c", "d"]) {
-            bench.attach(name, session: session)
-            bench.acknowledge(session, durable: 1)
-        }
+        var bench = leaderWithSpareFollower()
         let first = try #require(written(bench.tell(.changeMembers(MemberChange(.add, name: "d", address: "d:1")))))
         let second = try #require(written(keep(&bench, first, ["b"])))
         // While the new members are being written.
