@@ -94,7 +94,8 @@ def test_the_others_elect_a_leader_and_nothing_is_lost(hosted, network, rng, rep
             silences[name].append(until_written(others(c, old), before))
             crew.wait(10)
             end()
-            c.settle(c.wait_leader())
+            # A node whose disk was full a moment ago waits a minute before it starts again.
+            c.settle(c.wait_leader(), within=90 if name == "disk full" else 30)
     c.settle(c.wait_leader())
     done = crew.judge()
     for name, times in [*sorted(silences.items()), ("any of these", sum(silences.values(), []))]:
