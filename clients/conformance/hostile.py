@@ -4,8 +4,9 @@
     hostile.py SCENARIO        listens on 127.0.0.1, prints `port N`, then answers each line on stdin with a line of JSON:
                                {"accepted": connections so far, "open": connections now, "requests": requests so far}
 
-It answers CONNECT, BIND and STATUS correctly and does not count them, unless the scenario is about CONNECT. Its reaction to
-other requests is described in SCENARIOS. It ends at the end of its standard input. It needs only Python's standard library.
+It answers CONNECT, BIND, STATUS and PING correctly and does not count them, unless the scenario is about CONNECT: clients send
+them by themselves, before or after the request under test. Its reaction to other requests is described in SCENARIOS. It ends at
+the end of its standard input. It needs only Python's standard library.
 """
 import json
 import os
@@ -89,13 +90,10 @@ class Line:
             raise ConnectionError
         return Request(message_type, flags, self.read(length))
 
-    def is_first(self, request):
-        """Whether it is the first request of the connection, except PINGs, which clients send at any time to check
-        connections."""
-        if request.type == PING or not self.is_fresh:
-            return False
-        self.is_fresh = False
-        return True
+    def is_first(self):
+        """True when it is called for the first time."""
+        was_fresh, self.is_fresh = self.is_fresh, False
+        return was_fresh
 
     def send(self, data):
         self.peer.sendall(data)
@@ -114,14 +112,14 @@ class Line:
                 "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk"}))
         elif request.type == STATUS:
             self.send(request.answer({"node_id": "hostile", "role": "leader", "replication": {"members": []}}))
+        elif request.type == PING:
+            self.send(request.answer({"status": "ok"}, PONG))
         else:
             self.send(request.answer(pack(0)))
 
     def proper(self, request):
         """Sends the correct response to a request; documents have the fields of `DOCUMENT`."""
-        if request.type == PING:
-            self.send(request.answer({"status": "ok"}, PONG))
-        elif request.type not in (CANCEL, CURSOR_CREDIT):
+        if request.type not in (CANCEL, CURSOR_CREDIT):
             self.send(request.answer(document(request)))
 
 
@@ -188,17 +186,17 @@ def noise(line, request):
 
 def first_is_forgotten(line, request):
     """Never answers the first request for a document, but all others correctly."""
-    if not line.is_first(request):
+    if not line.is_first():
         line.proper(request)
 
 
 def first_is_late(line, request):
     """Answers the first request for a document after the second."""
-    if line.is_first(request):
+    if line.is_first():
         line.held.append(request)
         return
     line.proper(request)
-    while line.held and request.type != PING:
+    while line.held:
         line.proper(line.held.pop())
 
 
@@ -216,10 +214,7 @@ def stranger(line, request):
 
 
 def last_words(line, request):
-    """Sends a correct response together with the end of the connection. Not after a PING, because a write in flight would be
-    lost."""
-    if request.type == PING:
-        return line.proper(request)
+    """Sends a correct response together with the end of the connection."""
     words = pack({"code": "SHUTTING_DOWN", "error": "The node is stopping"})
     line.send(request.answer(document(request)) + HEADER.pack(b"NEXA", 1, ERROR, 0, len(words)) + words)
     raise ConnectionError
@@ -344,7 +339,7 @@ class Server:
         try:
             while True:
                 request = line.request()
-                if self.greets and request.type in (CONNECT, BIND, STATUS):
+                if self.greets and request.type in (CONNECT, BIND, STATUS, PING):
                     line.greet(request)
                     continue
                 with self.lock:
