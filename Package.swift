@@ -20,7 +20,7 @@ let settings: [SwiftSetting] =
         .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
     ] + (isStrict ? [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)] : [])
 
-/// For tests whose own code does little: they compile several times faster so. What they call is optimised as in a release.
+/// For the command line, and for tests whose own code does little: they compile five times faster so. What they call is optimised.
 let unoptimised = settings + [.unsafeFlags(["-Onone"])]
 
 /// Release builds of programs are one file, the Swift runtime included. Nothing looks up their symbols by name, so they need no table of them.
@@ -51,17 +51,12 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
-        // Without the traits for configuration files and the whole of Foundation.
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
-        // Hummingbird's own: the parts of messages that its connections are made of.
-        .package(url: "https://github.com/apple/swift-nio-extras.git", from: "1.35.2"),
         // SwiftNIO's own containers.
         .package(url: "https://github.com/apple/swift-collections.git", from: "1.1.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
@@ -74,6 +69,8 @@ let package = Package(
         .systemLibrary(
             name: "CArgon2", path: "CSupport/system/argon2", pkgConfig: "libargon2", providers: [.apt(["libargon2-dev"])]),
         .systemLibrary(name: "CRE2", path: "CSupport/system/re2", pkgConfig: "re2", providers: [.apt(["libre2-dev"])]),
+        .systemLibrary(
+            name: "COpenSSL", path: "CSupport/system/openssl", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         // Regular expressions, apart from the C core so that the clients do without RE2.
         .target(
             name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex",
@@ -92,15 +89,13 @@ let package = Package(
         .target(name: "NexaStorage", dependencies: ["CSupport"], swiftSettings: settings),
         .target(name: "NexaReplication", dependencies: ["CSupport", "NexaWire", "NexaStorage"], swiftSettings: settings),
         .target(name: "NexaDocuments", dependencies: ["CRegex", "CSupport", "NexaWire", "NexaStorage"], swiftSettings: settings),
-        // TLS alone, so that nothing else waits for BoringSSL's build.
         .target(
             name: "NexaTLS",
             dependencies: [
+                "COpenSSL",
                 .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
             ], swiftSettings: settings),
         .target(
             name: "NexaServer",
@@ -111,13 +106,16 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ], swiftSettings: settings),
+        // Apart from the client, so that `nexadb shell` can read addresses without building it.
+        .target(
+            name: "NexaClientConfiguration", dependencies: [.product(name: "NIOCore", package: "swift-nio")],
+            swiftSettings: settings),
         .target(
             name: "NexaClient",
             dependencies: [
-                "NexaWire",
+                "NexaClientConfiguration", "NexaWire",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
@@ -135,11 +133,10 @@ let package = Package(
             dependencies: [
                 "CSupport", "NexaWire", "NexaStorage", "NexaDocuments", "NexaServer", "NexaTLS",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
+                .product(name: "NIOPosix", package: "swift-nio"),
             ], exclude: ["OpenAPI/Parts"], swiftSettings: settings),
         .target(name: "NexaBlockingClient", dependencies: ["NexaTLS", "NexaWire"], swiftSettings: settings),
         // The terminal's side of the shell, where C is needed.
@@ -159,21 +156,29 @@ let package = Package(
         .target(
             name: "NexaBackup", dependencies: ["CSupport", "NexaBlockingClient", "NexaReplication", "NexaStorage", "NexaWire"],
             swiftSettings: settings),
-        // What `nexadb doctor` makes of its measurements, for the same reason.
-        .target(name: "NexaDoctor", swiftSettings: settings),
+        // The loops that `nexadb bench` times, apart from the executable because that is not optimised.
+        .target(
+            name: "NexaBench",
+            dependencies: [
+                "CSupport", "NexaBlockingClient", "NexaDocuments", "NexaStorage", "NexaWire",
+                .product(name: "Histogram", package: "hdrhistogram-swift"),
+            ], swiftSettings: settings),
+        // What `nexadb doctor` makes of its measurements, apart from the executable so that tests can link it.
+        .target(name: "NexaDoctor", swiftSettings: unoptimised),
         .target(
             name: "NexaTestKit", dependencies: ["CSupport", "NexaWire", "NexaStorage", "NexaReplication", "NexaDocuments"],
             swiftSettings: settings),
         .executableTarget(
             name: "nexadb",
             dependencies: [
-                "CMachine", "CSupport", "CTerminal", "NexaBackup", "NexaBlockingClient", "NexaClient", "NexaDoctor",
+                "CMachine", "CSupport", "CTerminal", "NexaBackup", "NexaBench", "NexaBlockingClient", "NexaClientConfiguration",
+                "NexaDoctor",
                 "NexaDocuments", "NexaGateway", "NexaReplication", "NexaServer", "NexaShell", "NexaStorage", "NexaTLS",
                 "NexaTransfer", "NexaWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
-            ], swiftSettings: settings,
+            ], swiftSettings: unoptimised,
             linkerSettings: staticRuntime + commitNote),
         // `make bench-clients`.
         .executableTarget(

@@ -1,6 +1,7 @@
 import Logging
 import NIOCore
 import NIOPosix
+@_exported import NexaClientConfiguration
 import NexaWire
 import ServiceLifecycle
 
@@ -59,7 +60,8 @@ public final class NexaClient: Service, Sendable {
         _ address: String, eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton,
         logger: Logger = Logger(label: "nexadb.client"), adjust: (inout ClientConfiguration) -> Void = { _ in }
     ) throws(NexaError) {
-        let parsed = try ConnectionString(address)
+        let parsed: ConnectionString
+        do throws(AddressError) { parsed = try ConnectionString(address) } catch { throw NexaError(.validation, error.message) }
         var configuration = parsed.configuration
         adjust(&configuration)
         try self.init(configuration, warnings: parsed.warnings, eventLoopGroup, logger)

@@ -1,10 +1,10 @@
-/// TLS for the client. It is a module of its own, so that programs without TLS do not build BoringSSL.
+/// TLS for the client. It is a module of its own, so that programs without TLS do not need OpenSSL.
 
 import NIOCore
 import NexaClient
 import NexaTLS
 
-/// TLS 1.3 with swift-nio-ssl. For addresses with `nexadbs://` or `tls=true`:
+/// TLS 1.3 with OpenSSL. For addresses with `nexadbs://` or `tls=true`:
 ///
 ///     let client = try NexaClient("nexadbs://db1/?tlsCAFile=ca.pem") { $0.transport = NexaTLSTransport() }
 ///

@@ -1,13 +1,12 @@
 /// The HTTP/JSON gateway of a node: in the same process, on the same event loops, through the same code as the NEXA port.
 ///
-///     socket ─► Hummingbird ─► Gateway.respond ─► Exchange (one request) ─► NodeAccess ─► LocalConnection ─► ConnectionHandler
+///     socket ─► GatewayChannel ─► Gateway.respond ─► Exchange (one request) ─► NodeAccess ─► LocalConnection ─► ConnectionHandler
 ///
 /// A request is translated into one of the wire protocol and sent over a connection without a socket; the answer is translated
 /// into JSON. The gateway implements no function of the node again: order, permissions, durability, concerns and time limits
 /// are those of that connection.
 
 import HTTPTypes
-import HummingbirdCore
 import Logging
 import NIOCore
 import NexaDocuments
@@ -76,7 +75,7 @@ struct Gateway: Sendable {
 
     private func log(_ request: Request, _ answer: Answer, _ requestID: String, _ nanoseconds: UInt64) {
         var metadata: Logger.Metadata = [
-            "method": "\(request.method.rawValue)", "path": "\(request.uri.path)", "status": "\(answer.status)",
+            "method": "\(request.method.rawValue)", "path": "\(request.path)", "status": "\(answer.status)",
             "microseconds": "\(nanoseconds / 1_000)", "request_id": "\(requestID)",
         ]
         if let parent = request.headers[.traceParent] { metadata["traceparent"] = "\(parent.prefix(64))" }
@@ -99,7 +98,7 @@ struct Gateway: Sendable {
             throw Problem(.misdirected, "This gateway answers to the names of loopback alone (http-allowed-hosts adds others)")
         }
         if node.isDraining { throw Self.stopping }
-        let path = request.uri.path
+        let path = request.path
         if request.method == .options, path == "*" {
             admission.verdict = .answer(Answer(status: 204, fields: [.allow: "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"]))
             return
@@ -121,7 +120,7 @@ struct Gateway: Sendable {
 
     private func answer(to request: Request, _ problem: Problem, _ requestID: String) -> Answer {
         var answer = Answer(
-            status: problem.status, value: problem.body(instance: request.uri.path, requestID: requestID), type: MediaType.problem
+            status: problem.status, value: problem.body(instance: request.path, requestID: requestID), type: MediaType.problem
         )
         for field in problem.fields { answer.fields[field.name] = field.value }
         if problem.status == 401 { answer.fields[.wwwAuthenticate] = "Basic realm=\"NexaDB\", charset=\"UTF-8\"" }

@@ -2,10 +2,9 @@
 /// its name.
 
 import NIOCore
-import NIOSSL
 
 package struct ClientTLS: Sendable {
-    private let context: NIOSSLContext
+    private let context: TLSContext
     private let checksName: Bool
 
     /// - Parameters:
@@ -15,31 +14,22 @@ package struct ClientTLS: Sendable {
     package init(
         authority: String?, identity: (certificate: String, key: String)? = nil, isInsecure: Bool = false
     ) throws(TLSFailure) {
-        var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.minimumTLSVersion = .tlsv13
-        if let authority {
-            configuration.trustRoots = .certificates(try PEMFile.certificates(authority, setting: "TLS authority"))
-        }
-        if let identity {
-            configuration.certificateChain = try PEMFile.certificates(identity.certificate, setting: "TLS certificate")
-                .map { .certificate($0) }
-            configuration.privateKey = .privateKey(try PEMFile.privateKey(identity.key, setting: "TLS key"))
-        }
-        if isInsecure { configuration.certificateVerification = .none }
+        let trust = authority.map { TLSContext.Trust.authorities(PEMFile(path: $0, setting: "TLS authority")) } ?? .system
+        // A file that is named is checked, also if it is not used.
+        if isInsecure, case .authorities(let file) = trust { try file.forEachCertificate { _, _ in } }
+        context = try TLSContext(
+            identity: identity.map {
+                (PEMFile(path: $0.certificate, setting: "TLS certificate"), PEMFile(path: $0.key, setting: "TLS key"))
+            }, trust: isInsecure ? .unchecked : trust)
         checksName = !isInsecure
-        do {
-            context = try NIOSSLContext(configuration: configuration)
-        } catch {
-            throw TLSFailure("TLS cannot be set up: \(error)")
-        }
     }
 
     /// Adds the first handler of a connection to `host`, which is a name or an address.
     package func addHandler(to channel: any Channel, host: String) throws {
-        // Without a server name the certificate is checked against the address of the connection. TLS sends only names to the
-        // server, not addresses.
-        let isAddress = (try? SocketAddress(ipAddress: host, port: 0)) != nil
-        try channel.pipeline.syncOperations.addHandler(
-            NIOSSLClientHandler(context: context, serverHostname: isAddress || !checksName ? nil : host))
+        // TLS sends only names to the server, not addresses, and without the dot at the end of an absolute name.
+        let isAddress = host.contains(":") || (try? SocketAddress(ipAddress: host, port: 0)) != nil
+        let name = isAddress ? nil : String(host.dropLast(host.last == "." ? 1 : 0))
+        let session = try TLSSession(context, isServer: false, serverName: checksName ? name : nil)
+        try channel.pipeline.syncOperations.addHandler(TLSHandler(session, peer: checksName ? .host(name: name) : .anyone))
     }
 }

@@ -6,8 +6,6 @@
 
 import NIOConcurrencyHelpers
 import NIOCore
-import NIOSSL
-import NIOTLS
 
 package final class ServerTLS: Sendable {
     /// Paths of PEM files.
@@ -25,7 +23,7 @@ package final class ServerTLS: Sendable {
     }
 
     private let files: Files
-    private let context: NIOLockedValueBox<NIOSSLContext>
+    private let context: NIOLockedValueBox<TLSContext>
 
     package init(_ files: Files) throws(TLSFailure) {
         self.files = files
@@ -40,30 +38,13 @@ package final class ServerTLS: Sendable {
 
     /// Adds the first handlers of an accepted connection: the check for plaintext, then TLS.
     package func addHandlers(to channel: any Channel, plaintext: PlaintextGuard) throws {
-        try channel.pipeline.syncOperations.addHandlers([
-            plaintext, NIOSSLServerHandler(context: context.withLockedValue { $0 }),
-        ])
+        let session = try TLSSession(context.withLockedValue { $0 }, isServer: true)
+        try channel.pipeline.syncOperations.addHandlers([plaintext, TLSHandler(session, peer: .anyone)])
     }
 
-    private static func load(_ files: Files) throws(TLSFailure) -> NIOSSLContext {
-        let chain = try PEMFile.certificates(files.certificate, setting: "tls-cert")
-        let key = try PEMFile.privateKey(files.key, setting: "tls-key")
-        var configuration = TLSConfiguration.makeServerConfiguration(
-            certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(key))
-        configuration.minimumTLSVersion = .tlsv13
-        if let path = files.clientAuthority {
-            configuration.trustRoots = .certificates(try PEMFile.certificates(path, setting: "tls-ca"))
-            configuration.certificateVerification = .noHostnameVerification
-        }
-        do {
-            return try NIOSSLContext(configuration: configuration)
-        } catch {
-            throw TLSFailure("tls-cert and tls-key do not fit together: \(error)")
-        }
+    private static func load(_ files: Files) throws(TLSFailure) -> TLSContext {
+        try TLSContext(
+            identity: (PEMFile(path: files.certificate, setting: "tls-cert"), PEMFile(path: files.key, setting: "tls-key")),
+            trust: files.clientAuthority.map { .authorities(PEMFile(path: $0, setting: "tls-ca")) } ?? .unchecked)
     }
-}
-
-/// Whether `event` reports that the TLS handshake is complete.
-package func isHandshakeCompleted(_ event: Any) -> Bool {
-    if case .some(.handshakeCompleted) = event as? TLSUserEvent { true } else { false }
 }

@@ -22,11 +22,9 @@ package enum TLSBridge {
                     }
                 }
                 .connect(host: host, port: port).wait()
-            loop.scheduleTask(in: limit) { greeting.fail(TLSFailure("the TLS handshake was not done in time")) }
+            loop.scheduleTask(in: limit) { greeting.fail(TLSFailure("the handshake was not done in time")) }
             greeting.futureResult.whenFailure { _ in channel.close(promise: nil) }
             return try greeting.futureResult.wait()
-        } catch let failure as TLSFailure {
-            throw failure
         } catch {
             greeting.fail(error)
             throw TLSFailure(TLSFailure.reason(of: error).map { "TLS: \($0)" } ?? "\(error)")
@@ -57,6 +55,6 @@ private final class Greeter: ChannelInboundHandler, RemovableChannelHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        greeting.fail(TLSFailure("the connection was closed during the TLS handshake"))
+        greeting.fail(TLSFailure("the connection was closed during the handshake"))
     }
 }

@@ -15,13 +15,14 @@ struct ConnectionStringTests {
         for entry in cases {
             let text = entry["uri"] as! String
             let label = Comment(rawValue: "\(entry["description"] as! String): \(text)")
-            do throws(NexaError) {
+            do throws(AddressError) {
                 let parsed = try ConnectionString(text)
                 #expect(entry["valid"] as! Bool, label)
                 check(parsed, entry, label)
             } catch {
                 #expect(!(entry["valid"] as! Bool), label)
-                #expect(error.kind == .validation)
+                let refusal = #expect(throws: NexaError.self, label) { try NexaClient(text) }
+                #expect(refusal?.kind == .validation && refusal?.message == error.message, label)
                 if let word = entry["mentions"] as? String {
                     #expect(error.message.lowercased().contains(word.lowercased()), "\(label): \(error.message)")
                 }
@@ -72,7 +73,7 @@ struct ConnectionStringTests {
 
     @Test func errorsNeverHoldThePassword() {
         for text in ["nexadb://u:secret@", "nexadb://u:secret%zz@h", "nexadb://u:secret:x@h", "nexadb://u:secret@h:x"] {
-            do throws(NexaError) {
+            do throws(AddressError) {
                 _ = try ConnectionString(text)
                 Issue.record("\(text) was taken")
             } catch {

@@ -101,6 +101,24 @@ import Testing
         }
     }
 
+    @Test func atAStopTheNewestRequestIsTheLast() throws {
+        var life = ConnectionLife()
+        #expect(life.awaitsClient)
+        for _ in 0..<2 {
+            _ = life.head(try head())
+            #expect(life.awaitsClient, "its body may come")
+            _ = life.end()
+        }
+        #expect(!life.awaitsClient)
+        #expect(life.stop() == false, "two answers are owed")
+        #expect(life.head(try head()) == .drop)
+        for isLast in [false, true] {
+            #expect(life.answerHead(closes: false, isFramed: true).closes == isLast)
+            #expect(life.answerEnd() == (isLast ? .close : .goOn))
+        }
+        #expect(life.stop() == true)
+    }
+
     @Test func whatIsNoHTTPIsAnsweredLast() throws {
         var life = ConnectionLife()
         _ = life.head(try head())

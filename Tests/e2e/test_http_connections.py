@@ -6,7 +6,6 @@ import signal
 import socket
 import threading
 import time
-from pathlib import Path
 
 import pytest
 from test_http import Http
@@ -120,10 +119,7 @@ def test_a_query_that_finds_nothing_ends_with_its_client(api, node, name):
     body = json.dumps({"filter": {"$or": [{f"b{n}": n} for n in range(400)]}})
     assert api("POST", f"/collections/{name}/query", body, X_Nexa_Timeout_Ms="1000")[0] == 504, "the scan takes too little time"
 
-    def seconds() -> float:
-        fields = Path(f"/proc/{node.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
+    seconds = node.processor_seconds
     with opened(node) as peer:
         peer.sendall(f"POST /collections/{name}/query HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n"
                      f"Content-Length: {len(body)}\r\n\r\n{body}".encode())

@@ -13,7 +13,7 @@ shift
 # nothing but those.
 libraries=$PWD/.build/libraries
 mkdir -p "$libraries"
-for name in liblz4 libxxhash libargon2 re2 libstdc++; do
+for name in liblz4 libxxhash libargon2 re2 libssl libcrypto libstdc++; do
     archive=$(clang -print-file-name="lib${name#lib}.a" 2>/dev/null || true)
     [ -e "$archive" ] || continue
     ln -sf "$archive" "$libraries/"
@@ -27,12 +27,4 @@ export NEXA_COMMIT=${NEXA_COMMIT:-${commit:-unknown}}
 # The compilers take up to a tenth less time with jemalloc and huge pages. Tests run without it, as the node does.
 allocator=$(clang -print-file-name=libjemalloc.so.2 2>/dev/null || true)
 if [ "$command" = build ] && [ -e "$allocator" ]; then export LD_PRELOAD=$allocator MALLOC_CONF=thp:always; fi
-compile() { "${SWIFT:-swift}" "$command" -c release -Xswiftc -enforce-exclusivity=unchecked "$@"; }
-
-# Of what is ready the build takes the last name first. So two small targets that all of SwiftNIO waits for would come behind BoringSSL's 400
-# files, and a third of a first build would run on one core. They are compiled ahead.
-if [ "$command" = build ] && [ ! -e .build/release/Atomics.build ]; then
-    compile --target CNIOAtomics
-    compile --target Atomics
-fi
-compile "$@"
+exec "${SWIFT:-swift}" "$command" -c release -Xswiftc -enforce-exclusivity=unchecked "$@"

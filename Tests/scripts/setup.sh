@@ -16,6 +16,7 @@ pkg-config --exists liblz4 2>/dev/null || packages+=(liblz4-dev)
 pkg-config --exists libxxhash 2>/dev/null || packages+=(libxxhash-dev)
 pkg-config --exists libargon2 2>/dev/null || packages+=(libargon2-dev)
 pkg-config --exists re2 2>/dev/null || packages+=(libre2-dev)
+pkg-config --atleast-version=3 openssl 2>/dev/null || packages+=(libssl-dev)
 # Loaded at run time by `nexadb shell` at a terminal, for arrow keys and history.
 PATH=$PATH:/sbin ldconfig -p | grep -q libedit.so.2 || packages+=(libedit2)
 # For the compilers only: see release.sh.

@@ -63,7 +63,8 @@ extension NexaClient {
             attempt.wantsToken = configuration.readsOwnWrites
         } else if configuration.readsOwnWrites {
             attempt.after = position.needed(on: connection)
-            attempt.wantsToken = configuration.readPreference != .primary
+            // Not `!=`, which is a generic call for an enum of another module.
+            attempt.wantsToken = if case .primary = configuration.readPreference { false } else { true }
         }
         return attempt
     }

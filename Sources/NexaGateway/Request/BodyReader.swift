@@ -3,7 +3,6 @@
 /// together (`max-buffers`).
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire
@@ -34,7 +33,7 @@ struct BodyReader {
         var account = BodyAccount(exchange.node)
         var whole = ByteBuffer()
         do {
-            for try await var part in exchange.request.body {
+            while var part = try await exchange.request.body.nextBytes() {
                 let byteCount = whole.readableBytes + part.readableBytes
                 guard byteCount <= byteCountMax else { throw tooLarge }
                 guard account.grow(to: byteCount) else { throw Self.noRoom }

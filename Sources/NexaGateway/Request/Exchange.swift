@@ -1,7 +1,6 @@
 /// One HTTP request in progress, with everything that is needed to answer it.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire
@@ -26,7 +25,7 @@ struct Exchange: Sendable {
         self.access = access
         self.node = node
         self.requestID = requestID
-        parameters = try QueryParameters(request.uri.query)
+        parameters = try QueryParameters(request.query)
         self.route = route == .namedDocument ? try parameters.document() : route
         identity = try Identity(request.headers)
         switch parameters.text("bigints") {

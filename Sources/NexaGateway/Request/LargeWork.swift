@@ -1,8 +1,6 @@
 /// Runs work on many bytes outside the event loop, which has other connections to serve: 16 MB of JSON can take a good part of
 /// a second. The connection of the request waits meanwhile, so the order of its requests and its memory limits do not change.
 
-import HummingbirdCore
-
 extension Exchange {
     /// Work on fewer bytes takes less than a millisecond, and changing threads costs more than it gains.
     private static let largeByteCount = 64 << 10

@@ -3,7 +3,6 @@
 
 import CSupport
 import HTTPTypes
-import HummingbirdCore
 import NexaServer
 import NexaWire
 

@@ -1,7 +1,6 @@
 /// A response before it is written: status, headers, and a body that is complete or generated while it is written.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaWire
 
@@ -9,7 +8,8 @@ struct Answer {
     enum Body {
         case none
         case bytes(ByteBuffer)
-        case stream(@Sendable (inout any ResponseBodyWriter) async throws -> Void)
+        /// Writes the parts of the body, without its end.
+        case stream(@Sendable (AnswerWriter) async throws -> Void)
     }
 
     var status: Int

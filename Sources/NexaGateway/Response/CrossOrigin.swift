@@ -4,7 +4,6 @@
 /// page without asking the server first, for example a body without a type, but always with the header `Origin`.
 
 import HTTPTypes
-import HummingbirdCore
 
 package struct CrossOrigin: Sendable {
     /// The allowed origin, or `*` for all; nil: none.

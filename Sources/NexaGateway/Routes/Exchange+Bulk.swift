@@ -1,7 +1,6 @@
 /// POST /collections/{c}/bulk: many documents in one request.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire
@@ -50,7 +49,7 @@ extension Exchange {
     private func bulkLines(into target: Target) async throws(Problem) -> Answer {
         guard Acceptance(request.headers[.accept]).prefersLines else { return try await bulkSummary(into: target) }
         var answer = Answer(status: 200, fields: [.contentType: MediaType.lines])
-        answer.body = .stream { writer in try await self.writeOutcomes(of: target, to: &writer) }
+        answer.body = .stream { writer in try await self.writeOutcomes(of: target, to: writer) }
         return answer
     }
 
@@ -91,19 +90,18 @@ extension Exchange {
     }
 
     /// `{index, status: 201, id}` or `{index, status, error: {code, error}}` for each line.
-    private func writeOutcomes(of target: Target, to writer: inout any ResponseBodyWriter) async throws {
+    private func writeOutcomes(of target: Target, to writer: AnswerWriter) async throws {
         let stopped = try await BulkLoad(self, target).run { (batch: BulkLoad.Batch) async throws in
             let text = JSONBody(style: style, capacity: 64 << 10)
             for outcome in batch.outcomes { text.append(outcome) }
-            try await writer.write(ByteBuffer(bytes: text.output.bytes))
+            try await writer.write(.body(ByteBuffer(bytes: text.output.bytes)))
         }
-        if let stopped { try await writer.write(ByteBuffer(string: lastLine(stopped))) }
-        try await writer.finish(nil)
+        if let stopped { try await writer.write(.body(ByteBuffer(string: lastLine(stopped)))) }
     }
 
     /// The last line of a streamed answer that fails: the status was already sent, so the error is in the body.
     func lastLine(_ problem: Problem) -> String {
-        let body = MessagePackValue.map([.init("error", problem.body(instance: request.uri.path, requestID: requestID))])
+        let body = MessagePackValue.map([.init("error", problem.body(instance: request.path, requestID: requestID))])
         return Self.compact(body) + "\n"
     }
 }

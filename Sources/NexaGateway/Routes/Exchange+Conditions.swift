@@ -1,7 +1,6 @@
 /// `If-Match` and `If-None-Match` (RFC 9110, 13.1): the node compares the revision as part of the write.
 
 import HTTPTypes
-import HummingbirdCore
 import NexaWire
 
 extension Exchange {

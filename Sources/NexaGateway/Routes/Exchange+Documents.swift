@@ -1,7 +1,6 @@
 /// Operations on one document: create, read, replace, change, delete.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire

@@ -5,7 +5,6 @@
 /// document since.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire

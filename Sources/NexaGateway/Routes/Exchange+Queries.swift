@@ -1,7 +1,6 @@
 /// Operations on many documents: pages, lines, counts.
 
 import HTTPTypes
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire
@@ -76,7 +75,7 @@ extension Exchange {
         if let next, method != .post, next.text.utf8.count <= Self.linkedCursorByteCountMax {
             let isNamed = target.database != nil || parameters.text("database") != nil
             let page = Location.page(
-                request.uri.path, query: request.uri.query, cursor: next, database: isNamed ? nil : request.headers[.nexaDatabase]
+                request.path, query: request.query, cursor: next, database: isNamed ? nil : request.headers[.nexaDatabase]
             )
             answer.fields[.link] = "<\(page)>; rel=\"next\""
         }
@@ -138,11 +137,11 @@ extension Exchange {
         nonisolated(unsafe) let frame = request.frame()
         let opened = try await access.openStream(of: identity, channel, frame)
         var answer = finish(Answer(status: 200, fields: [.contentType: MediaType.lines]), opened.first)
-        answer.body = .stream { writer in try await self.write(opened, to: &writer) }
+        answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer
     }
 
-    private func write(_ stream: NodeStream, to writer: inout any ResponseBodyWriter) async throws {
+    private func write(_ stream: NodeStream, to writer: AnswerWriter) async throws {
         var failure: Problem?
         var frame: LocalFrame? = stream.first
         while let current = frame {
@@ -155,16 +154,15 @@ extension Exchange {
                 failure = error
                 break
             }
-            if lines.readableBytes > 0 { try await writer.write(lines) }
+            if lines.readableBytes > 0 { try await writer.write(.body(lines)) }
             do throws(Problem) { frame = try await stream.next(after: current) } catch {
                 failure = error
                 break
             }
         }
         if let failure {
-            try await writer.write(ByteBuffer(string: lastLine(failure)))
+            try await writer.write(.body(ByteBuffer(string: lastLine(failure))))
         }
-        try await writer.finish(nil)
     }
 
     static func compact(_ value: MessagePackValue) -> String {

@@ -3,7 +3,6 @@
 ///
 /// `@unchecked Sendable`: only one task reads at a time, that of `BulkLoad` or its child task that reads ahead.
 
-import HummingbirdCore
 import NIOCore
 import NexaServer
 import NexaWire
@@ -30,7 +29,6 @@ final class LineBatches: @unchecked Sendable {
 
     private let exchange: Exchange
     private let clock: BodyClock
-    private var body: RequestBody.AsyncIterator
     private var lines = LineSplitter()
     /// A line that did not fit in the last batch.
     private var heldLine: ByteBuffer?
@@ -43,7 +41,6 @@ final class LineBatches: @unchecked Sendable {
         // MessagePack has at most three times the length of its JSON (`-0`), and a batch has less than twice `byteCountMax`.
         byteCountMax = min(256 << 10, exchange.node.limits.frameByteCountMax / 8)
         documentByteCountMax = exchange.node.limits.frameByteCountMax - 1_024
-        body = exchange.request.body.makeAsyncIterator()
         clock = BodyClock(exchange.channel, milliseconds: exchange.node.limits.frameMilliseconds)
     }
 
@@ -109,7 +106,7 @@ final class LineBatches: @unchecked Sendable {
                 throw problem
             }
             do {
-                if let part = try await body.next() {
+                if let part = try await exchange.request.body.nextBytes() {
                     lines.append(part)
                 } else {
                     isAtEnd = true

@@ -60,8 +60,18 @@ package struct ConnectionLife {
         return isOver || isIgnoring ? .drop : .forward
     }
 
-    /// The input is not valid HTTP: the next answer is the last.
+    /// The input is not valid HTTP, or not wanted any more: the next answer, if there is one, is the last.
     package mutating func fail() { isOver = true }
+
+    /// The node is stopping: the newest request is the last. Answers whether no answer is owed, so that the connection can close.
+    package mutating func stop() -> Bool {
+        guard !pending.isEmpty else { return true }
+        pending[pending.index(before: pending.endIndex)].keepsAlive = false
+        return false
+    }
+
+    /// Whether the next step is the client's: a new request, or more of one.
+    package var awaitsClient: Bool { pending.isEmpty || isReceiving }
 
     /// Whether a body is arriving whose request was already answered.
     package var isUnread: Bool { isReceiving && pending.isEmpty }

@@ -1,20 +1,18 @@
 /// Sets up the pipeline of an HTTP connection and serves its requests on the connection's event loop.
 ///
-///     socket ─► (TLS) ─► SocketWatch ─► NIO's HTTP/1 ─► HTTPCodec ─► DepartureHandler ─► Hummingbird: idle limit, one task each
+///     socket ─► (TLS) ─► SocketWatch ─► NIO's HTTP/1 ─► HTTPCodec ─► DepartureHandler ─► one task each
 
 import HTTPTypes
-import HummingbirdCore
 import Logging
 import NIOCore
 import NIOHTTP1
-import NIOHTTPTypes
 import NexaServer
 import NexaTLS
 
-struct GatewayChannel: HTTPChannelHandler {
-    typealias Value = NIOAsyncChannel<HTTPRequestPart, HTTPResponsePart>
+struct GatewayChannel: Sendable {
+    typealias Connection = NIOAsyncChannel<RequestPart, AnswerPart>
 
-    let responder: HTTPChannelHandler.Responder
+    private let gateway: Gateway
     private let node: NodeContext
     private let executors: [ObjectIdentifier: LoopTaskExecutor]
 
@@ -27,14 +25,14 @@ struct GatewayChannel: HTTPChannelHandler {
     }()
 
     init(_ gateway: Gateway, _ eventLoops: any EventLoopGroup) {
+        self.gateway = gateway
         node = gateway.node
         var executors: [ObjectIdentifier: LoopTaskExecutor] = [:]
         for eventLoop in eventLoops.makeIterator() { executors[ObjectIdentifier(eventLoop)] = LoopTaskExecutor(eventLoop) }
         self.executors = executors
-        responder = { request, writer, channel in try await Self.respond(gateway, request, writer, channel) }
     }
 
-    func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
+    func setUp(_ channel: any Channel) -> EventLoopFuture<Connection> {
         node.http.connectionOpened()
         channel.closeFuture.whenComplete { [http = node.http] _ in http.connectionClosed() }
         return channel.eventLoop.makeCompletedFuture {
@@ -47,9 +45,10 @@ struct GatewayChannel: HTTPChannelHandler {
                 withEncoderConfiguration: .init(), withDecoderLimitConfiguration: Self.decoderLimits)
             let idle = node.configuration.httpIdleLimit
             try pipeline.addHandlers([
-                HTTPCodec(drainTime: Self.time(limits.frameMilliseconds)),
+                HTTPCodec(
+                    drainTime: Self.time(limits.frameMilliseconds),
+                    idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds))),
                 DepartureHandler(),
-                HTTPConnectionStateHandler(idleTimeout: idle.isOff ? nil : .milliseconds(idle.milliseconds), logger: logger),
             ])
             return try NIOAsyncChannel(
                 wrappingChannelSynchronously: channel, configuration: .init(isOutboundHalfClosureEnabled: true))
@@ -60,42 +59,57 @@ struct GatewayChannel: HTTPChannelHandler {
         milliseconds == 0 ? nil : .milliseconds(Int64(milliseconds))
     }
 
-    /// If the task is cancelled, the connection closes at once.
-    func handle(value: Value, logger: Logger) async {
-        await withTaskExecutorPreference(executors[ObjectIdentifier(value.channel.eventLoop)]) {
+    /// Returns when the connection is closed. If the task is cancelled, it closes at once.
+    func serve(_ connection: Connection) async {
+        let channel = connection.channel
+        await withTaskExecutorPreference(executors[ObjectIdentifier(channel.eventLoop)]) {
             await withTaskCancellationHandler {
-                await handleHTTP(asyncChannel: value, logger: logger)
+                // An error here means that the connection is lost, so there is nobody to tell.
+                try? await connection.executeThenClose { parts, writer in
+                    try await answerAll(RequestInput(parts), writer, channel)
+                    // Closes the sending side behind the last answer; closing the channel would drop what is unsent.
+                    writer.finish()
+                    try await channel.closeFuture.get()
+                }
             } onCancel: {
-                value.channel.close(promise: nil)
+                channel.close(promise: nil)
             }
         }
     }
 
-    private static func respond(
-        _ gateway: Gateway, _ request: Request, _ writer: consuming ResponseWriter, _ channel: any Channel
-    ) async throws {
+    private func answerAll(_ input: RequestInput, _ writer: AnswerWriter, _ channel: any Channel) async throws {
+        do {
+            while let request = try await input.nextRequest(), try await answer(request, writer, channel) {}
+        } catch is HTTPParserError {
+            let refusal = HTTPResponse(status: .badRequest, headerFields: [.contentLength: "0", .connection: "close"])
+            try await writer.write(contentsOf: [.head(refusal), .end])
+        }
+    }
+
+    /// False if the answer ends the connection.
+    private func answer(_ request: Request, _ writer: AnswerWriter, _ channel: any Channel) async throws -> Bool {
         let admission = gateway.admit(request, channel)
         // A client with `Expect: 100-continue` sends its body only after this response, so it is sent only if the head is
         // accepted.
         if case .serve = admission.verdict, request.headers[.expect]?.lowercased() == "100-continue" {
-            try await writer.writeInformationalHead(HTTPResponse(status: .continue))
+            try await writer.write(.head(HTTPResponse(status: .continue)))
         }
         let answer = await gateway.respond(to: request, admission)
         var head = HTTPResponse(status: .init(code: answer.status), headerFields: answer.fields)
         switch answer.body {
         case .none:
             if answer.status != 204, answer.status != 304 { head.headerFields[.contentLength] = "0" }
-            try await writer.writeResponse(head)
+            try await writer.write(contentsOf: [.head(head), .end])
         case .bytes(let bytes):
             head.headerFields[.contentLength] = "\(bytes.readableBytes)"
-            if request.method == .head {
-                try await writer.writeResponse(head)
-            } else {
-                try await writer.write(response: head, body: ResponseBody(byteBuffer: bytes))
-            }
-        case .stream(let body):
-            try await writer.write(response: head, body: ResponseBody { writer in try await body(&writer) })
+            try await writer.write(
+                contentsOf: request.method == .head ? [.head(head), .end] : [.head(head), .body(bytes), .end])
+        case .stream(let writeBody):
+            try await writer.write(.head(head))
+            try await writeBody(writer)
+            try await writer.write(.end)
         }
+        return head.headerFields[.connection] != "close"
     }
 
     /// The answer to a client that does not use TLS on a port that requires it.

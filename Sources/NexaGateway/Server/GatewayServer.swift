@@ -3,9 +3,9 @@
 ///     open:  bind ─► accept on the node's event loops
 ///     close: no new connections ─► requests in progress are answered ─► (at the deadline, cut) ─► connections to the node close
 
-import HummingbirdCore
 import Logging
 import NIOCore
+import NIOPosix
 import NexaDocuments
 import NexaServer
 import NexaStorage
@@ -14,13 +14,13 @@ package final class GatewayServer: NodeGateway {
     package let port: Int
     package let address: String?
     private let gateway: Gateway
-    private let server: Server<GatewayChannel>
-    private let running: Task<Void, any Error>
+    private let listener: any Channel
+    /// Ends when the listener and all connections are closed.
+    private let running: Task<Void, Never>
 
-    private init(_ gateway: Gateway, _ server: Server<GatewayChannel>, _ running: Task<Void, any Error>, host: String, port: Int)
-    {
+    private init(_ gateway: Gateway, _ listener: any Channel, _ running: Task<Void, Never>, host: String, port: Int) {
         self.gateway = gateway
-        self.server = server
+        self.listener = listener
         self.running = running
         self.port = port
         let scheme = gateway.node.tls == nil ? "http" : "https"
@@ -42,31 +42,38 @@ package final class GatewayServer: NodeGateway {
 
     private static func start(_ node: NexaNode, host: String, port: Int) async throws -> GatewayServer {
         let gateway = try await Gateway(node, listensOn: host)
-        var quiet = node.context.logger
-        quiet.logLevel = .critical
-        let (bound, continuation) = AsyncStream<Int>.makeStream()
-        let server = Server(
-            childChannelSetup: GatewayChannel(gateway, node.eventLoops),
-            configuration: HummingbirdCore.ServerConfiguration(
-                address: .hostname(host, port: port), backlog: 1_024,
-                availableConnectionsDelegate: .maximum(
-                    node.context.configuration.httpConnectionCountMax, logger: quiet)),
-            onServerRunning: { [logger = node.context.logger] channel in
-                try? await channel.eventLoop.submit {
-                    try channel.pipeline.syncOperations.addHandler(
-                        AcceptPause(listener: "http-port", logger: logger), position: .first)
-                }.get()
-                continuation.yield(channel.localAddress?.port ?? port)
-                continuation.finish()
-            }, eventLoopGroup: node.eventLoops, logger: quiet)
-        let running = Task {
-            defer { continuation.finish() }
-            try await server.run()
+        let channels = GatewayChannel(gateway, node.eventLoops)
+        let (logger, countMax) = (node.context.logger, node.context.configuration.httpConnectionCountMax)
+        let listener: NIOAsyncChannel<GatewayChannel.Connection, Never>
+        do {
+            listener = try await ServerBootstrap(group: node.eventLoops)
+                .serverChannelOption(.backlog, value: 1_024)
+                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+                .serverChannelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try channel.pipeline.syncOperations.addHandlers([
+                            AcceptPause(listener: "http-port", logger: logger), AcceptedConnections(countMax: countMax),
+                        ])
+                    }
+                }
+                .childChannelOption(.allowRemoteHalfClosure, value: true)
+                .bind(host: host, port: port, childChannelInitializer: channels.setUp)
+        } catch {
+            await gateway.access.close()
+            throw error
         }
-        for await port in bound { return GatewayServer(gateway, server, running, host: host, port: port) }
-        await gateway.access.close()
-        try await running.value
-        throw CancellationError()
+        let running = Task {
+            await withDiscardingTaskGroup { group in
+                do {
+                    try await listener.executeThenClose { accepted in
+                        for try await connection in accepted { group.addTask { await channels.serve(connection) } }
+                    }
+                } catch {
+                    logger.error("the HTTP port accepts no more connections", metadata: ["error": "\(error)"])
+                }
+            }
+        }
+        return GatewayServer(gateway, listener.channel, running, host: host, port: listener.channel.localAddress?.port ?? port)
     }
 
     package func close(deadline: UInt64) async {
@@ -75,10 +82,9 @@ package final class GatewayServer: NodeGateway {
             try await Task.sleep(nanoseconds: deadline > now ? deadline - now : 0)
             running.cancel()
         }
-        try? await server.shutdownGracefully()
+        try? await listener.close()
+        await running.value
         cut.cancel()
-        running.cancel()
-        _ = await running.result
         await gateway.access.close()
     }
 }

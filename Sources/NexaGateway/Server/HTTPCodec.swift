@@ -1,5 +1,5 @@
-/// Translates between NIO's HTTP/1 and Hummingbird's messages: reads heads (`RequestHead`) and closes connections as
-/// `ConnectionLife` decides. Used only on its event loop.
+/// Translates between NIO's HTTP/1 and the gateway's messages: reads heads (`RequestHead`), and closes connections as
+/// `ConnectionLife` decides or when the client is idle for too long. Used only on its event loop.
 ///
 /// After its last answer a connection closes in two steps: first the sending side; then input is dropped for a short time
 /// before the socket closes. If the socket closed at once while the client still sends, a TCP reset could discard the answer.
@@ -7,12 +7,11 @@
 import HTTPTypes
 import NIOCore
 import NIOHTTP1
-import NIOHTTPTypes
 
 final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = HTTPServerRequestPart
-    typealias InboundOut = HTTPRequestPart
-    typealias OutboundIn = HTTPResponsePart
+    typealias InboundOut = RequestPart
+    typealias OutboundIn = AnswerPart
     typealias OutboundOut = HTTPServerResponsePart
 
     private static let lingerTime = TimeAmount.seconds(1)
@@ -21,10 +20,37 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     /// Time limit for the rest of an unread body; nil: no limit.
     private let drainTime: TimeAmount?
     private var drainTimer: Scheduled<Void>?
+    /// Time limit for the client's next step; nil: no limit.
+    private let idleTime: TimeAmount?
+    private var idleTimer: Scheduled<Void>?
+    private var lastActive = NIODeadline.now()
+    /// The last answer is written.
+    private var isClosing = false
 
-    init(drainTime: TimeAmount?) { self.drainTime = drainTime }
+    init(drainTime: TimeAmount?, idleTime: TimeAmount?) {
+        self.drainTime = drainTime
+        self.idleTime = idleTime
+    }
 
-    func handlerRemoved(context: ChannelHandlerContext) { drainTimer?.cancel() }
+    func handlerAdded(context: ChannelHandlerContext) { watchIdleTime(context) }
+
+    func handlerRemoved(context: ChannelHandlerContext) {
+        drainTimer?.cancel()
+        idleTimer?.cancel()
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard event is ChannelShouldQuiesceEvent else { return context.fireUserInboundEventTriggered(event) }
+        guard life.stop(), !isClosing else { return }
+        // An answer that is still being sent gets the time for it.
+        let unsentByteCount = (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+        if unsentByteCount == 0 { context.close(promise: nil) } else { finish(context) }
+    }
+
+    func channelWritabilityChanged(context: ChannelHandlerContext) {
+        lastActive = .now()
+        context.fireChannelWritabilityChanged()
+    }
 
     // MARK: In
 
@@ -41,13 +67,15 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
         case .body(let bytes): take(life.body(bytes.readableBytes), .body(bytes), context)
         case .end:
             if !life.isOver { drainTimer?.cancel() }
-            take(life.end(), .end(nil), context)
+            take(life.end(), .end, context)
         }
     }
 
-    private func take(_ input: ConnectionLife.Input, _ part: HTTPRequestPart, _ context: ChannelHandlerContext) {
+    private func take(_ input: ConnectionLife.Input, _ part: RequestPart, _ context: ChannelHandlerContext) {
         switch input {
-        case .forward: context.fireChannelRead(wrapInboundOut(part))
+        case .forward:
+            lastActive = .now()
+            context.fireChannelRead(wrapInboundOut(part))
         case .drop: break
         case .cut: context.close(promise: nil)
         }
@@ -56,18 +84,17 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     // MARK: Out
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        guard !isClosing else { return promise?.succeed() ?? () }
         switch unwrapOutboundIn(data) {
         case .head(let head): context.write(wrapOutboundOut(.head(answerHead(head))), promise: promise)
         case .body(let bytes): context.write(wrapOutboundOut(.body(.byteBuffer(bytes))), promise: promise)
         case .end:
             context.write(wrapOutboundOut(.end(nil)), promise: promise)
+            lastActive = .now()
             switch life.answerEnd() {
             case .goOn: break
             case .drain: close(context, in: drainTime)
-            case .close:
-                context.flush()
-                context.close(mode: .output, promise: nil)
-                close(context, in: Self.lingerTime)
+            case .close: finish(context)
             }
         }
     }
@@ -84,6 +111,30 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
         }
         if closes || isOld { fields.add(name: "Connection", value: closes ? "close" : "keep-alive") }
         return HTTPResponseHead(version: isOld ? .http1_0 : .http1_1, status: status, headers: fields)
+    }
+
+    // MARK: Closing
+
+    /// Closes the sending side when all is sent, and the socket a short time after that.
+    private func finish(_ context: ChannelHandlerContext) {
+        isClosing = true
+        life.fail()
+        drainTimer?.cancel()
+        context.flush()
+        context.close(mode: .output).assumeIsolated().whenComplete { _ in
+            if context.channel.isActive { self.close(context, in: Self.lingerTime) }
+        }
+    }
+
+    /// One timer at a time, so that a request does not cost a new one. A client that is receiving a large answer is not idle:
+    /// `SocketWatch` limits that time.
+    private func watchIdleTime(_ context: ChannelHandlerContext) {
+        guard let idleTime else { return }
+        idleTimer = context.eventLoop.assumeIsolated().scheduleTask(deadline: lastActive + idleTime) {
+            let isIdle = (self.isClosing || self.life.awaitsClient) && context.channel.isWritable
+            if !isIdle { self.lastActive = .now() }
+            if self.lastActive + idleTime <= .now() { context.close(promise: nil) } else { self.watchIdleTime(context) }
+        }
     }
 
     private func close(_ context: ChannelHandlerContext, in time: TimeAmount?) {

@@ -24,8 +24,7 @@ package final class AcceptPause: ChannelDuplexHandler {
     }
 
     package func read(context: ChannelHandlerContext) {
-        if isPaused { return }
-        if shortage.isNow { pause(context) } else { context.read() }
+        if isPaused || shortage.isNow { pause(context) } else { context.read() }
     }
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -37,11 +36,11 @@ package final class AcceptPause: ChannelDuplexHandler {
     }
 
     private func pause(_ context: ChannelHandlerContext) {
+        // Takes the socket out of the event loop's set, also if another handler has put it back during the pause.
+        try? context.channel.syncOptions?.setOption(.autoRead, value: false)
         if isPaused { return }
         isPaused = true
         shortage.note()
-        // Takes the socket out of the event loop's set.
-        try? context.channel.syncOptions?.setOption(.autoRead, value: false)
         retryLater(context)
     }
 

@@ -4,10 +4,10 @@
 
 import Logging
 import NexaStorage
-import ServiceLifecycle
+import Synchronization
 import UnixSignals
 
-package struct NodeService: Service {
+package struct NodeService: Sendable {
     package let configuration: ServerConfiguration
     package let logger: Logger
     package let openGateway: NodeGatewayOpener
@@ -24,7 +24,16 @@ package struct NodeService: Service {
         self.onStart = onStart
     }
 
-    package func run() async throws {
+    /// Runs the node until SIGTERM or SIGINT. One that comes during a start takes effect after it.
+    package func runUntilSignalled() async throws {
+        let stop = StopRequest()
+        let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
+        let listening = Task { for await _ in signals { stop.raise() } }
+        defer { listening.cancel() }
+        try await run(until: stop)
+    }
+
+    private func run(until stop: StopRequest) async throws {
         var configuration = configuration
         // Counted over all starts of this process.
         let counters = ReplicationCounters()
@@ -34,7 +43,7 @@ package struct NodeService: Service {
         if let port = node.adminPort { configuration.adminPort = port }
         if let gateway { configuration.httpPort = .number(gateway.port) }
         var lastStartForRoom: ContinuousClock.Instant?
-        while let restart = await end(of: node, lastStartForRoom) {
+        while let restart = await end(of: node, stop, lastStartForRoom) {
             logger.notice("starting again", metadata: ["reason": "\(restart)"])
             do {
                 try await node.stop(gateway: gateway)
@@ -69,7 +78,7 @@ package struct NodeService: Service {
 
     /// Returns when the node is to stop: with a reason when it is to start again, nil when it is asked to end.
     private func end(
-        of node: NexaNode, _ lastStartForRoom: ContinuousClock.Instant?
+        of node: NexaNode, _ stop: StopRequest, _ lastStartForRoom: ContinuousClock.Instant?
     ) async -> ReplicationShell.RestartReason? {
         let reloading = node.context.tls.map { _ in
             Task {
@@ -82,27 +91,28 @@ package struct NodeService: Service {
         let watch = RoomWatch(engine: node.context.engine, logger: logger, lastStart: lastStartForRoom)
         let watching = Task { if await watch.isOver() { continuation.yield(.room) } }
         defer { watching.cancel() }
-        return await withGracefulShutdownHandler {
-            // Also when the task is cancelled, the log is to be closed in order.
-            await withTaskCancellationHandler {
-                for await reason in restarts { return reason }
-                return nil
-            } onCancel: {
-                continuation.finish()
-            }
-        } onGracefulShutdown: {
-            continuation.finish()
+        stop.whenRaised { continuation.finish() }
+        for await reason in restarts { return reason }
+        return nil
+    }
+}
+
+/// Whether the process was asked to end.
+private final class StopRequest: Sendable {
+    private let state = Mutex<(isRaised: Bool, action: (@Sendable () -> Void)?)>((false, nil))
+
+    func raise() {
+        state.withLock { state in
+            state.isRaised = true
+            state.action?()
         }
     }
 
-    /// Runs the node until SIGTERM or SIGINT.
-    package static func runUntilSignalled(_ service: NodeService) async throws {
-        var quiet = service.logger
-        quiet.logLevel = .error
-        let group = ServiceGroup(
-            configuration: ServiceGroupConfiguration(
-                services: [.init(service: service, successTerminationBehavior: .gracefullyShutdownGroup)],
-                gracefulShutdownSignals: [.sigterm, .sigint], logger: quiet))
-        try await group.run()
+    /// Replaces the previous action. It is called at once if the request is already raised.
+    func whenRaised(_ action: @escaping @Sendable () -> Void) {
+        state.withLock { state in
+            state.action = action
+            if state.isRaised { action() }
+        }
     }
 }

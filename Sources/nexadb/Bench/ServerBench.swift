@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import NexaBench
 import NexaBlockingClient
 import NexaShell
 import NexaStorage
@@ -107,10 +108,17 @@ struct ServerBench: ParsableCommand {
             if let distribution { workload.keyChoice = distribution == .zipfian ? .zipfian : .uniform }
             let space = KeySpace(target: target, endpoint: endpoint, records: records, documentByteCount: documentBytes)
             if drop { try space.drop() }
-            if (workload.readsRecords || loadOnly) && !noLoad { try space.load() }
+            if workload.readsRecords || loadOnly, !noLoad, let (count, seconds) = try space.load() {
+                let perSecond = UInt64(Double(count) / max(seconds, 1e-9))
+                Console.note(
+                    "loaded \(Console.grouped(count)) records in \(Console.fixed(seconds, 2)) s = \(Console.grouped(perSecond))/s"
+                )
+            }
             if loadOnly { return }
             try measure(
-                LoadRun(target: target, endpoint: endpoint, plan: plan(workload), workload: workload, serverPID: serverPID))
+                LoadRun(target: target, endpoint: endpoint, plan: plan(workload), workload: workload) { [serverPID] in
+                    serverPID.flatMap(Self.processorSeconds)
+                })
         }
     }
 
@@ -135,7 +143,7 @@ struct ServerBench: ParsableCommand {
         switch target {
         case .redis: return .redis(replicas: (writeConcern ?? 1) - 1)
         case .nexa:
-            var requests = NexaDialect.Options()
+            var requests = NexaRequestOptions()
             requests.database = database
             requests.collection = collection
             requests.durability = durability?.rawValue
@@ -161,6 +169,15 @@ struct ServerBench: ParsableCommand {
         plan.queryLimit = workload.name == "ycsb-e" ? 0 : queryLimit
         plan.seed = seed
         return plan
+    }
+
+    /// User and system time of a process: fields 14 and 15 of /proc/PID/stat. Counted from the end of the command name, which can
+    /// contain spaces and brackets.
+    private static func processorSeconds(of pid: Int32) -> Double? {
+        guard let text = try? SmallFile.read("/proc/\(pid)/stat"), let close = text.lastIndex(of: ")") else { return nil }
+        let fields = text[text.index(after: close)...].split(separator: " ")
+        guard fields.count > 12, let user = Double(fields[11]), let system = Double(fields[12]) else { return nil }
+        return (user + system) / Double(sysconf(Int32(_SC_CLK_TCK)))
     }
 
     /// The first id for new records: 1,000 ids per millisecond of the clock, so that runs do not create the same ids. It is

@@ -42,7 +42,7 @@ struct Serve: AsyncParsableCommand {
             line.withUTF8 { _ = write(STDOUT_FILENO, $0.baseAddress, $0.count) }
         }
         do {
-            try await NodeService.runUntilSignalled(service)
+            try await service.runUntilSignalled()
         } catch {
             var line = "nexadb: \(error)\n"
             line.withUTF8 { _ = write(STDERR_FILENO, $0.baseAddress, $0.count) }

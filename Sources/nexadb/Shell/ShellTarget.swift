@@ -1,6 +1,6 @@
 import ArgumentParser
 import NexaBlockingClient
-import NexaClient
+import NexaClientConfiguration
 import NexaTLS
 import NexaWire
 
@@ -30,7 +30,7 @@ struct ShellTarget {
         }
         guard node.host == nil, node.port == nil else { throw ValidationError("an address, or --host and --port; not both") }
         let parsed: ConnectionString
-        do throws(NexaError) {
+        do throws(AddressError) {
             parsed = try ConnectionString(address)
         } catch {
             throw ValidationError(error.message)

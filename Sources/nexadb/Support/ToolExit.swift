@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import NexaBench
 import NexaBlockingClient
 
 /// The exit codes of all commands; documented in docs/tools.md.

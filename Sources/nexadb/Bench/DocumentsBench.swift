@@ -1,4 +1,5 @@
 import ArgumentParser
+import NexaBench
 
 /// `nexadb bench documents`: measures only the document layer.
 struct DocumentsBench: ParsableCommand {

@@ -6,28 +6,30 @@ import NexaWire
 /// without waiting for the disk. Documents are small users of about 60 bytes:
 ///
 ///     {"name": "user-000042", "age": 42, "city": "Rome", "active": true}
-struct DocumentsBenchmark {
-    enum Workload: String, CaseIterable {
+package struct DocumentsBenchmark {
+    package enum Workload: String, CaseIterable {
         case batch, create, read, update, scan, filter, sort, vectors, search
     }
 
-    struct Configuration {
+    package struct Configuration {
         var directory: String
-        var documentCount = 1_000_000
+        package var documentCount = 1_000_000
         /// The number of create, read and update operations.
-        var operationCount = 200_000
-        var batchCount = 1000
-        var vectorCount = 20_000
-        var dimensions = 384
-        var memoryByteCount = 1 << 30
+        package var operationCount = 200_000
+        package var batchCount = 1000
+        package var vectorCount = 20_000
+        package var dimensions = 384
+        package var memoryByteCount = 1 << 30
+
+        package init(directory: String) { self.directory = directory }
     }
 
-    struct Result {
+    package struct Result {
         let workload: Workload
         let operationCount: Int
         let seconds: Double
 
-        var line: String {
+        package var line: String {
             let name = workload.rawValue + String(repeating: " ", count: max(0, 8 - workload.rawValue.count))
             let nanoseconds = Int(seconds * 1e9 / Double(max(operationCount, 1)))
             return "\(name) : \(nanoseconds) ns/document, \(Int(Double(operationCount) / max(seconds, 1e-9))) documents/s"
@@ -35,7 +37,7 @@ struct DocumentsBenchmark {
     }
 
     /// Runs the workloads on a new store in `configuration.directory`, which must be empty or missing.
-    static func run(_ workloads: [Workload], _ configuration: Configuration, report: (Result) -> Void) throws {
+    package static func run(_ workloads: [Workload], _ configuration: Configuration, report: (Result) -> Void) throws {
         let engine = try Engine.open(
             directory: configuration.directory, fileSystem: PosixFileSystem(),
             options: .documents(memoryByteCount: configuration.memoryByteCount))

@@ -4,38 +4,40 @@ import NexaStorage
 /// The workloads of RocksDB's `db_bench` on NexaDB's storage engine, with the same keys and values, so that the results can be
 /// compared: keys of 16 bytes (the number in big-endian order, then '0'), values that compress to about half their size, one
 /// operation per batch, uniformly distributed random numbers.
-struct EngineBenchmark {
+package struct EngineBenchmark {
     enum Workload: String, CaseIterable {
         case fillseq, fillrandom, overwrite, readrandom, readseq, seekrandom, readwhilewriting, follow
         /// Flushes the memtables and runs all pending compactions, like `flush` and `waitforcompaction` in db_bench.
         case settle
     }
 
-    struct Configuration {
+    package struct Configuration {
         var directory: String
         /// The number of keys in the store.
-        var keyCount = 1_000_000
+        package var keyCount = 1_000_000
         /// The number of operations of a read workload; 0: as many as there are keys.
-        var readCount = 0
-        var valueByteCount = 100
-        var batchCount = 1
-        var threadCount = 1
-        var memoryByteCount = 256 << 20
-        var memTableByteCount = 64 << 20
+        package var readCount = 0
+        package var valueByteCount = 100
+        package var batchCount = 1
+        package var threadCount = 1
+        package var memoryByteCount = 256 << 20
+        package var memTableByteCount = 64 << 20
         /// The size of the cache for decoded blocks; nil: the memory that is left.
-        var cacheByteCount: Int?
-        var blockByteCount = 4 << 10
-        var durability = Durability.os
+        package var cacheByteCount: Int?
+        package var blockByteCount = 4 << 10
+        package var durability = Durability.os
         var seed: UInt64 = 301
+
+        package init(directory: String) { self.directory = directory }
     }
 
-    struct Result {
+    package struct Result {
         let workload: Workload
         let operationCount: Int
         let seconds: Double
         let note: String
 
-        var line: String {
+        package var line: String {
             let micros = seconds * 1e6 / Double(max(operationCount, 1))
             let rate = Double(operationCount) / max(seconds, 1e-9)
             let name = workload.rawValue + String(repeating: " ", count: max(0, 16 - workload.rawValue.count))
@@ -51,7 +53,7 @@ struct EngineBenchmark {
 
     /// Runs the named workloads one after the other on one store and reports each. `fillseq`, `fillrandom` and `follow` start
     /// with an empty store.
-    static func run(
+    package static func run(
         names: [String], configuration: Configuration, report: (Result) -> Void
     ) throws {
         let workloads = try names.map { name in

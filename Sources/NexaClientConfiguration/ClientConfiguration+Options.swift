@@ -2,7 +2,7 @@
 
 extension ClientConfiguration {
     /// Applies one option; false if the name is unknown.
-    mutating func apply(option name: String, _ value: String, isSecure: Bool) throws(NexaError) -> Bool {
+    mutating func apply(option name: String, _ value: String, isSecure: Bool) throws(AddressError) -> Bool {
         switch name {
         case "readPreference": readPreference = try Self.word(name, value)
         case "readConcern": readConcern = try Self.word(name, value)
@@ -25,12 +25,12 @@ extension ClientConfiguration {
         case "retryWrites": retriesWrites = try Self.flag(name, value)
         case "w": writeConcern = value == "majority" ? .majority : .nodes(try Self.number(name, value, in: 1...Int(Int32.max)))
         case "compress":
-            guard value == "lz4" || value == "none" else { throw ConnectionString.bad("option compress is lz4 or none") }
+            guard value == "lz4" || value == "none" else { throw AddressError("option compress is lz4 or none") }
             compresses = value == "lz4"
         case "appName": applicationName = value
         case "tls":
             let wanted = try Self.flag(name, value)
-            guard wanted || !isSecure else { throw ConnectionString.bad("nexadbs:// and tls=false contradict each other") }
+            guard wanted || !isSecure else { throw AddressError("nexadbs:// and tls=false contradict each other") }
             if wanted, tls == nil { tls = TLSSettings() }
         case "tlsInsecure": _ = try Self.flag(name, value)
         case "tlsCAFile", "tlsCertFile", "tlsKeyFile": break
@@ -41,28 +41,28 @@ extension ClientConfiguration {
 
     private static func word<Word: RawRepresentable & CaseIterable>(
         _ name: String, _ value: String
-    ) throws(NexaError) -> Word where Word.RawValue == String {
+    ) throws(AddressError) -> Word where Word.RawValue == String {
         guard let word = Word(rawValue: value) else {
             let known = Word.allCases.map(\.rawValue).joined(separator: ", ")
-            throw ConnectionString.bad("option \(name) is one of \(known)")
+            throw AddressError("option \(name) is one of \(known)")
         }
         return word
     }
 
     private static func number(
         _ name: String, _ value: String, in range: ClosedRange<Int> = 0...Int(Int32.max)
-    ) throws(NexaError) -> Int {
+    ) throws(AddressError) -> Int {
         guard value.utf8.allSatisfy({ (0x30...0x39).contains($0) }), let number = Int(value), range.contains(number) else {
-            throw ConnectionString.bad("option \(name) is a whole number from \(range.lowerBound) to \(range.upperBound)")
+            throw AddressError("option \(name) is a whole number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
     }
 
-    private static func flag(_ name: String, _ value: String) throws(NexaError) -> Bool {
+    private static func flag(_ name: String, _ value: String) throws(AddressError) -> Bool {
         switch value {
         case "true": true
         case "false": false
-        default: throw ConnectionString.bad("option \(name) is true or false")
+        default: throw AddressError("option \(name) is true or false")
         }
     }
 }

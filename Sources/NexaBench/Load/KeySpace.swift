@@ -2,7 +2,7 @@ import NexaBlockingClient
 import NexaWire
 
 /// The records that reads and updates use: ids `0..<records`, rounded up to whole batches, written with BATCH_WRITE or MSET.
-struct KeySpace {
+package struct KeySpace {
     let target: LoadTarget
     let endpoint: Endpoint
     let records: UInt64
@@ -10,10 +10,16 @@ struct KeySpace {
     /// The number of documents in a batch, which has at most 4 MB.
     private var batchCount: UInt64 { UInt64(min(1_000, max(1, 4_000_000 / documentByteCount))) }
 
-    /// Writes the records, unless the last one exists already.
-    func load() throws {
-        if try isLoaded() { return }
-        guard let batch = Workload.named("batch") else { return }
+    package init(target: LoadTarget, endpoint: Endpoint, records: UInt64, documentByteCount: Int) {
+        self.target = target
+        self.endpoint = endpoint
+        self.records = records
+        self.documentByteCount = documentByteCount
+    }
+
+    /// Writes the records. Nil if the last one exists already.
+    package func load() throws -> (recordCount: UInt64, seconds: Double)? {
+        guard try !isLoaded(), let batch = Workload.named("batch") else { return nil }
         var plan = LoadPlan()
         plan.connections = 4
         plan.depth = 2
@@ -26,15 +32,11 @@ struct KeySpace {
         if let problem = result.failure ?? result.tally.firstProblem {
             throw LoadFailure(description: "loading \(records) records failed: \(problem) (--drop starts the collection anew)")
         }
-        let seconds = Double(result.tally.elapsedNanoseconds) / 1e9
-        let loaded = result.tally.completed * batchCount
-        Console.note(
-            "loaded \(Console.grouped(loaded)) records in \(Console.fixed(seconds, 2)) s = "
-                + "\(Console.grouped(UInt64(Double(loaded) / max(seconds, 1e-9))))/s")
+        return (result.tally.completed * batchCount, Double(result.tally.elapsedNanoseconds) / 1e9)
     }
 
     /// Drops the collection if it exists. Does nothing for Redis.
-    func drop() throws(ClientError) {
+    package func drop() throws(ClientError) {
         guard case .nexa(let options, let requests, _) = target else { return }
         let connection = try ClientConnection.open(endpoint, options)
         do throws(ClientError) {
@@ -76,7 +78,7 @@ struct KeySpace {
         return text?.value.stringValue?.utf8.count ?? 0
     }
 
-    private static func names(_ requests: NexaDialect.Options) -> MessagePackValue {
+    private static func names(_ requests: NexaRequestOptions) -> MessagePackValue {
         ["database": .string(requests.database), "collection": .string(requests.collection)]
     }
 }

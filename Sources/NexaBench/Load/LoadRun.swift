@@ -1,26 +1,36 @@
-import Glibc
 import NexaBlockingClient
 import NexaStorage
 import Synchronization
 
 /// Runs a plan: opens the connections, starts one loop per thread, and adds up the counts.
-struct LoadRun {
+package struct LoadRun {
     let target: LoadTarget
-    let endpoint: Endpoint
-    let plan: LoadPlan
-    let workload: Workload
-    /// The process id of the server, if it runs on this machine and its processor time is to be reported.
-    var serverPID: Int32?
+    package let endpoint: Endpoint
+    package let plan: LoadPlan
+    package let workload: Workload
+    /// Reads the server's processor time in seconds; nil if it is not known.
+    private let serverClock: @Sendable () -> Double?
 
-    struct Result: Sendable {
-        var tally: LoadTally
-        /// The processor time of the server during the measurement, in seconds.
-        var serverCPUSeconds: Double?
-        /// The reason why the run ended early.
-        var failure: String?
+    package init(
+        target: LoadTarget, endpoint: Endpoint, plan: LoadPlan, workload: Workload,
+        serverClock: @escaping @Sendable () -> Double? = { nil }
+    ) {
+        self.target = target
+        self.endpoint = endpoint
+        self.plan = plan
+        self.workload = workload
+        self.serverClock = serverClock
     }
 
-    func run() throws -> Result {
+    package struct Result: Sendable {
+        package var tally: LoadTally
+        /// The processor time of the server during the measurement, in seconds.
+        package var serverCPUSeconds: Double?
+        /// The reason why the run ended early.
+        package var failure: String?
+    }
+
+    package func run() throws -> Result {
         let opened = try target.open(endpoint, count: plan.connections, timeout: .seconds(10))
         let text = RecordText(documentByteCount: plan.documentByteCount)
         switch target {
@@ -40,7 +50,7 @@ struct LoadRun {
             }
         }
         let zipfian = ZipfianDistribution(count: workload.keyChoice == .uniform ? 1 : plan.records)
-        let serverCPU = ServerCPU(serverPID)
+        let serverCPU = Stopwatch(serverClock)
         let box = ResultBox()
         let threads = (0..<plan.threads).map { index in
             let mine = stride(from: index, to: descriptors.count, by: plan.threads).map { descriptors[$0] }
@@ -83,23 +93,14 @@ private final class ResultBox: Sendable {
     var failure: String? { state.withLock { $0.failure } }
 }
 
-/// The processor time of another process on this machine, from /proc/PID/stat.
-final class ServerCPU: Sendable {
-    private let pid: Int32?
+/// The time between two readings of a clock.
+private final class Stopwatch: Sendable {
+    private let clock: @Sendable () -> Double?
     private let span = Mutex<(begin: Double?, end: Double?)>((nil, nil))
 
-    init(_ pid: Int32?) { self.pid = pid }
+    init(_ clock: @escaping @Sendable () -> Double?) { self.clock = clock }
 
-    func begin() { span.withLock { $0.begin = pid.flatMap(Self.read) } }
-    func end() { span.withLock { $0.end = pid.flatMap(Self.read) } }
+    func begin() { span.withLock { $0.begin = clock() } }
+    func end() { span.withLock { $0.end = clock() } }
     var seconds: Double? { span.withLock { span in span.begin.flatMap { begin in span.end.map { $0 - begin } } } }
-
-    /// User and system time in seconds: fields 14 and 15. Counted from the end of the command name, which can contain spaces
-    /// and brackets.
-    private static func read(_ pid: Int32) -> Double? {
-        guard let text = try? SmallFile.read("/proc/\(pid)/stat"), let close = text.lastIndex(of: ")") else { return nil }
-        let fields = text[text.index(after: close)...].split(separator: " ")
-        guard fields.count > 12, let user = Double(fields[11]), let system = Double(fields[12]) else { return nil }
-        return (user + system) / Double(sysconf(Int32(_SC_CLK_TCK)))
-    }
 }

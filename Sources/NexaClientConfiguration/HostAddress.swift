@@ -13,35 +13,35 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Parses `host`, `host:port` or `[ipv6]:port`, the forms in connection strings and in answers of nodes.
-    package init(parsing text: Substring) throws(NexaError) {
+    package init(parsing text: Substring) throws(AddressError) {
         if text.first == "[" {
-            guard let close = text.firstIndex(of: "]") else { throw Self.bad("a bracket of a host is not closed") }
+            guard let close = text.firstIndex(of: "]") else { throw AddressError("a bracket of a host is not closed") }
             let inside = text[text.index(after: text.startIndex)..<close]
             let address = inside.prefix { $0 != "%" }
-            guard IPv6Text.isValid(address) else { throw Self.bad("the host in brackets is no IPv6 address") }
+            guard IPv6Text.isValid(address) else { throw AddressError("the host in brackets is no IPv6 address") }
             let rest = text[text.index(after: close)...]
-            guard rest.isEmpty || rest.first == ":" else { throw Self.bad("there is text behind the brackets of a host") }
+            guard rest.isEmpty || rest.first == ":" else { throw AddressError("there is text behind the brackets of a host") }
             self.init(host: address + (try Self.zone(inside[address.endIndex...])), port: try Self.port(rest))
             return
         }
         let colon = text.firstIndex(of: ":") ?? text.endIndex
         let name = text[..<colon]
-        guard !name.isEmpty else { throw Self.bad("a host is empty") }
-        guard name.utf8.allSatisfy(Self.isNameByte) else { throw Self.bad("a host has a character that no host has") }
+        guard !name.isEmpty else { throw AddressError("a host is empty") }
+        guard name.utf8.allSatisfy(Self.isNameByte) else { throw AddressError("a host has a character that no host has") }
         let rest = text[colon...]
         guard !rest.dropFirst().contains(":") else {
-            throw Self.bad("a host with several colons: an IPv6 address stands in [brackets]")
+            throw AddressError("a host with several colons: an IPv6 address stands in [brackets]")
         }
         self.init(host: String(name), port: try Self.port(rest))
     }
 
     /// Parses the zone behind an IPv6 address: nothing, `%25eth0` (the escaped form of RFC 6874), or `%eth0`.
-    private static func zone(_ text: Substring) throws(NexaError) -> String {
+    private static func zone(_ text: Substring) throws(AddressError) -> String {
         if text.isEmpty { return "" }
         let bare = text.dropFirst()
         let name = bare.hasPrefix("25") && bare.utf8.count > 2 ? try ConnectionString.decode(bare.dropFirst(2)) : String(bare)
         guard (1...64).contains(name.utf8.count), name.utf8.allSatisfy(isZoneByte) else {
-            throw bad("the zone of a host is the name of an interface")
+            throw AddressError("the zone of a host is the name of an interface")
         }
         return "%" + name
     }
@@ -54,12 +54,12 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Parses nothing or `:port`.
-    private static func port(_ text: Substring) throws(NexaError) -> Int {
+    private static func port(_ text: Substring) throws(AddressError) -> Int {
         if text.isEmpty { return defaultPort }
         let digits = text.dropFirst()
         guard !digits.isEmpty, digits.utf8.allSatisfy({ (0x30...0x39).contains($0) }), let number = UInt16(digits), number > 0
         else {
-            throw bad("a port is a number from 1 to 65535")
+            throw AddressError("a port is a number from 1 to 65535")
         }
         return Int(number)
     }
@@ -70,8 +70,6 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
         default: false
         }
     }
-
-    private static func bad(_ what: String) -> NexaError { NexaError(.validation, "Bad address: \(what)") }
 
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 }

@@ -2,24 +2,24 @@ import Glibc
 import Histogram
 
 /// The counts of one thread of the load generator for each operation. They are added up after the run.
-struct LoadTally: Sendable {
+package struct LoadTally: Sendable {
     /// Latencies of up to one minute in nanoseconds, with three significant digits.
-    typealias Latencies = Histogram<UInt64>
+    package typealias Latencies = Histogram<UInt64>
     private static let longest: UInt64 = 60_000_000_000
 
-    private(set) var latencies: [Latencies?]
-    var misses: UInt64 = 0
+    package private(set) var latencies: [Latencies?]
+    package var misses: UInt64 = 0
     /// Records that did not exist, in workloads that read records while they are being created.
-    var toleratedMisses: UInt64 = 0
-    var refused: UInt64 = 0
-    var wrong: UInt64 = 0
-    var verified: UInt64 = 0
-    var sentByteCount: UInt64 = 0
-    var receivedByteCount: UInt64 = 0
-    var firstProblem: String?
+    package var toleratedMisses: UInt64 = 0
+    package var refused: UInt64 = 0
+    package var wrong: UInt64 = 0
+    package var verified: UInt64 = 0
+    package var sentByteCount: UInt64 = 0
+    package var receivedByteCount: UInt64 = 0
+    package var firstProblem: String?
     /// The time from the end of the warm-up to the end of the run, and the processor time of this thread in it.
-    var elapsedNanoseconds: UInt64 = 0
-    var cpuNanoseconds: UInt64 = 0
+    package var elapsedNanoseconds: UInt64 = 0
+    package var cpuNanoseconds: UInt64 = 0
 
     init(_ operations: [LoadOperation]) {
         latencies = LoadOperation.allCases.map { operation in
@@ -58,15 +58,15 @@ struct LoadTally: Sendable {
     }
 
     /// The number of finished operations. A read-modify-write counts once.
-    var completed: UInt64 { latencies.reduce(0) { $0 + ($1?.totalCount ?? 0) } }
+    package var completed: UInt64 { latencies.reduce(0) { $0 + ($1?.totalCount ?? 0) } }
 
     /// The latencies of all operations together; nil if there were none.
-    var allLatencies: Latencies? {
+    package var allLatencies: Latencies? {
         let counted = latencies.compactMap { $0 }.filter { $0.totalCount > 0 }
         guard var all = counted.first else { return nil }
         for more in counted.dropFirst() { all.add(more) }
         return all
     }
 
-    var errors: UInt64 { misses + refused + wrong }
+    package var errors: UInt64 { misses + refused + wrong }
 }

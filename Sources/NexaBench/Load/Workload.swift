@@ -1,5 +1,5 @@
 /// The kinds of requests that the load generator measures.
-enum LoadOperation: UInt8, CaseIterable {
+package enum LoadOperation: UInt8, CaseIterable, Sendable {
     case create, get, update, increment, query, scan, batch, ping
     /// The two requests of a read-modify-write: the update is sent after the response to the read.
     case modifyRead, modifyWrite
@@ -12,7 +12,7 @@ enum LoadOperation: UInt8, CaseIterable {
     }
 
     /// The name in reports. Both requests of a read-modify-write have the same name.
-    var name: String {
+    package var name: String {
         switch self {
         case .create: "create"
         case .get: "get"
@@ -28,14 +28,14 @@ enum LoadOperation: UInt8, CaseIterable {
 }
 
 /// How the record of an operation is chosen.
-enum KeyChoice { case uniform, zipfian, latest }
+package enum KeyChoice: Sendable { case uniform, zipfian, latest }
 
 /// A workload: the probability of each operation, and how records are chosen.
-struct Workload {
-    let name: String
+package struct Workload: Sendable {
+    package let name: String
     /// The operations with the upper ends of their probability intervals.
     let parts: [(operation: LoadOperation, upTo: Double)]
-    var keyChoice: KeyChoice
+    package var keyChoice: KeyChoice
 
     private init(_ name: String, _ shares: [(LoadOperation, Double)], _ keyChoice: KeyChoice = .uniform) {
         self.name = name
@@ -48,7 +48,7 @@ struct Workload {
     }
 
     /// All workloads. Those of YCSB are as in Cooper et al. 2010, with 1 to 100 documents per scan in E.
-    static let all: [Workload] = [
+    package static let all: [Workload] = [
         Workload("get", [(.get, 1)]),
         Workload("create", [(.create, 1)]),
         Workload("update", [(.update, 1)]),
@@ -66,10 +66,10 @@ struct Workload {
         Workload("ycsb-f", [(.get, 0.5), (.modifyRead, 0.5)], .zipfian),
     ]
 
-    static func named(_ name: String) -> Workload? { all.first { $0.name == name } }
+    package static func named(_ name: String) -> Workload? { all.first { $0.name == name } }
 
     /// Whether records have to be written before the run.
-    var readsRecords: Bool { parts.contains { ![.create, .batch, .ping].contains($0.operation) } }
+    package var readsRecords: Bool { parts.contains { ![.create, .batch, .ping].contains($0.operation) } }
 
     func pick(_ random: inout RandomSource) -> LoadOperation {
         if parts.count == 1 { return parts[0].operation }

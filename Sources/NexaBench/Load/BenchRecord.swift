@@ -6,9 +6,9 @@
 ///
 /// All fields have a fixed width, so that a request is a template in which only digits are replaced. Keys are a permutation of
 /// the ids modulo 10^12, so that records created in the order of their ids are spread over all keys.
-struct BenchRecord {
+package struct BenchRecord {
     /// The size of the document in MessagePack without `_id` and `text`.
-    static let byteCount = 58
+    package static let byteCount = 58
     static let keyByteCount = 16
     static let keyDigitCount = 12
     static let serialDigitCount = 9

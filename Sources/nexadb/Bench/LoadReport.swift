@@ -1,4 +1,5 @@
 import Histogram
+import NexaBench
 import NexaBlockingClient
 import NexaWire
 

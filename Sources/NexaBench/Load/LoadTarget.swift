@@ -3,8 +3,8 @@ import NexaBlockingClient
 import NexaWire
 
 /// The kind of server: how to open connections for `LoadLoop`, and how to write and check the records before a run.
-enum LoadTarget: Sendable {
-    case nexa(ClientConnection.Options, NexaDialect.Options, isCompact: Bool)
+package enum LoadTarget: Sendable {
+    case nexa(ClientConnection.Options, NexaRequestOptions, isCompact: Bool)
     /// A write counts as answered only after `replicas` replicas have it.
     case redis(replicas: Int)
 
@@ -35,7 +35,7 @@ enum LoadTarget: Sendable {
     }
 
     /// Binds the collection on this connection and returns its handle.
-    private static func bind(_ connection: ClientConnection, _ requests: NexaDialect.Options) throws(ClientError) -> UInt64 {
+    private static func bind(_ connection: ClientConnection, _ requests: NexaRequestOptions) throws(ClientError) -> UInt64 {
         let answer = try connection.request(
             .bind, ["database": .string(requests.database), "collection": .string(requests.collection)])
         let value = answer.payload["handle"] ?? answer.payload

@@ -1,4 +1,5 @@
 import ArgumentParser
+import NexaBench
 import NexaStorage
 
 /// `nexadb bench engine`: measures only the storage engine; the results are comparable with RocksDB's `db_bench`.

@@ -3,7 +3,7 @@ import NexaWire
 
 /// The field `text`, which fills a document up to the requested size. Its letters are a part of one long random text, chosen by
 /// the id of the record. So compression does not make them smaller, and every process writes the same text for the same record.
-struct RecordText: @unchecked Sendable {
+package struct RecordText: @unchecked Sendable {
     // Sendable: the memory is never written after `init`.
     private let letters: UnsafeRawPointer
     let byteCount: Int
@@ -30,7 +30,7 @@ struct RecordText: @unchecked Sendable {
     }
 
     /// The smallest size of a document with a text, which then has one letter.
-    static let smallestDocument = BenchRecord.byteCount + 7
+    package static let smallestDocument = BenchRecord.byteCount + 7
 
     /// The length of the string that has `byteCount` bytes in MessagePack; nil if there is none.
     private static func stringByteCount(filling byteCount: Int) -> Int? {

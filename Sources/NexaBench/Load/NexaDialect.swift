@@ -4,26 +4,11 @@ import NexaWire
 
 /// The NEXA protocol (docs/protocol.md), either with named fields or in the compact form with bound handles.
 struct NexaDialect: LoadDialect {
-    /// Options for the requests.
-    struct Options: Sendable {
-        var database = "default"
-        var collection = "bench"
-        /// The handle from BIND; nil: requests are maps with named fields.
-        var handle: UInt64?
-        /// Sent with every write; nil: the server's default applies.
-        var durability: String?
-        /// The number of nodes that must have a write before the server responds; nil: the server's default applies.
-        var writeConcern: Int?
-        var batchCount = 1_000
-        /// Creates and batches contain an `op_id` made from the first id that they write.
-        var namesOperations = false
-    }
-
     private let create, get, update, increment, query, scan, ping, batchHead, batchItem, batchTail: RequestTemplate
     private let batchCount: Int
     private let text: RecordText?
 
-    init(_ options: Options, text: RecordText?) {
+    init(_ options: NexaRequestOptions, text: RecordText?) {
         self.text = text
         let body = RequestBody(options)
         let document = RequestTemplate.document(withKey: true, text: text)
@@ -149,7 +134,7 @@ private struct RequestBody {
     private let common: [MessagePackValue.Entry]
     private let writeOptions: [MessagePackValue.Entry]
 
-    init(_ options: NexaDialect.Options) {
+    init(_ options: NexaRequestOptions) {
         collection = .string(options.collection)
         handle = options.handle.map { .int(Int64($0)) }
         common = options.database == "default" ? [] : [.init("database", .string(options.database))]

@@ -1,7 +1,5 @@
 /// Parses `nexadb://user:password@host:port,host:port/database?option=value`, or `nexadbs://` for TLS. The rules are in
 /// clients/conformance/README.md; uris.json in the same folder holds test cases for the parsers of all clients.
-///
-/// Errors name the wrong part and never contain the text of the address, because it may hold a password.
 package struct ConnectionString: Sendable {
     package var configuration: ClientConfiguration
     /// Warnings about unknown options and dangerous ones.
@@ -9,28 +7,28 @@ package struct ConnectionString: Sendable {
     /// The options of the address in their order, percent-decoded.
     package private(set) var options: [(name: String, value: String)] = []
 
-    package init(_ text: String) throws(NexaError) {
+    package init(_ text: String) throws(AddressError) {
         var rest = Self.trimmed(text)
         let isSecure = try Self.takeScheme(&rest)
-        guard !rest.contains("#") else { throw Self.bad("a bare # (write %23)") }
+        guard !rest.contains("#") else { throw AddressError("a bare # (write %23)") }
         let (main, query) = Self.cut(rest, at: "?")
         let (authority, path) = Self.cut(main, at: "/")
         if !authority.contains("@"), path?.contains("@") == true || query?.prefix(while: { $0 != "=" }).contains("@") == true {
-            throw Self.bad("a bare / or ? in the user or the password (write %2F or %3F)")
+            throw AddressError("a bare / or ? in the user or the password (write %2F or %3F)")
         }
         let (user, hosts) = try Self.userAndHosts(authority)
         configuration = ClientConfiguration(hosts: try Self.hosts(hosts))
         configuration.tls = isSecure ? TLSSettings() : nil
         if let user {
             let (name, password) = Self.cut(user, at: ":")
-            guard !name.isEmpty else { throw Self.bad("the user is empty") }
-            guard password?.contains(":") != true else { throw Self.bad("a bare : in the password (write %3A)") }
+            guard !name.isEmpty else { throw AddressError("the user is empty") }
+            guard password?.contains(":") != true else { throw AddressError("a bare : in the password (write %3A)") }
             configuration.username = try Self.decode(name)
             if let password { configuration.password = try Self.decode(password) }
         }
         if let path, !path.isEmpty {
             let name = try Self.decode(path)
-            guard Request.isName(name) else { throw Self.bad("the name of the database") }
+            guard NameSyntax.isValid(name) else { throw AddressError("the name of the database") }
             configuration.database = name
         }
         if let query { try takeOptions(query, isSecure: isSecure) }
@@ -43,12 +41,12 @@ package struct ConnectionString: Sendable {
         return text[...last].drop(while: isSpace)
     }
 
-    private static func takeScheme(_ rest: inout Substring) throws(NexaError) -> Bool {
+    private static func takeScheme(_ rest: inout Substring) throws(AddressError) -> Bool {
         for (scheme, isSecure) in [("nexadb://", false), ("nexadbs://", true)] where rest.lowercased().hasPrefix(scheme) {
             rest = rest.dropFirst(scheme.count)
             return isSecure
         }
-        throw bad("the scheme is nexadb:// or nexadbs://")
+        throw AddressError("the scheme is nexadb:// or nexadbs://")
     }
 
     /// The text before the first `separator`, and the text after it; nil if there is no separator.
@@ -57,15 +55,15 @@ package struct ConnectionString: Sendable {
         return (text[..<index], text[text.index(after: index)...])
     }
 
-    private static func userAndHosts(_ authority: Substring) throws(NexaError) -> (user: Substring?, hosts: Substring) {
+    private static func userAndHosts(_ authority: Substring) throws(AddressError) -> (user: Substring?, hosts: Substring) {
         guard let at = authority.firstIndex(of: "@") else { return (nil, authority) }
         let hosts = authority[authority.index(after: at)...]
-        guard !hosts.contains("@") else { throw bad("a bare @ in the user or the password (write %40)") }
-        guard at != authority.startIndex else { throw bad("an @ without a user") }
+        guard !hosts.contains("@") else { throw AddressError("a bare @ in the user or the password (write %40)") }
+        guard at != authority.startIndex else { throw AddressError("an @ without a user") }
         return (authority[..<at], hosts)
     }
 
-    private static func hosts(_ text: Substring) throws(NexaError) -> [HostAddress] {
+    private static func hosts(_ text: Substring) throws(AddressError) -> [HostAddress] {
         var hosts: [HostAddress] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
             let host = try HostAddress(parsing: part)
@@ -75,7 +73,7 @@ package struct ConnectionString: Sendable {
     }
 
     /// Decodes percent escapes. A plus sign stays a plus sign.
-    static func decode(_ text: Substring) throws(NexaError) -> String {
+    static func decode(_ text: Substring) throws(AddressError) -> String {
         var bytes: [UInt8] = []
         var rest = text.utf8[...]
         while let byte = rest.popFirst() {
@@ -84,11 +82,11 @@ package struct ConnectionString: Sendable {
                 continue
             }
             guard let high = rest.popFirst().flatMap(digit), let low = rest.popFirst().flatMap(digit) else {
-                throw bad("an escape is % and two hexadecimal digits; the sign % itself is written %25")
+                throw AddressError("an escape is % and two hexadecimal digits; the sign % itself is written %25")
             }
             bytes.append(high << 4 | low)
         }
-        guard let decoded = String(validating: bytes, as: UTF8.self) else { throw bad("an escape that is not UTF-8") }
+        guard let decoded = String(validating: bytes, as: UTF8.self) else { throw AddressError("an escape that is not UTF-8") }
         return decoded
     }
 
@@ -101,17 +99,15 @@ package struct ConnectionString: Sendable {
         }
     }
 
-    package static func bad(_ what: String) -> NexaError { NexaError(.validation, "Bad address: \(what)") }
-
     // MARK: Options
 
-    private mutating func takeOptions(_ query: Substring, isSecure: Bool) throws(NexaError) {
+    private mutating func takeOptions(_ query: Substring, isSecure: Bool) throws(AddressError) {
         for pair in query.split(separator: "&") {
             let (rawName, rawValue) = Self.cut(pair, at: "=")
             let name = try Self.decode(rawName)
-            guard !name.isEmpty else { throw Self.bad("an option without a name") }
-            guard let rawValue, !rawValue.isEmpty else { throw Self.bad("option \(name) has no value") }
-            guard !options.contains(where: { $0.name == name }) else { throw Self.bad("option \(name) stands twice") }
+            guard !name.isEmpty else { throw AddressError("an option without a name") }
+            guard let rawValue, !rawValue.isEmpty else { throw AddressError("option \(name) has no value") }
+            guard !options.contains(where: { $0.name == name }) else { throw AddressError("option \(name) stands twice") }
             let value = try Self.decode(rawValue)
             if try configuration.apply(option: name, value, isSecure: isSecure) {
                 options.append((name, value))
@@ -123,7 +119,7 @@ package struct ConnectionString: Sendable {
         if !files.isEmpty, configuration.tls == nil { warnings.append("options of TLS on a connection without it") }
         for (name, value) in files { configuration.tls?.apply(option: name, value) }
         if options.contains(where: { $0.name == "tlsKeyFile" }) != options.contains(where: { $0.name == "tlsCertFile" }) {
-            throw Self.bad("tlsCertFile and tlsKeyFile stand together")
+            throw AddressError("tlsCertFile and tlsKeyFile stand together")
         }
         if options.contains(where: { $0 == ("tlsInsecure", "true") }) {
             warnings.append("tlsInsecure: certificates are not verified")

@@ -1,0 +1,80 @@
+/// The settings from which connections are made: TLS 1.3 only, the own certificate, and the check of the peer's certificate.
+///
+/// Sendable: it does not change after `init`, and OpenSSL lets threads share such a context.
+
+import COpenSSL
+import Glibc
+
+final class TLSContext: @unchecked Sendable {
+    /// Who has to have signed the certificate of the peer.
+    enum Trust {
+        /// No certificate is asked for or checked.
+        case unchecked
+        case system
+        case authorities(PEMFile)
+    }
+
+    /// An `SSL_CTX`.
+    let pointer: OpaquePointer
+
+    /// Where Debian, Red Hat, SUSE and others keep the authorities that they trust.
+    private static let systemBundles = [
+        "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+    ]
+
+    init(identity: (certificate: PEMFile, key: PEMFile)?, trust: Trust) throws(TLSFailure) {
+        // Otherwise `exit` frees OpenSSL's tables while event loops still use them.
+        OPENSSL_init_ssl(UInt64(OPENSSL_INIT_NO_ATEXIT), nil)
+        guard let pointer = SSL_CTX_new(TLS_method()) else { throw Self.notSetUp }
+        self.pointer = pointer
+        guard nexa_ssl_set_min_version(pointer, TLS1_3_VERSION) == 1 else { throw Self.notSetUp }
+        nexa_ssl_set_modes(pointer)
+        // The same on every system, and low enough for certificates with RSA keys of 1,024 bits.
+        SSL_CTX_set_security_level(pointer, 1)
+        // Without a name for the context, OpenSSL ends connections that resume a session with a client's certificate.
+        let name = Array("nexadb".utf8)
+        guard SSL_CTX_set_session_id_context(pointer, name, UInt32(name.count)) == 1 else { throw Self.notSetUp }
+        if let identity { try use(identity.certificate, key: identity.key) }
+        try require(trust)
+    }
+
+    deinit { SSL_CTX_free(pointer) }
+
+    private static var notSetUp: TLSFailure { TLSFailure("TLS cannot be set up: \(ErrorQueue.takeReason())") }
+
+    private func use(_ chain: PEMFile, key: PEMFile) throws(TLSFailure) {
+        try chain.forEachCertificate { certificate, index throws(TLSFailure) in
+            let isTaken =
+                index == 0
+                ? SSL_CTX_use_certificate(pointer, certificate) == 1 : nexa_ssl_add_chain_certificate(pointer, certificate) == 1
+            guard isTaken else { throw TLSFailure("\(chain.setting): \(chain.path) is refused: \(ErrorQueue.takeReason())") }
+        }
+        try key.withPrivateKey { privateKey throws(TLSFailure) in
+            guard SSL_CTX_use_PrivateKey(pointer, privateKey) == 1, SSL_CTX_check_private_key(pointer) == 1 else {
+                throw TLSFailure("\(chain.setting) and \(key.setting) do not fit together: \(ErrorQueue.takeReason())")
+            }
+        }
+    }
+
+    private func require(_ trust: Trust) throws(TLSFailure) {
+        switch trust {
+        case .unchecked: return SSL_CTX_set_verify(pointer, SSL_VERIFY_NONE, nil)
+        case .system: try trustSystem()
+        case .authorities(let file):
+            try file.forEachCertificate { certificate, _ throws(TLSFailure) in
+                guard X509_STORE_add_cert(SSL_CTX_get_cert_store(pointer), certificate) == 1 else { throw Self.notSetUp }
+            }
+        }
+        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)
+    }
+
+    /// OpenSSL's default paths are those of the system on which the program was built, which may be another than this one.
+    private func trustSystem() throws(TLSFailure) {
+        guard SSL_CTX_set_default_verify_paths(pointer) == 1 else { throw Self.notSetUp }
+        if access(X509_get_default_cert_dir(), R_OK) == 0 { return }
+        guard let bundle = Self.systemBundles.first(where: { access($0, R_OK) == 0 }) else { return }
+        guard SSL_CTX_load_verify_file(pointer, bundle) == 1 else {
+            throw TLSFailure("the authorities of the system cannot be read from \(bundle): \(ErrorQueue.takeReason())")
+        }
+    }
+}

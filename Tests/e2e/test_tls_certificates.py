@@ -1,0 +1,70 @@
+"""Which certificates the node loads, and which the tools accept from a node."""
+import pytest
+from test_tls import options
+
+from rig import wire
+from rig.certificates import Authority, openssl
+from rig.node import StartFailed, tool
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory):
+    return Authority(tmp_path_factory.mktemp("authority"))
+
+
+def ping(node, authority, host="127.0.0.1"):
+    return tool("ping", "--host", host, "--port", str(node.port), "--tls", "--tls-ca", str(authority.ca))
+
+
+@pytest.mark.parametrize("names, accepted", [
+    ("DNS:localhost", ["localhost"]), ("DNS:LocalHost", ["localhost"]), ("IP:127.0.0.1", ["localhost", "127.0.0.1"]),
+    ("DNS:db.example.org,IP:127.0.0.2", []), ("DNS:127.0.0.1", []), ("DNS:*", ["localhost"]), ("DNS:*.localhost", [])])
+def test_a_certificate_has_to_name_the_host_or_its_address(make_node, authority, names, accepted):
+    node = make_node("node", *options(authority.sign("named", names))).start()
+    for host in ("localhost", "127.0.0.1"):
+        done = ping(node, authority, host)
+        assert done.returncode == (0 if host in accepted else 5), (host, done.stderr)
+        assert host in accepted or f"not for {host}" in done.stderr, done.stderr
+
+
+def test_an_expired_certificate_is_refused_as_expired(make_node, authority):
+    done = ping(make_node("node", *options(authority.sign("old", days=-1))).start(), authority)
+    assert done.returncode == 5 and "expired" in done.stderr, done.stderr
+
+
+def test_the_whole_chain_of_the_file_is_sent(make_node, authority, tmp_path):
+    middle = Authority(tmp_path, "middle", parent=authority)
+    certificate, key = middle.sign("node")
+    assert ping(make_node("alone", *options((certificate, key))).start(), authority).returncode == 5
+    # One file for both settings, with the key between the certificates.
+    both = tmp_path / "both.pem"
+    both.write_bytes(certificate.read_bytes() + key.read_bytes() + middle.ca.read_bytes())
+    node = make_node("chain", *options((both, both))).start()
+    assert ping(node, authority).returncode == 0
+    with node.wire(tls=authority.context()) as link:
+        assert link.ask(wire.PING, {}).type == wire.PONG
+
+
+@pytest.mark.parametrize("kind", ["rsa:1024", "rsa:2048"])
+def test_keys_of_rsa(make_node, authority, kind):
+    node = make_node("node", *options(authority.sign("rsa", kind=["-newkey", kind, "-nodes"]))).start()
+    assert ping(node, authority).returncode == 0
+
+
+def test_an_encrypted_key_and_a_cut_chain_are_named_at_the_start(make_node, authority, tmp_path):
+    certificate, key = authority.sign("node")
+    encrypted, cut = tmp_path / "encrypted.key", tmp_path / "cut.pem"
+    openssl("pkey", "-in", str(key), "-aes128", "-passout", "pass:word", "-out", str(encrypted))
+    cut.write_bytes(certificate.read_bytes() + authority.ca.read_bytes()[:200])
+    rsa_key = authority.sign("rsa", kind=["-newkey", "rsa:2048", "-nodes"])[1]
+    cases = {(certificate, encrypted): "without a passphrase", (cut, key): "cut.pem", (certificate, rsa_key): "do not fit together"}
+    for number, (identity, words) in enumerate(cases.items()):
+        with pytest.raises(StartFailed) as failure:
+            make_node(f"node{number}", *options(identity)).start()
+        assert words in failure.value.output, failure.value.output
+
+
+def test_without_an_authority_that_of_the_system_counts(make_node, authority):
+    node = make_node("node", *options(authority.sign("node"))).start()
+    assert tool("ping", "--port", str(node.port), "--tls").returncode == 5
+    assert tool("ping", "--port", str(node.port), "--tls", env={"SSL_CERT_FILE": str(authority.ca)}).returncode == 0
