@@ -131,6 +131,20 @@ def test_a_request_of_a_client_without_a_certificate_is_not_executed(node, autho
         assert link.ask(wire.READ, {"collection": "guarded", "key": "k"}).type != wire.SUCCESS
 
 
+def test_closed_connections_leave_no_memory(port, node):
+    def grown_by(count):
+        before = node.own_bytes()
+        for _ in range(count):
+            with socket.create_connection(("127.0.0.1", port[0]), timeout=15) as link:
+                link.sendall(b"\x16\x03\x01\x00\x04\x09\0\0\0")  # a handshake that is refused at once
+                while link.recv(100):
+                    pass
+        return node.own_bytes() - before
+
+    # A leak shows in every round; the allocator's own growth does not.
+    assert any(grown_by(1_000) < 300_000 for _ in range(5))
+
+
 def test_connections_that_end_in_any_way_leave_no_descriptor(port, node, context):
     number, request, _ = port
     before = node.descriptors()

@@ -13,7 +13,7 @@ enum ConnectionOutlet {
     var isActive: Bool {
         switch self {
         case .socket(let connection): !connection.isClosed
-        case .channel(let connection): connection.context.channel.isActive
+        case .channel(let connection): connection.context?.channel.isActive ?? false
         case .local(let connection): !connection.isClosed
         }
     }
@@ -34,7 +34,7 @@ enum ConnectionOutlet {
     var address: SocketAddress? {
         switch self {
         case .socket(let connection): connection.address
-        case .channel(let connection): connection.context.channel.remoteAddress
+        case .channel(let connection): connection.context?.channel.remoteAddress
         case .local(let connection): connection.address
         }
     }
@@ -49,7 +49,7 @@ enum ConnectionOutlet {
     func read() {
         switch self {
         case .socket(let connection): connection.read()
-        case .channel(let connection): connection.context.read()
+        case .channel(let connection): connection.context?.read()
         case .local: break
         }
     }
@@ -57,7 +57,7 @@ enum ConnectionOutlet {
     func close() {
         switch self {
         case .socket(let connection): connection.close()
-        case .channel(let connection): connection.context.close(promise: nil)
+        case .channel(let connection): connection.context?.close(promise: nil)
         case .local(let connection): connection.close()
         }
     }

@@ -11,7 +11,8 @@ final class ChannelConnection: ChannelInboundHandler, RemovableChannelHandler {
 
     private let loop: LoopContext
     private let handler: ConnectionHandler
-    private(set) var context: ChannelHandlerContext!
+    /// Nil once this handler is removed: the context refers to it, so neither would be freed.
+    private(set) var context: ChannelHandlerContext?
     /// The TLS handshake is not done: nothing can be sent to the client yet.
     private(set) var awaitsHandshake: Bool
 
@@ -67,7 +68,10 @@ final class ChannelConnection: ChannelInboundHandler, RemovableChannelHandler {
 
     func channelInactive(context: ChannelHandlerContext) { handler.forget() }
 
-    func handlerRemoved(context: ChannelHandlerContext) { handler.forget() }
+    func handlerRemoved(context: ChannelHandlerContext) {
+        handler.forget()
+        self.context = nil
+    }
 
     // MARK: For the handler
 
@@ -75,22 +79,24 @@ final class ChannelConnection: ChannelInboundHandler, RemovableChannelHandler {
     func send(_ bytes: UnsafeRawBufferPointer) {
         loop.scratch.clear()
         loop.scratch.writeBytes(bytes)
-        context.writeAndFlush(NIOAny(loop.scratch), promise: nil)
+        context?.writeAndFlush(NIOAny(loop.scratch), promise: nil)
         if loop.scratch.capacity > 1 << 20 { loop.scratch = ByteBuffer() }
     }
 
     /// Bytes that were sent and that the socket has not taken yet.
-    var unsentByteCount: Int { (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
+    var unsentByteCount: Int { (try? context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
 
     /// Closes the channel after everything that was sent has been written.
     func finish() {
-        let bound = NIOLoopBound(context!, eventLoop: context.eventLoop)
+        guard let context else { return }
+        let bound = NIOLoopBound(context, eventLoop: context.eventLoop)
         context.writeAndFlush(NIOAny(ByteBuffer())).whenComplete { _ in bound.value.close(promise: nil) }
     }
 
     /// A descriptor for the replication loop from which it reads plaintext, see `ConnectionHandler.handOver`.
     func takeDescriptor() -> NIOBSDSocket.Handle? {
-        guard let channel = context?.channel else { return nil }
+        guard let context else { return nil }
+        let channel = context.channel
         guard loop.node.tls != nil else {
             let copy = try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self) {
                 DescriptorCloser.duplicate($0)
