@@ -51,6 +51,13 @@ def test_keys_of_rsa(make_node, authority, kind):
     assert ping(node, authority).returncode == 0
 
 
+def test_signatures_with_sha1_are_accepted_and_with_md5_refused(make_node, tmp_path):
+    old = Authority(tmp_path, "old", kind=["-newkey", "rsa:2048", "-nodes", "-md5"])
+    assert ping(make_node("sha1", *options(old.sign("sha1", digest="sha1"))).start(), old).returncode == 0
+    done = ping(make_node("md5", *options(old.sign("md5", digest="md5"))).start(), old)
+    assert done.returncode == 5 and "too weak" in done.stderr, done.stderr
+
+
 def test_an_encrypted_key_and_a_cut_chain_are_named_at_the_start(make_node, authority, tmp_path):
     certificate, key = authority.sign("node")
     encrypted, cut = tmp_path / "encrypted.key", tmp_path / "cut.pem"

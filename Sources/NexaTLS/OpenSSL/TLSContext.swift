@@ -29,8 +29,9 @@ final class TLSContext: @unchecked Sendable {
         self.pointer = pointer
         guard nexa_ssl_set_min_version(pointer, TLS1_3_VERSION) == 1 else { throw Self.notSetUp }
         nexa_ssl_set_modes(pointer)
-        // The same on every system, and low enough for certificates with RSA keys of 1,024 bits.
-        SSL_CTX_set_security_level(pointer, 1)
+        // TLS 1.3 has no weak ciphers, so the level decides only about certificates. Above 0 it refuses signatures with SHA-1,
+        // with which released nodes run; `isAcceptable` refuses the weaker ones.
+        SSL_CTX_set_security_level(pointer, 0)
         // Without a name for the context, OpenSSL ends connections that resume a session with a client's certificate.
         let name = Array("nexadb".utf8)
         guard SSL_CTX_set_session_id_context(pointer, name, UInt32(name.count)) == 1 else { throw Self.notSetUp }
@@ -65,7 +66,22 @@ final class TLSContext: @unchecked Sendable {
                 guard X509_STORE_add_cert(SSL_CTX_get_cert_store(pointer), certificate) == 1 else { throw Self.notSetUp }
             }
         }
-        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)
+        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT) { isValid, check in
+            isValid == 1 && TLSContext.isAcceptable(check) ? 1 : 0
+        }
+    }
+
+    /// Whether the current certificate of an `X509_STORE_CTX` is signed with SHA-1 or better. The last one of the chain is trusted
+    /// by configuration, so its signature does not count.
+    private static func isAcceptable(_ check: OpaquePointer?) -> Bool {
+        if X509_STORE_CTX_get_error_depth(check) == OPENSSL_sk_num(X509_STORE_CTX_get0_chain(check)) - 1 { return true }
+        let bitsOfSHA1: Int32 = 63
+        var bits: Int32 = 0
+        if X509_get_signature_info(X509_STORE_CTX_get_current_cert(check), nil, nil, &bits, nil) == 1, bits >= bitsOfSHA1 {
+            return true
+        }
+        X509_STORE_CTX_set_error(check, X509_V_ERR_CA_MD_TOO_WEAK)
+        return false
     }
 
     /// OpenSSL's default paths are those of the system on which the program was built, which may be another than this one.

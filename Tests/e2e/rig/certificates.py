@@ -14,13 +14,14 @@ def openssl(*arguments: str):
 class Authority:
     """Signs certificates: `ca` is its own, a PEM file, signed by `parent` or by itself."""
 
-    def __init__(self, directory: Path, name: str = "ca", parent: "Authority | None" = None):
+    def __init__(self, directory: Path, name: str = "ca", parent: "Authority | None" = None, kind: list[str] = EC):
         self.directory, self.name = Path(directory), name
         self.ca, self.key = self.directory / f"{name}.pem", self.directory / f"{name}.key"
-        openssl("req", "-x509", *EC, "-keyout", str(self.key), "-out", str(self.ca), "-days", "2", "-subj", f"/CN={name}",
+        openssl("req", "-x509", *kind, "-keyout", str(self.key), "-out", str(self.ca), "-days", "2", "-subj", f"/CN={name}",
                 "-addext", "keyUsage=critical,keyCertSign,cRLSign", *(["-CA", str(parent.ca), "-CAkey", str(parent.key)] if parent else []))
 
-    def sign(self, name: str, names: str = "IP:127.0.0.1,DNS:localhost", days: int = 2, kind: list[str] = EC) -> tuple[Path, Path]:
+    def sign(self, name: str, names: str = "IP:127.0.0.1,DNS:localhost", days: int = 2, kind: list[str] = EC,
+             digest: str = "sha256") -> tuple[Path, Path]:
         """A certificate for these names, and its key. With negative `days` it has expired."""
         certificate, key = self.directory / f"{self.name}-{name}.pem", self.directory / f"{self.name}-{name}.key"
         request, extensions = certificate.with_suffix(".csr"), certificate.with_suffix(".ext")
@@ -28,7 +29,7 @@ class Authority:
                               "subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n")
         openssl("req", *kind, "-keyout", str(key), "-out", str(request), "-subj", f"/CN={name}")
         openssl("x509", "-req", "-in", str(request), "-CA", str(self.ca), "-CAkey", str(self.key), "-CAcreateserial", "-out",
-                str(certificate), "-days", str(days), "-extfile", str(extensions))
+                str(certificate), "-days", str(days), f"-{digest}", "-extfile", str(extensions))
         return certificate, key
 
     def context(self, identity: tuple[Path, Path] | None = None) -> ssl.SSLContext:
