@@ -24,6 +24,9 @@ package final class BlockCache: @unchecked Sendable {
     private let entryCountMax: Int
     private let used = Atomic<Int>(0)
     private let charged = Atomic<Int>(0)
+    /// Bytes that `CacheShare`s have taken, and those that are `withheld`.
+    private let lent = Atomic<Int>(0)
+    private let withheld = Atomic<Int>(0)
     private let entryCount = Atomic<Int>(0)
     private let hand = Atomic<Int>(0)
     private let misses = Atomic<UInt64>(0)
@@ -167,8 +170,10 @@ package final class BlockCache: @unchecked Sendable {
         }
     }
 
-    /// Bytes that are left for blocks beside the slots and the metadata of open tables.
-    package var blockCapacity: Int { max(capacity - slotByteCount - charged.load(ordering: .relaxed), capacity / 8) }
+    /// Bytes that are left for blocks beside the slots, the metadata of open tables and what is lent.
+    package var blockCapacity: Int {
+        max(capacity - slotByteCount - charged.load(ordering: .relaxed) - lent.load(ordering: .relaxed), capacity / 8)
+    }
 
     private var slotByteCount: Int { (mask + 1) * MemoryLayout<CacheSlot>.stride }
 
@@ -181,6 +186,19 @@ package final class BlockCache: @unchecked Sendable {
     /// Counts memory that is held outside of the blocks, and evicts blocks that have no room any more.
     package func charge(_ byteCount: Int) {
         charged.add(byteCount, ordering: .relaxed)
+        evictSurplus()
+    }
+
+    /// The same for a `CacheShare`; a negative number gives memory back. It does not make the cache scarce, since it is limited.
+    func lend(_ byteCount: Int) {
+        lent.add(byteCount, ordering: .relaxed)
+        if byteCount > 0 { evictSurplus() }
+    }
+
+    /// Leaves so many bytes unused from now on, in place of the last number.
+    func withhold(_ byteCount: Int) { lend(byteCount - withheld.exchange(byteCount, ordering: .relaxed)) }
+
+    private func evictSurplus() {
         var patience = 3 * (mask + 1)
         while used.load(ordering: .relaxed) > blockCapacity, evictOne(&patience) {}
     }

@@ -23,6 +23,8 @@ final class CommitPipeline: Sendable {
     let currentEpoch: Atomic<Epoch>
     /// Memory of flushed memtables, for the next ones.
     let memTablePool: MemTablePool
+    /// Are given the payload of each batch while there is a `KeyWatch`.
+    let watches = LogObservers<UnsafeRawBufferPointer>()
 
     /// Guarded by `gate`. Behind a pointer, so that Swift does not check each access for exclusivity at run time.
     nonisolated(unsafe) let state: UnsafeMutablePointer<State>
@@ -41,6 +43,8 @@ final class CommitPipeline: Sendable {
         /// Records come from a leader; commits are refused.
         var isFollowing: Bool
         var waiterCount = 0
+        /// Of `KeyWatch`es.
+        var watchCount = 0
         var batchCount: UInt64 = 0
         var operationCount: UInt64 = 0
         var batchByteCount: UInt64 = 0
@@ -124,6 +128,7 @@ final class CommitPipeline: Sendable {
         }
         let lsn = state.pointee.nextLSN
         let epoch = epoch
+        let isWatched = state.pointee.watchCount > 0
         state.pointee.nextLSN = lsn + 1
         state.pointee.activeRangeDeletes += batch.rangeDeleteCount
         state.pointee.batchCount += 1
@@ -145,6 +150,7 @@ final class CommitPipeline: Sendable {
             Self.apply(batch.bytes, to: slot.table, lsn: lsn)
             slot.settle(tableByteCount)
         }
+        if isWatched { watches.notify(lsn, batch.bytes) }
         ring.publish(lsn)
         return lsn
     }

@@ -1,4 +1,4 @@
-// The functions that are called when a position of the log has moved, or when a leader's log has brought a change of the catalog.
+// The functions that are called when a position of the log has moved, or with a batch that was applied.
 // The list is immutable and replaced under a lock, so a notification copies one reference and calls outside the lock.
 
 /// Identifies an observer, to remove it.

@@ -26,6 +26,8 @@ package final class EngineIterator {
     package var value: UnsafeRawBufferPointer { standing.value }
     /// LSN of the write that made the entry.
     package var lsn: LSN { standing.lsn }
+    /// Deleted keys that were passed over so far: each costs as much as an entry, until a compaction drops it.
+    package var deletedCount: Int { merged?.deletedCount ?? 0 }
 
     /// To the first entry within the bounds.
     package func seekToFirst() throws(StorageError) { try opened().seekToFirst() }

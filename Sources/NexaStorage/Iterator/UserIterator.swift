@@ -12,6 +12,8 @@ package final class UserIterator {
     private let upperBound: [UInt8]?
     /// The iterator is at an entry.
     package private(set) var isValid = false
+    /// Deleted keys that were passed over so far.
+    package private(set) var deletedCount = 0
     /// The key whose further versions are passed over.
     private var savedKey = ByteBuffer()
 
@@ -107,6 +109,7 @@ package final class UserIterator {
             savedKey.set(key)
             passing = true
             steps = 0
+            deletedCount &+= 1
             if isHidden {
                 hidden += 1
                 if hidden % UserIterator.stepsBetweenSkips == 1, try skipRange() {

@@ -45,6 +45,27 @@ import Testing
         try engine.close()
     }
 
+    @Test func blocksMakeWayForSharesAndForWhatIsWithheld() throws {
+        let capacity = 256 << 10
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: options(cacheByteCount: capacity))
+        var generator = SeededGenerator(seed: 4)
+        for index in 0..<1_000 { try engine.write { $0.put(Array("key\(index)".utf8), generator.bytes(400)) } }
+        try engine.flush()
+        func filled() throws -> Int {
+            for index in 0..<1_000 { _ = try engine.text("key\(index)") }
+            return engine.metrics().cacheByteCount
+        }
+        let (full, share) = (try filled(), engine.makeCacheShare(divisor: 4))
+        #expect(share.reserve(capacity / 4) && !share.reserve(1) && share.byteCount == capacity / 4)
+        #expect(engine.metrics().cacheByteCount < full - capacity / 5)
+        engine.withholdCache(capacity / 4)
+        #expect(try filled() < full - 2 * capacity / 5)
+        share.release(capacity / 4)
+        engine.withholdCache(0)
+        #expect(try filled() > full - capacity / 20)
+        try engine.close()
+    }
+
     @Test func blocksKeepAnEighthHoweverMuchTheTablesTake() throws {
         let cache = BlockCache(capacity: 80_000, blockByteCount: 1024)
         // The slots, one for each block and some more, take 64 bytes each.
