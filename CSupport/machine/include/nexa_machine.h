@@ -2,7 +2,6 @@
 #ifndef NEXA_MACHINE_H
 #define NEXA_MACHINE_H
 
-#include <malloc.h> /* malloc_trim, which Swift's Glibc lacks */
 #include <stddef.h>
 #include <stdint.h>
 

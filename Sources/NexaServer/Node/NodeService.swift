@@ -86,6 +86,8 @@ package struct NodeService: Sendable {
             }
         }
         defer { reloading?.cancel() }
+        let memory = MemoryWatch(node.context.engine)
+        defer { memory.stop() }
         let (restarts, continuation) = AsyncStream<ReplicationShell.RestartReason>.makeStream()
         node.context.replication?.whenRestartIsNeeded { continuation.yield($0) }
         let watch = RoomWatch(engine: node.context.engine, logger: logger, lastStart: lastStartForRoom)

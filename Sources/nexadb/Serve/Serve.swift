@@ -32,7 +32,6 @@ struct Serve: AsyncParsableCommand {
             return
         }
         ProcessSetup.prepare()
-        HeapTrimmer.start(memoryByteCount: configuration.memory.value)
         let logger = Logger(label: "nexadb") { _ in
             StderrLogHandler(threshold: configuration.logThreshold, format: configuration.logFormat)
         }
