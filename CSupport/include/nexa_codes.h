@@ -104,7 +104,9 @@ static inline size_t nexa_codes_first_below(const float *distances, size_t start
     return start;
 }
 
-/* The standard deviation of one estimate, from its factors. */
-float nexa_code_deviation(nexa_code_kind kind, const void *query, float a, float b);
+/* Takes `factor` standard deviations off each of `count` estimates, which makes them lower bounds that are seldom wrong. `a` and `b`
+ * may be unaligned. */
+void nexa_code_lower_bounds(
+    nexa_code_kind kind, const void *query, const float *a, const float *b, size_t count, float factor, float *distances);
 
 #endif

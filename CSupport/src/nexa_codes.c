@@ -198,15 +198,35 @@ void nexa_code_estimate(
     }
 }
 
+/* Unlike sqrtf it sets no errno, so that a loop with it is vectorised. Both round correctly. */
+#if __has_builtin(__builtin_elementwise_sqrt)
+#define ROOT __builtin_elementwise_sqrt
+#else
+#define ROOT sqrtf
+#endif
+
 /* What the code lacks of r lies in a random direction. Binary: the code is b * (+1 or -1) in each dimension, so the square of
  * that is d b^2 - a. Int4: the step was chosen for a share of a. Int8: rounding lacks b^2 / 12 in each dimension. On top comes
  * the rounding of the query. Float32 has only the rounding of the rotation and of the sums. */
-float nexa_code_deviation(nexa_code_kind kind, const void *query, float a, float b) {
+void nexa_code_lower_bounds(
+    nexa_code_kind kind, const void *query, const float *a, const float *b, size_t count, float factor, float *distances) {
+    typedef float unaligned __attribute__((aligned(1)));
+    const unaligned *const as = a, *const bs = b;
     const nexa_codes_query *const q = query;
-    const float d = (float)q->d;
-    if (kind == NEXA_CODE_FLOAT32) return 1e-6f * q->squared;
-    if (kind == NEXA_CODE_INT4) return 2 * sqrtf(a * (q->squared * 0.0117f / d + q->noise));
-    if (kind == NEXA_CODE_INT8) return 2 * sqrtf(q->squared * b * b / 12 + a * q->noise);
-    const float missing = d * b * b - a;
-    return 2 * sqrtf(q->squared * (missing > 0 ? missing : 0) / d + d * b * b * q->noise);
+    const float d = (float)q->d, squared = q->squared, noise = q->noise, twice = 2 * factor;
+    if (kind == NEXA_CODE_FLOAT32) {
+        for (size_t i = 0; i < count; i++) distances[i] -= factor * (1e-6f * squared);
+    } else if (kind == NEXA_CODE_INT4) {
+        const float share = squared * 0.0117f / d + noise;
+        for (size_t i = 0; i < count; i++) distances[i] -= twice * ROOT(as[i] * share);
+    } else if (kind == NEXA_CODE_INT8) {
+        const float share = squared / 12;
+        for (size_t i = 0; i < count; i++) distances[i] -= twice * ROOT(share * bs[i] * bs[i] + as[i] * noise);
+    } else {
+        const float share = squared / d;
+        for (size_t i = 0; i < count; i++) {
+            const float whole = d * bs[i] * bs[i], missing = whole - as[i];
+            distances[i] -= twice * ROOT(share * (missing > 0 ? missing : 0) + whole * noise);
+        }
+    }
 }

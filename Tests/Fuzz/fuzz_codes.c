@@ -28,7 +28,7 @@ static void check_floats(const float *a, const float *b, size_t count) {
 
 typedef struct {
     bool has_code;
-    float *rotated, scale, distances[40], deviation;
+    float *rotated, scale, distances[40], bounds[40];
     int8_t *quantised;
     int32_t dots[40];
     uint8_t *code;
@@ -48,7 +48,8 @@ static results all_of(
         r.factors = nexa_code_make(kind, r.rotated, rows, scale, d, r.code);
         nexa_code_query_prepare(kind, r.rotated, rows, scale, d, query);
         nexa_code_estimate(kind, query, codes, factors, factors + count, count, r.distances);
-        r.deviation = nexa_code_deviation(kind, query, factors[0], factors[count]);
+        memcpy(r.bounds, r.distances, sizeof r.bounds);
+        nexa_code_lower_bounds(kind, query, factors, factors + count, count, 2, r.bounds);
     }
     free(query);
     return r;
@@ -81,7 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
             check_floats(&r.factors.a, &expected.factors.a, 1);
             check_floats(&r.factors.b, &expected.factors.b, 1);
             check_floats(r.distances, expected.distances, count);
-            check_floats(&r.deviation, &expected.deviation, 1);
+            check_floats(r.bounds, expected.bounds, count);
             if (memcmp(r.quantised, expected.quantised, d) != 0 || memcmp(r.dots, expected.dots, 4 * count) != 0) abort();
             if (isfinite(r.factors.a) && memcmp(r.code, expected.code, nexa_code_byte_count(kind, d)) != 0) abort();
         }

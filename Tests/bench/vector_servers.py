@@ -1,11 +1,16 @@
 """A node and PostgreSQL with pgvector: the same vectors with a number `part`, an index on each, searched through their protocols."""
 
+import concurrent.futures
+import contextlib
 import json
 import pathlib
+import random
 import struct
 import subprocess
 import sys
+import threading
 import time
+from collections.abc import Iterator
 
 import numpy as np
 import peers
@@ -107,16 +112,48 @@ class Nexa(peers.Nexa):
         return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM")) * 1024
 
     @staticmethod
-    def fields(effort: str, below: int | None) -> dict:
+    def fields(effort: str, below: float | None) -> dict:
         return {"limit": NEAREST, "effort": effort, "include_vector": False, **({} if below is None else {"filters": {"part": {"$lt": below}}})}
 
     def found(self, queries: np.ndarray, effort: str, below: int | None) -> list:
         return [[hit["id"] for hit in self.ask(wire.VECTOR_SEARCH, vector=query.tobytes(), **self.fields(effort, below))] for query in queries]
 
-    def rate(self, queries: np.ndarray, effort: str, below: int | None, seconds: float, connections: int = 1, batch: int = 1) -> float:
+    def warm(self, queries: np.ndarray, below: int) -> float:
+        """Searches until the node has cached the matches of a filter, for half a minute at most, and answers how long that took."""
+        begin = time.monotonic()
+        while time.monotonic() - begin < 30 and not self.ask(wire.EXPLAIN, vector=queries[0].tobytes(), **self.fields("balanced", below)).get("filter_cached"):
+            self.rate(queries, "balanced", below, 0.1)
+        return time.monotonic() - begin
+
+    @contextlib.contextmanager
+    def writing(self, data: Data, rate: int) -> Iterator[None]:
+        """Meanwhile so many random documents a second get the vector of another one, in batches of ten."""
+        stop, count = threading.Event(), len(data.vectors)
+
+        def write() -> None:
+            begin, written = time.monotonic(), 0
+            while not stop.wait(max(0.0, begin + written / rate - time.monotonic())):
+                self.ask(wire.BATCH_WRITE, operations=[
+                    {"op": "update", "key": str(random.randrange(count)), "updates": {"vector": data.vectors[random.randrange(count)].tobytes()}}
+                    for _ in range(10)])
+                written += 10
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            writer = pool.submit(write)
+            try:
+                yield
+            finally:
+                stop.set()
+            writer.result()
+
+    def rate(self, queries: np.ndarray, effort: str, below: int | None, seconds: float, connections: int = 1, batch: int = 1,
+             is_new: bool = False) -> float:
+        """With `is_new` each request has another filter, with the same matches."""
         vectors = [query.tobytes() for query in queries]
         wanted = [{"vector": vectors[at]} if batch == 1 else {"vectors": vectors[at:at + batch]} for at in range(0, len(vectors), batch)]
-        requests = [wire.request(wire.VECTOR_SEARCH, {"collection": "v", **one, **self.fields(effort, below)}) for one in wanted]
+        bounds = [below - random.random() if is_new and below else below for _ in wanted]
+        requests = [wire.request(wire.VECTOR_SEARCH, {"collection": "v", **one, **self.fields(effort, bound)})
+                    for one, bound in zip(wanted, bounds, strict=True)]
         greeting = (1, wire.request(wire.CONNECT, {"dialect": "plain"}))
         return batch * replayed(self.replay, self.port, "nexa", greeting, requests, connections, seconds)
 

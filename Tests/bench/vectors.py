@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Vector searches by a vector index through the protocol, beside hnswlib, faiss and pgvector on the same vectors in one run: queries a
-second at a recall of the 10 nearest, with filters too, and time and size of the index. For the node also: a restart, memory, and
-replaced vectors. Results go to .bench/vectors.md and .bench/vectors.json.
+second at a recall of the 10 nearest, with filters too, and time and size of the index. For the node also: a restart, memory,
+replaced vectors, and searches beside writes. Results go to .bench/vectors.md and .bench/vectors.json.
 """
 import argparse
 import contextlib
@@ -27,7 +27,9 @@ from vector_servers import Nexa, Pgvector
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENGINES = ["nexadb", "hnswlib", "faiss-hnsw", "faiss-ivf", "pgvector-hnsw", "pgvector-ivf"]
-PARTS = ["filters", "restart", "replace"]
+PARTS = ["filters", "restart", "replace", "writes"]
+#: Updates a second of the part `writes`.
+WRITES = 500
 #: Queries of which the recall is taken, without and with a filter.
 CHECKED, CHECKED_FILTERED = 500, 100
 Engine = Nexa | Pgvector | Library
@@ -54,6 +56,8 @@ class Comparison:
                 self.engines[name]["bytes_each"] = engine.byte_count / len(self.data.vectors)
                 if isinstance(engine, Nexa) and "replace" in self.options.parts:
                     self.replace(engine)
+                if isinstance(engine, Nexa) and "writes" in self.options.parts:
+                    self.beside_writes(engine)
 
     def make(self, name: str, stack: contextlib.ExitStack) -> Engine:
         options, is_graph = self.options, name.endswith("hnsw")
@@ -75,7 +79,10 @@ class Comparison:
     def curve(self, engine: Engine, below: int | None, title: str) -> list[dict]:
         """Recall with more and more effort until it is enough, and the rates of the efforts around each of `RECALLS`."""
         count, aims = (CHECKED, RECALLS) if below is None else (CHECKED_FILTERED, RECALLS[:1])
-        is_whole = isinstance(engine, Nexa) and below is None
+        is_node = isinstance(engine, Nexa)
+        is_whole = is_node and below is None
+        if isinstance(engine, Nexa) and below is not None:
+            self.first_use(engine, below)
         points = []
         for effort in engine.efforts:
             recall = vector_data.recall(engine.found(self.data.queries[:count], effort, below), self.truths[below][:count])
@@ -86,10 +93,25 @@ class Comparison:
             del points[0]
         for point in points:
             point["rate"] = self.rate(engine, point["effort"], below)
-            if is_whole:
-                point.update(parallel=self.rate(engine, point["effort"], connections=16), batched=self.rate(engine, point["effort"], batch=50))
+            if is_node:
+                point["parallel"] = self.rate(engine, point["effort"], below, connections=16)
+                point["batched"] = self.rate(engine, point["effort"], below, batch=50)
             note(f"  {title:22} {point['effort']!s:9} recall {point['recall']:.3f} {point['rate']:>9,.0f}/s")
         return points
+
+    def first_use(self, node: Nexa, below: int) -> None:
+        """What a filter costs before the node has cached its matches."""
+        name = next(name for name, bound in FILTERS.items() if bound == below)
+        rate = self.rate(node, "balanced", below, is_new=True)
+        self.upkeep.append([f"filter {name} that does not come again", f"{rate:,.0f} queries/s"])
+        self.upkeep.append([f"filter {name} is cached after", f"{node.warm(self.data.queries, below):.1f} s"])
+
+    def beside_writes(self, node: Nexa) -> None:
+        for name, below in self.filters.items():
+            if below is not None:
+                node.warm(self.data.queries, below)
+            with node.writing(self.data, WRITES):
+                self.upkeep.append([f"{name}, beside {WRITES} updates/s", f"{self.rate(node, 'balanced', below):,.0f} queries/s"])
 
     def restart(self, node: Nexa) -> None:
         self.upkeep.append([f"resident MiB with --memory {self.options.memory}", f"{node.resident_bytes() >> 20:,}, at most {node.peak_bytes() >> 20:,}"])
@@ -113,8 +135,8 @@ class Comparison:
         changed = Data(vectors, self.data.queries)
         truth = changed.truth()
         node.replace(changed, numbers)
-        rate = node.rate(changed.queries, "balanced", None, self.options.seconds)
-        self.upkeep.append(["half of the vectors replaced, at once", f"{rate:,.0f} queries/s"])
+        rates = [node.rate(changed.queries, "balanced", None, self.options.seconds) for _ in range(4)]
+        self.upkeep.append(["half of the vectors replaced, four loads from then on", "; ".join(f"{rate:,.0f}" for rate in rates) + " queries/s"])
         for state, change in [("the same when the node is at rest", node.rest), ("a new index of them", node.rebuild)]:
             change()
             recall = vector_data.recall(node.found(changed.queries, "balanced", None), truth)

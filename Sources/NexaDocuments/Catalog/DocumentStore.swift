@@ -14,6 +14,7 @@ package final class DocumentStore: Sendable {
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     let uniqueLatches = KeyLatches()
     package let vectorOptions: VectorIndexOptions
+    package let vectorCache: VectorCache
     private let following: ObserverToken
 
     /// Reads the catalog of `engine`. `age` is in microseconds.
@@ -24,6 +25,7 @@ package final class DocumentStore: Sendable {
         self.engine = engine
         self.clock = clock
         vectorOptions = vectors
+        vectorCache = VectorCache(engine)
         let operations = try DocumentError.mapping { () throws(StorageError) in
             try OperationMemory(engine: engine, clock: clock, age: age, options: options)
         }

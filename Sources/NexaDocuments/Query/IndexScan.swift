@@ -268,8 +268,11 @@ final class IndexScan: DocumentSource, SourceDocuments {
 
     // MARK: Each document once
 
+    /// A document may have several entries.
+    var mayRepeat: Bool { runs.count > 1 || runs[run].mayRepeat }
+
     private func isRepeated() throws(DocumentError) -> Bool {
-        guard runs.count > 1 || runs[run].mayRepeat, let document,
+        guard mayRepeat, let document,
             let view = DocumentView(key: .none, value: document.bytes, lsn: document.lsn)
         else { return false }
         for earlier in runs[..<run] where try firstEntry(of: view, in: earlier) != nil { return true }
@@ -298,11 +301,12 @@ final class IndexScan: DocumentSource, SourceDocuments {
         return true
     }
 
-    /// Calls `body` with the key of each entry's document, which is not read; false: time is up, go on later.
+    /// Calls `body` with the key of each entry's document, which is not read, until `entryCount` is `countMax`. False: time is up,
+    /// go on later.
     func forEachKey(
-        _ clock: inout StepClock, _ cancellation: Cancellation, _ body: (UnsafeRawBufferPointer) -> Void
+        countMax: Int, _ clock: inout StepClock, _ cancellation: Cancellation, _ body: (UnsafeRawBufferPointer) -> Void
     ) throws(DocumentError) -> Bool {
-        while !isAtEnd {
+        while !isAtEnd, entryCount < countMax {
             if try clock.isTimeUp(after: 0, cancellation) { return false }
             if batch.isEmpty { try fill() }
             if batch.isEmpty { continue }

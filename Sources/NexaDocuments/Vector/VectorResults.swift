@@ -11,7 +11,7 @@ struct VectorResults: ~Copyable {
         var slot: Int
     }
 
-    private let capacity: Int
+    let capacity: Int
     private let memory: ResultMemory
     private var documents = HeldDocuments()
     private var heap: ContiguousArray<Entry> = []

@@ -11,31 +11,26 @@ package final class VectorSearch {
     /// Ends the search from any thread.
     package let cancellation = Cancellation()
     /// The position that the search reads.
-    package var lsn: LSN { snapshot.lsn }
+    package var lsn: LSN { source.snapshot.lsn }
     /// Whether the request has a list of vectors, which is answered with a list of results for each.
     package let hasVectorList: Bool
-    /// Whether the search for one vector is expected to take less than half a millisecond.
-    package let isShort: Bool
 
     private static let shortCodeByteCountMax = 3 << 20
     private static let shortDocumentCountMax = 256
 
     private enum Way {
         case exact(ExactVectorSearch)
+        case cached(CachedExactSearch, QueryPlan)
         case index(VectorIndexSearch, name: String)
     }
 
-    private let store: DocumentStore
-    private let collection: Collection
-    private let filter: CompiledFilter
-    private let reader: VectorReader
-    private let snapshot: Snapshot
+    private let source: VectorSource
     private let shape: DocumentShape
     private let deadline: UInt64?
-    private let mayBlock: Bool
     private let limit: Int
     private let skip: Int
     private let targets: [VectorTarget]
+    private var plan: VectorSearchPlan
     private var reason: VectorSearchChoice.Reason
     private var way: Way
     /// What was done before the search went over to a scan.
@@ -51,42 +46,53 @@ package final class VectorSearch {
                 .badRequest, "'\(name)' of a vector search is 0 to \(VectorSearchSpec.limitMax)",
                 details: [.init("field", .string(name))])
         }
-        self.store = store
-        self.collection = collection
-        filter = try CompiledFilter.compile(spec.filter)
+        let filter = try CompiledFilter.compile(spec.filter)
         let field = try VectorFieldName(spec.field)
-        snapshot = other?.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
+        let snapshot = other?.source.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let presence = Presence(of: collection, store.clock)
         targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, presence)
-        reader = VectorReader(field, dimensions: targets[0].query.dimensions)
+        let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
         if field.isDefault, let expected = collection.vectorDimensions, expected != reader.dimensions {
             throw VectorField.mismatch(expected: expected, actual: reader.dimensions)
         }
+        source = VectorSource(
+            store: store, collection: collection, filter: filter, presence: presence, snapshot: snapshot, vectorReader: reader,
+            mayBlock: spec.mayBlock)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
-        mayBlock = spec.mayBlock
         limit = spec.limit
         skip = spec.skip
-        let plan = try VectorSearchPlan(store, collection, filter, reader, snapshot, spec)
-        reason = plan.reason
-        if plan.reason == .index, let found = plan.found {
-            let search = VectorIndexSearch(
-                store.engine, collection, filter, presence, snapshot, reader, plan.choice, found, plan.makeFilterKeys(), targets,
-                spec.effort,
-                mayBlock: spec.mayBlock)
-            way = .index(search, name: found.index.definition.name)
-            let work = search.expectedWork ?? (.max, .max)
-            isShort = work.codeByteCount <= Self.shortCodeByteCountMax && work.documentCount <= Self.shortDocumentCountMax
-            if spec.mayBlock || isShort { found.index.noteUse(at: WallClock.system.microseconds()) }
+        var plan = try VectorSearchPlan(source, spec)
+        reason = plan.choice.reason
+        if reason == .index, let found = plan.found {
+            let keys = try plan.takeFilterKeys(source)
+            way = .index(VectorIndexSearch(source, plan, found, keys, targets, spec.effort), name: found.index.definition.name)
         } else {
-            let matches =
-                if let matches = plan.matches { matches } else {
-                    try VectorSearchPlan.matches(store, collection, filter, snapshot, mayBlock: spec.mayBlock)
-                }
-            way = .exact(ExactVectorSearch(store.engine, matches, reader, targets))
-            isShort = (plan.choice.filteredCount ?? .max) <= Self.shortDocumentCountMax
+            way = try Self.exactWay(source, &plan, targets)
         }
+        self.plan = plan
+        if reason == .index, spec.mayBlock || isShort { plan.found?.index.noteUse(at: WallClock.system.microseconds()) }
+    }
+
+    private static func exactWay(
+        _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget]
+    ) throws(DocumentError) -> Way {
+        if let matches = plan.cachedMatches(.floats), let filterPlan = plan.filterPlan {
+            return .cached(CachedExactSearch(source, matches, targets), filterPlan)
+        }
+        return .exact(ExactVectorSearch(source.store.engine, try plan.takeScan(source), source.vectorReader, targets))
+    }
+
+    /// Whether the search for one vector is expected to take less than half a millisecond.
+    package var isShort: Bool {
+        let work: (codeByteCount: Int, documentCount: Int)
+        switch way {
+        case .exact: work = (0, plan.choice.filteredCount ?? .max)
+        case .cached(let search, _): work = (search.byteCount, limit + skip)
+        case .index(let search, _): work = search.expectedWork ?? (0, plan.choice.filteredCount ?? .max)
+        }
+        return work.codeByteCount <= Self.shortCodeByteCountMax && work.documentCount <= Self.shortDocumentCountMax
     }
 
     /// Goes on within the budget's time; never `full`.
@@ -94,25 +100,54 @@ package final class VectorSearch {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(cancellation)
         if limit == 0 { return .done }
+        guard try step(&clock) == .done else { return .paused }
+        for target in targets { target.finish() }
+        noteMiss()
+        return .done
+    }
+
+    private func step(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {
         switch way {
-        case .exact(let search):
-            guard try search.step(&clock, cancellation) == .done else { return .paused }
+        case .exact(let search): return try search.step(&clock, cancellation)
+        case .cached(let search, _): return try search.step(&clock, cancellation)
         case .index(let search, _):
             switch try search.step(&clock, cancellation) {
-            case .done: break
+            case .done: return .done
             case .paused: return .paused
             case .leftToScan(let reason):
                 self.reason = reason
                 abandoned = search
                 let unfinished = search.unfinished
                 for target in unfinished { target.restart() }
-                let matches = try VectorSearchPlan.matches(store, collection, filter, snapshot, mayBlock: mayBlock)
-                way = .exact(ExactVectorSearch(store.engine, matches, reader, unfinished))
-                return .paused
+                way = try Self.exactWay(source, &plan, unfinished)
+                return try step(&clock)
             }
         }
-        for target in targets { target.finish() }
-        return .done
+    }
+
+    /// Tells the cache what the matches of the filter would have saved.
+    private func noteMiss() {
+        guard let filter = plan.cachedFilter else { return }
+        func note(_ form: CachedMatches.Forms, documents: Int, entries: Int, matchCount: Int) {
+            // A filter that adds no more than the results cost is not worth its memory.
+            let saving = VectorSearchChoice.cost(documents: documents, entries: entries) - 2 * targets.count * (limit + skip)
+            guard plan.cachedMatches(form) == nil, saving > 0,
+                filter.noteMiss(of: form, saving: saving, buildCost: plan.choice.cachingCost(matchCount: matchCount))
+            else { return }
+            source.store.vectorCache.noteDue(filter)
+        }
+        func noteCodes(_ search: VectorIndexSearch) {
+            let documents = search.documents.readCount - search.documents.matchedCount
+            note(.codes, documents: documents, entries: search.entryCount, matchCount: search.expectedMatchCount)
+        }
+        switch way {
+        case .index(let search, _): noteCodes(search)
+        case .cached: if reason == .rareMatches, let abandoned { noteCodes(abandoned) }
+        case .exact(let search):
+            let fits = 4 * source.vectorReader.dimensions * search.matchedCount <= CachedMatches.floatsByteCountMax / 2
+            guard reason != .oddVector, fits else { return }
+            note(.floats, documents: search.scannedCount, entries: search.entryCount, matchCount: search.matchedCount)
+        }
     }
 
     // MARK: Results
@@ -155,6 +190,8 @@ package final class VectorSearch {
         /// Documents that were read, and those of them that match the filter.
         package var documentsRead = 0
         package var documentsMatched = 0
+        /// The matches of the filter came from the cache.
+        package var isFilterCached = false
     }
 
     package var report: Report {
@@ -166,9 +203,15 @@ package final class VectorSearch {
             report.entriesRead = search.entryCount
             report.documentsRead = search.scannedCount
             report.documentsMatched = search.matchedCount
+        case .cached(let search, let filterPlan):
+            report = Report(access: .documents(filterPlan), reason: reason)
+            report.vectorsCompared = search.vectorCount
+            (report.documentsRead, report.documentsMatched) = (search.readCount, search.readCount)
+            report.isFilterCached = true
         case .index(let search, let name):
             report = Report(access: .vectorIndex(name: name), reason: reason)
-            report.documentsMatched = search.matchedCount
+            report.documentsMatched = search.documents.matchedCount
+            report.isFilterCached = plan.cachedMatches(.codes) != nil
             searches.append(search)
         }
         if let abandoned { searches.append(abandoned) }
@@ -177,7 +220,7 @@ package final class VectorSearch {
             report.clustersThere = search.clustersThere
             report.entriesRead += search.entryCount
             report.vectorsCompared += search.vectorCount
-            report.documentsRead += search.scannedCount
+            report.documentsRead += search.documents.readCount
         }
         return report
     }

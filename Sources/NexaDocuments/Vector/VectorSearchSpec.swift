@@ -51,6 +51,8 @@ package struct VectorSearchSpec {
     package var effort = SearchEffort.balanced
     /// No vector index is read.
     package var isExact = false
+    /// `VectorCache` is read and filled. The results are the same without it.
+    package var usesCache = true
     package var shape: DocumentShape = []
     /// The lowest position to read at. The search reads at this position, or at the one that is visible when it is made if that
     /// is newer.

@@ -22,10 +22,7 @@ extension VectorTarget {
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + Array(key)
             let query = try engineKey.span.withUnsafeBytes { bytes throws(DocumentError) in
-                let stored: StoredValue?
-                do throws(StorageError) { stored = try reader.get(bytes, at: snapshot.lsn) } catch { throw DocumentError(error) }
-                guard let stored, let document = DocumentView(key: key, value: stored.bytes, lsn: stored.lsn),
-                    presence?.includes(document.bytes) ?? true
+                guard let document = try reader.document(bytes, at: snapshot.lsn), presence?.includes(document.bytes) ?? true
                 else { throw noVector(key, "There is no document with the id") }
                 guard let value = field.path.find(in: document.bytes),
                     case .vector = VectorField.judge(value, VectorBuffer())

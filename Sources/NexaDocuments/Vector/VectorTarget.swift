@@ -29,6 +29,9 @@ final class VectorTarget {
     /// The score that a document needs to be a result: that of the worst one, once there are as many as wanted.
     var scoreNeeded: Double { max(scoreMin, results.scoreNeeded) }
 
+    /// Of documents that are offered best first, no more than these become results.
+    var offerCountMax: Int { results.capacity + (ownKey == nil ? 0 : 1) }
+
     /// Forgets all results.
     func restart() {
         results.removeAll()

@@ -6,6 +6,9 @@ import NexaStorage
 import NexaWire
 
 extension Executor {
+    /// A short search that takes longer begins again in the pool. Twice what is expected of it, so that this is seldom.
+    private static let shortSearchNanoseconds: UInt64 = 1_000_000
+
     func vectorSearch(
         _ call: Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
@@ -18,7 +21,7 @@ extension Executor {
         if !mayBlock, collection.vectorIndexes.isEmpty || spec.isExact { throw .wouldBlock }
         let search = try worker.makeVectorSearch(collection, spec)
         if mayBlock { return .work(LongWork(.search(search, collection: collection))) }
-        guard search.isShort, try search.step(budget: StepBudget(nanoseconds: LongWork.trialNanoseconds)) == .done else {
+        guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .wouldBlock
         }
         try answerSearch(search, collection, call, session, output)
@@ -154,6 +157,7 @@ extension Executor {
             .init("milliseconds", .double(explained.milliseconds)),
         ]
         if report.entriesRead > 0 { entries.append(.init("keys_examined", .int(Int64(report.entriesRead)))) }
+        if report.isFilterCached { entries.append(.init("filter_cached", true)) }
         if let recall = explained.recall { entries.append(.init("recall", .double(recall))) }
         MessagePackValue.map(entries).encode(into: output)
         end(mark, session, output)

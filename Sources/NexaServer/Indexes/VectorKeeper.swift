@@ -1,6 +1,7 @@
-/// One thread for the background work on vector indexes: training, building and folding (`VectorIndexUpkeep`).
+/// One thread for the background work on vector indexes: training, building and folding (`VectorIndexUpkeep`), and on the
+/// cache of their searches (`VectorCacheUpkeep`).
 ///
-/// It writes, so it works on a standalone node and on a leader. What is interrupted, by a restart or a new leader, goes on from what is in
+/// The first writes, so only a standalone node and a leader do it. What is interrupted, by a restart or a new leader, goes on from what is in
 /// the store. It has a thread of its own, because the building of large indexes takes minutes.
 
 import Glibc
@@ -101,6 +102,7 @@ final class VectorKeeper: Sendable {
         var upkeeps: [ObjectIdentifier: VectorIndexUpkeep] = [:]
         var epoch = store.engine.epoch
         var growth = CollectionGrowth(store.engine)
+        let cache = VectorCacheUpkeep(store, now: MonotonicClock.nanoseconds())
         var isIdle = true
         while true {
             let goesOn = condition.withLock {
@@ -109,7 +111,7 @@ final class VectorKeeper: Sendable {
                 return !isStopping
             }
             guard goesOn else { return }
-            isIdle = true
+            isIdle = work(cache)
             let indexes = gate.leads ? store.catalog.vectorIndexes() : []
             if epoch != store.engine.epoch || indexes.isEmpty { upkeeps.removeAll() }
             epoch = store.engine.epoch
@@ -131,6 +133,19 @@ final class VectorKeeper: Sendable {
             }
             tellWaiters()
         }
+    }
+
+    /// One turn of the cache; true when nothing is left to do.
+    private func work(_ cache: VectorCacheUpkeep) -> Bool {
+        let begin = MonotonicClock.nanoseconds()
+        do throws(DocumentError) {
+            while try !cache.step(now: MonotonicClock.nanoseconds()) {
+                if MonotonicClock.nanoseconds() &- begin > Self.turnNanoseconds { return false }
+            }
+        } catch {
+            logger.warning("the matches of a filter were not cached", metadata: ["reason": "\(error.message)"])
+        }
+        return true
     }
 
     private enum Result { case idle, busy, failed }

@@ -252,7 +252,8 @@ private final class PackedCodes {
         nexa_code_query_prepare(kind, query, centroid, scale, centroid.count, memory)
         var distances = [Float](repeating: 0, count: a.count)
         nexa_code_estimate(kind, memory, codes, a, b, a.count, &distances)
-        deviations = a.indices.map { nexa_code_deviation(kind, memory, a[$0], b[$0]) }
+        deviations = [Float](repeating: 0, count: a.count)
+        nexa_code_lower_bounds(kind, memory, a, b, a.count, -1, &deviations)
         return distances
     }
 }

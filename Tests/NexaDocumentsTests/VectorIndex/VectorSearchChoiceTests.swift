@@ -38,6 +38,8 @@ struct VectorSearchChoiceTests {
         choice.isFilterIndexed = true
         choice.filteredCount = 500
         #expect(choice.reason == .narrowFilter)
+        choice.isEstimated = true
+        #expect(choice.reason == .index && choice.readsFilterKeys, "the entries tell whether it is narrow")
         choice.filteredCount = 5_000
         #expect(choice.reason == .index && choice.readsFilterKeys)
         choice.filteredCount = 100_000

@@ -47,6 +47,9 @@ package struct ClusterBlock {
         Int(UInt32(bigEndian: ends.loadUnaligned(fromByteOffset: 4 * place, as: UInt32.self)))
     }
 
+    /// Where the codes begin in a block of so many vectors.
+    static func codesOffset(count: Int) -> Int { headByteCount + 8 * count }
+
     /// The factors of the vector at a place.
     func factors(at place: Int) -> nexa_code_factors {
         nexa_code_factors(

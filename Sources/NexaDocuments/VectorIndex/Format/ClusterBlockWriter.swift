@@ -12,18 +12,25 @@ struct ClusterBlockWriter: ~Copyable {
     private let dimensions: Int
     private let codeByteCount: Int
     private var factors: ContiguousArray<nexa_code_factors> = []
-    private var codes = ByteArena(capacity: 64 << 10)
-    private var keys = ByteArena(capacity: 16 << 10)
+    private var codes = ByteArena()
+    private var keys = ByteArena()
     private var ends: ContiguousArray<UInt32> = []
-    private var packed: [UInt8] = []
 
-    init(_ table: CentroidTable) {
-        kind = table.codeKind
-        dimensions = table.codeDimensions
-        codeByteCount = table.codeByteCount
+    init(_ table: CentroidTable) { self.init(table.codeKind, dimensions: table.codeDimensions) }
+
+    init(_ kind: nexa_code_kind, dimensions: Int) {
+        self.kind = kind
+        self.dimensions = dimensions
+        codeByteCount = nexa_code_byte_count(kind, dimensions)
     }
 
     var count: Int { ends.count }
+
+    /// Bytes of each code in the block; 0 in the cluster `outside`.
+    var blockCodeByteCount: Int { factors.isEmpty ? 0 : codeByteCount }
+
+    /// Bytes of the block.
+    var byteCount: Int { ClusterBlock.headByteCount + 4 * count + factors.count * (8 + codeByteCount) + keys.byteCount }
 
     var isFull: Bool { codes.byteCount + keys.byteCount + 12 * count >= byteCountMax }
 
@@ -56,24 +63,14 @@ struct ClusterBlockWriter: ~Copyable {
 
     /// Writes the vectors as the block with this engine's key, and removes them from here.
     mutating func put(as blockKey: [UInt8], to batch: WriteBatch) {
-        let hasCodes = !factors.isEmpty
-        if hasCodes { pack() }
-        let byteCount = ClusterBlock.headByteCount + count * (4 + (hasCodes ? 8 + codeByteCount : 0)) + keys.byteCount
         blockKey.withUnsafeBytes { blockKey in
-            batch.put(key: blockKey, valueByteCount: byteCount) { target in write(to: target.baseAddress!, hasCodes: hasCodes) }
+            batch.put(key: blockKey, valueByteCount: byteCount) { target in write(to: target.baseAddress!) }
         }
         removeAll()
     }
 
-    private mutating func pack() {
-        let byteCount = count * codeByteCount
-        if packed.count < byteCount { packed = [UInt8](repeating: 0, count: byteCount) }
-        let source = codes.bytes(at: 0, count: byteCount).baseAddress!.assumingMemoryBound(to: UInt8.self)
-        let (kind, dimensions, count) = (kind, dimensions, count)
-        packed.withUnsafeMutableBufferPointer { nexa_code_pack(kind, dimensions, source, count, $0.baseAddress!) }
-    }
-
-    private func write(to target: UnsafeMutableRawPointer, hasCodes: Bool) {
+    /// Writes the block to `byteCount` bytes.
+    func write(to target: UnsafeMutableRawPointer) {
         var target = target
         func write(_ number: UInt32) {
             target.storeBytes(of: number, as: UInt32.self)
@@ -82,10 +79,11 @@ struct ClusterBlockWriter: ~Copyable {
         target.storeBytes(of: DocumentFlags.replaced.rawValue, as: UInt8.self)
         target += 1
         write(UInt32(count).bigEndian)
-        if hasCodes {
+        if !factors.isEmpty {
             for each in factors { write(each.a.bitPattern.littleEndian) }
             for each in factors { write(each.b.bitPattern.littleEndian) }
-            packed.withUnsafeBytes { target.copyMemory(from: $0.baseAddress!, byteCount: count * codeByteCount) }
+            let source = codes.bytes(at: 0, count: codes.byteCount).baseAddress!.assumingMemoryBound(to: UInt8.self)
+            nexa_code_pack(kind, dimensions, source, count, target.assumingMemoryBound(to: UInt8.self))
             target += count * codeByteCount
         }
         for end in ends { write(end.bigEndian) }

@@ -1,70 +1,84 @@
 import CSupport
 import NexaStorage
 
-/// The vectors of clusters that may be among the nearest, by their estimated distances: first collected, then taken out nearest
-/// first. All keys lie in one arena. Confined to one thread.
+/// The vectors of clusters that may be among the nearest: first collected, then taken out by their lower bounds, of equal ones the
+/// lower key first. So the order does not depend on which other vectors were collected. All keys lie in one arena. Confined to one thread.
 struct ClusterCandidates: ~Copyable {
     struct Candidate {
-        /// The estimated squared distance.
-        var distance: Float
-        /// The standard deviation of the estimate.
-        var deviation: Float
+        /// The estimated squared distance, less what the estimate may be wrong by.
+        var bound: Float
         /// Where the engine's key of the document lies.
         fileprivate var offset: UInt32
         fileprivate var keyByteCount: UInt32
     }
 
-    /// Kept of one collection, the nearest ones; nil: all.
-    var countMax: Int?
-    /// Vectors that are farther away by estimate are no candidates.
-    var distanceMax = Float.infinity
-    /// The largest deviation among those that were added.
-    private(set) var deviationMax: Float = 0
-    /// Vectors from this distance on may have been left out because of `countMax`; nil: none were.
-    private(set) var cutDistance: Float?
+    /// Vectors from this bound on are no candidates.
+    private(set) var boundMax = Float.infinity
+    /// Vectors from this bound on may have been left out because of `countMax`; nil: none were.
+    private(set) var cutBound: Float?
+    private var countMax: Int?
     private var heap: ContiguousArray<Candidate> = []
     private var keys = ByteArena(capacity: 8 << 10)
     private let prefix: UInt32
 
     /// `collectionID`: in front of the keys of documents.
-    init(collectionID: UInt32) { prefix = collectionID.bigEndian }
+    init(collectionID: UInt32) {
+        prefix = collectionID.bigEndian
+        heap.reserveCapacity(64)
+    }
 
     var count: Int { heap.count }
 
-    mutating func removeAll() {
+    /// Begins a collection of the vectors up to `limit`: of the nearest `countMax`, or for nil of all.
+    mutating func begin(countMax: Int?, limit: Float = .infinity) {
         heap.removeAll(keepingCapacity: true)
         keys.removeAll()
-        distanceMax = .infinity
-        deviationMax = 0
-        cutDistance = nil
+        self.countMax = countMax
+        boundMax = limit.nextUp
+        cutBound = nil
     }
 
-    /// Takes a vector that is nearer than `distanceMax`.
+    /// Takes a vector whose bound is below `boundMax`.
     @inline(__always)
-    mutating func add(_ documentKey: UnsafeRawBufferPointer, distance: Float, deviation: Float) {
-        deviationMax = max(deviationMax, deviation)
+    mutating func add(_ documentKey: UnsafeRawBufferPointer, bound: Float) {
         let prefix = prefix
         let offset = keys.append(count: Collection.prefixByteCount + documentKey.count) { target in
             target.storeBytes(of: prefix, as: UInt32.self)
             (target + Collection.prefixByteCount).copyMemory(from: documentKey.baseAddress!, byteCount: documentKey.count)
         }
         let candidate = Candidate(
-            distance: distance, deviation: deviation, offset: UInt32(truncatingIfNeeded: offset),
+            bound: bound, offset: UInt32(truncatingIfNeeded: offset),
             keyByteCount: UInt32(truncatingIfNeeded: Collection.prefixByteCount + documentKey.count))
         guard let countMax else { return heap.append(candidate) }
-        heap.insert(candidate, keeping: countMax) { $0.distance > $1.distance }
-        if heap.count == countMax { (distanceMax, cutDistance) = (heap[0].distance, heap[0].distance) }
+        heap.insert(candidate, keeping: countMax) { $0.bound > $1.bound }
+        if heap.count == countMax { (boundMax, cutBound) = (heap[0].bound, heap[0].bound) }
     }
 
     /// Ends the collection: from now on `next` takes candidates out.
-    mutating func order() { heap.makeHeap { $0.distance < $1.distance } }
+    mutating func order() {
+        let keys = keys.bytes(at: 0, count: keys.byteCount)
+        heap.makeHeap { Self.isBefore($0, $1, keys) }
+    }
 
-    /// The nearest candidate that is left.
-    mutating func next() -> Candidate? { heap.popTop { $0.distance < $1.distance } }
+    /// The first candidate that is left.
+    mutating func next() -> Candidate? {
+        let keys = keys.bytes(at: 0, count: keys.byteCount)
+        return heap.popTop { Self.isBefore($0, $1, keys) }
+    }
 
     /// The engine's key of a candidate's document; valid until the next `add`.
     @inline(__always)
     func key(of candidate: Candidate) -> UnsafeRawBufferPointer {
-        keys.bytes(at: Int(candidate.offset), count: Int(candidate.keyByteCount))
+        Self.key(of: candidate, keys.bytes(at: 0, count: keys.byteCount))
+    }
+
+    @inline(__always)
+    private static func key(of candidate: Candidate, _ keys: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(start: keys.baseAddress! + Int(candidate.offset), count: Int(candidate.keyByteCount))
+    }
+
+    @inline(__always)
+    private static func isBefore(_ left: Candidate, _ right: Candidate, _ keys: UnsafeRawBufferPointer) -> Bool {
+        left.bound != right.bound ? left.bound < right.bound : isBelow(key(of: left, keys), key(of: right, keys))
     }
 }

@@ -1,40 +1,55 @@
-import CSupport
 import NexaStorage
 
-/// The documents that other indexes lead to for the filter of a vector search, as a Bloom filter of their keys. Vectors of other
-/// documents are passed over without a look-up, which costs a hundred times as much. The filter still runs on each document that is
-/// read, so a false positive costs only time. Confined to one thread at a time.
+/// The documents that other indexes lead to for the filter of a vector search, as a set of the hashes of their keys. Vectors of other
+/// documents are passed over without a look-up, which costs a hundred times as much. Confined to one thread at a time.
 final class FilterKeys {
-    private static let bitsPerKey: UInt32 = 32
-
     private let scan: IndexScan
+    private let countMax: Int
     private var hashes: [UInt64] = []
-    private var memory: UnsafeMutablePointer<UInt8>?
-    private var bloom = nexa_bloom()
+    /// Open addressing, at most a quarter full; 0 is a free slot.
+    private var slots: UnsafeMutableBufferPointer<UInt64>?
 
-    init(_ scan: IndexScan) { self.scan = scan }
+    /// No more than `countMax` entries are read.
+    init(_ scan: IndexScan, countMax: Int) {
+        self.scan = scan
+        self.countMax = countMax
+    }
 
-    deinit { memory?.deallocate() }
+    deinit { slots?.deallocate() }
 
     /// Entries that were read.
     var count: Int { hashes.count }
 
     /// Reads the entries; false: the step's time is up.
     func read(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
-        if memory != nil { return true }
+        if slots != nil { return true }
         defer { scan.park() }
-        guard try scan.forEachKey(&clock, cancellation, { hashes.append(DocumentWorker.hash($0)) }) else { return false }
-        let byteCount = nexa_bloom_byte_count(hashes.count, Self.bitsPerKey)
-        memory = .allocate(capacity: byteCount)
-        let isBuilt =
-            nexa_bloom_build(hashes, hashes.count, Self.bitsPerKey, memory, byteCount) == NEXA_OK
-            && nexa_bloom_open(memory, byteCount, &bloom) == NEXA_OK
-        precondition(isBuilt, "the keys are far fewer than a filter can hold")
+        guard try scan.forEachKey(countMax: countMax, &clock, cancellation, { hashes.append(Self.hash($0)) }) else {
+            return false
+        }
+        let slots = UnsafeMutableBufferPointer<UInt64>.allocate(capacity: 4 << (Int.bitWidth - count.leadingZeroBitCount))
+        slots.initialize(repeating: 0)
+        for hash in hashes { slots[Self.slot(of: hash, in: slots)] = hash }
+        self.slots = slots
         return true
     }
 
+    /// Once the entries were read.
     @inline(__always)
-    func mayContain(_ documentKey: UnsafeRawBufferPointer) -> Bool {
-        nexa_bloom_may_contain(&bloom, DocumentWorker.hash(documentKey))
+    func contains(_ documentKey: UnsafeRawBufferPointer) -> Bool {
+        guard let slots else { preconditionFailure("the entries were not read") }
+        return slots[Self.slot(of: Self.hash(documentKey), in: slots)] != 0
+    }
+
+    @inline(__always)
+    private static func hash(_ documentKey: UnsafeRawBufferPointer) -> UInt64 { DocumentWorker.hash(documentKey) | 1 << 63 }
+
+    /// The slot that has the hash, or the free one where it belongs.
+    @inline(__always)
+    private static func slot(of hash: UInt64, in slots: UnsafeMutableBufferPointer<UInt64>) -> Int {
+        let mask = slots.count - 1
+        var slot = Int(truncatingIfNeeded: hash) & mask
+        while slots[slot] != 0, slots[slot] != hash { slot = (slot + 1) & mask }
+        return slot
     }
 }

@@ -4,12 +4,16 @@ import NexaWire
 
 /// A search by the clusters of a vector index, for one vector after the other:
 ///
-///     rank clusters ──► read clusters ──► look up documents, nearest first ──► done
-///                            ▲                        │
-///                            └── too few matches ─────┴─► the filter matches too few: all documents are scored instead
+///     rank clusters ──► probe ──► read clusters ──► look up documents, nearest first ──► done
+///                         │            ▲                        │
+///                         │            └── too few matches ─────┤
+///                         └─────────────────────────────────────┴─► the filter matches too few: all documents are scored instead
 ///
-/// Distances are estimated from codes; scores come from the documents, all at one snapshot. The filter runs on each document that is
-/// looked up. Confined to one thread at a time.
+/// Distances are estimated from codes; scores come from the documents, all at one snapshot. The fewer documents match, the farther away
+/// the nearest of them are, and the more clusters are read. `ShareProbe` measures their share.
+///
+/// Invariant: which clusters are read, and which matches are looked up, does not depend on how the other vectors are told from the
+/// matches: by their documents, by `FilterKeys`, or by `CachedMatches`. Confined to one thread at a time.
 final class VectorIndexSearch {
     enum Outcome {
         case done, paused
@@ -17,54 +21,16 @@ final class VectorIndexSearch {
         case leftToScan(VectorSearchChoice.Reason)
     }
 
-    private enum Phase { case start, clusters, documents }
+    private enum Phase { case start, probe, clusters, documents }
 
-    private struct RankedCluster {
-        var cluster: UInt32
-        /// The squared distance of its centroid, less a number that is the same for all clusters of a query.
-        var distance: Float
-    }
-
-    private let filter: CompiledFilter
-    private let keys: FilterKeys?
-    private let presence: Presence?
-    private let snapshot: Snapshot
-    private let reader: Reader
-    private let table: CentroidTable
-    private let metric: VectorMetric
-    private let clusters: ClusterReader
-    private let vectorReader: VectorReader
-    private let choice: VectorSearchChoice
-    private let effort: SearchEffort
-    private let targets: [VectorTarget]
-
-    private var phase = Phase.start
-    private var target = 0
-    /// Vectors for which the clusters cannot be ranked.
-    private var odd: [VectorTarget] = []
-    private let query = PreparedVector()
-    private var ranked: ContiguousArray<RankedCluster> = []
-    /// The clusters that are read next.
-    private var near: ContiguousArray<UInt32> = []
-    private var nearPlace = 0
-    private var candidates: ClusterCandidates
-    /// Clusters that are read before documents are looked up.
-    private var depthWanted = 0
-
-    /// The candidates that are looked up next, whose documents were loaded into the processor's cache.
-    private var group: ContiguousArray<ClusterCandidates.Candidate> = []
-    private var place = 0
-    private var progress = FilterProgress()
-
-    /// What was done for the current target.
+    /// What was done for the current target since its probe.
     private struct Progress {
-        /// `clusters.vectorCount` at its start.
+        /// `clusters.vectorCount` and `documents.matchedCount` at its start.
         var vectorStart = 0
-        /// Clusters that were read.
+        var matchedStart = 0
+        /// Clusters that were read, and those that are read before documents are looked up.
         var depth = 0
-        /// Documents that were looked up, and those of them that match.
-        var examined = 0
-        var matched = 0
+        var depthWanted = 0
         var hasReadOutside = false
     }
 
@@ -72,50 +38,65 @@ final class VectorIndexSearch {
     private static let orderedClusterCount = 4
     /// If a filter needs more candidates than this, it costs less to keep all than to pick the nearest.
     private static let boundedCountMax = 3_000
-    /// Where all are kept, documents are looked up after so many.
-    private static let candidateCountMax = 100_000
-    /// A document is not looked up if it is too far away even where its estimate is wrong by so many deviations.
-    private let deviationFactor: Float
-    /// Candidates that are kept where all documents match.
+    /// With a filter, documents are looked up after clusters of about so many vectors, which bounds the memory of the candidates.
+    private static let roundVectorCount = 200_000
+
+    private let table: CentroidTable
+    private let metric: VectorMetric
+    private let choice: VectorSearchChoice
+    private let effort: SearchEffort
+    private let targets: [VectorTarget]
+    private let isWhole: Bool
+    /// `selection` has the matches and nothing else.
+    private let isSelectionExact: Bool
+    private let keys: FilterKeys?
+    private let selection: ClusterReader.Selection
+    private let clusters: ClusterReader
+    let documents: CandidateDocuments
+    /// Candidates that are kept where all of them match.
     private let candidateCount: Int
 
-    /// The share of the candidates that is expected to match the filter.
-    private var expectedShare: Double
+    private var phase = Phase.start
+    private var target = 0
+    /// Vectors for which the clusters cannot be ranked.
+    private var odd: [VectorTarget] = []
+    private let query = PreparedVector()
+    private var ranking = ClusterRanking()
+    /// The clusters that are read next.
+    private var near: ContiguousArray<UInt32> = []
+    private var nearPlace = 0
+    private var probe = ShareProbe()
     private var own = Progress()
-    /// Documents that were looked up, and matches among them.
-    private(set) var scannedCount = 0
-    private(set) var matchedCount = 0
+    /// The clusters that the current target needs at least.
+    private var depthMin = 0
+    /// The share of the candidates that is expected to match the filter.
+    private var expectedShare = 1.0
+
     var entryCount: Int { keys?.count ?? 0 }
     var clusterCount: Int { clusters.clusterCount }
     var vectorCount: Int { clusters.vectorCount }
-
     /// The clusters of the index.
     var clustersThere: Int { table.clusterCount }
 
     init(
-        _ engine: Engine, _ collection: Collection, _ filter: CompiledFilter, _ presence: Presence?, _ snapshot: Snapshot,
-        _ vectorReader: VectorReader, _ choice: VectorSearchChoice, _ found: VectorSearchPlan.FoundIndex,
-        _ keys: FilterKeys?, _ targets: [VectorTarget], _ effort: SearchEffort, mayBlock: Bool
+        _ source: VectorSource, _ plan: VectorSearchPlan, _ found: VectorSearchPlan.FoundIndex, _ keys: FilterKeys?,
+        _ targets: [VectorTarget], _ effort: SearchEffort
     ) {
-        self.filter = filter
         self.keys = keys
-        self.presence = presence
-        self.snapshot = snapshot
-        self.vectorReader = vectorReader
-        self.choice = choice
         self.targets = targets
         self.effort = effort
-        let isCoarse = found.index.definition.precision == .binary
-        deviationFactor = isCoarse || effort == .thorough ? 2 : 1.5
-        candidateCount = isCoarse ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
-        let estimated = choice.filteredCount.map { Double($0) / Double(choice.documentCount) } ?? 0.25
-        expectedShare = keys != nil || filter.matchesEverything ? 1 : min(1, max(estimated, 0.001))
-        reader = engine.makeReader(mayBlock: mayBlock)
+        choice = plan.choice
+        isWhole = source.isWhole
+        isSelectionExact = plan.cachedMatches(.codes) != nil || (keys != nil && plan.isCountable)
+        selection = plan.cachedMatches(.codes).map { .matches($0) } ?? keys.map { .among($0) } ?? .all
         table = found.table
         metric = found.index.definition.metric
+        let isCoarse = found.index.definition.precision == .binary
+        candidateCount = isCoarse ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
         clusters = ClusterReader(
-            found.table, found.clusters.id, engine.makeReader(mayBlock: mayBlock), at: snapshot.lsn, among: keys)
-        candidates = ClusterCandidates(collectionID: collection.id)
+            table, found.clusters.id, source.store.engine.makeReader(mayBlock: source.mayBlock), at: source.snapshot.lsn,
+            plan.clusterCache, deviationFactor: isCoarse || effort == .thorough ? 2 : 1.5)
+        documents = CandidateDocuments(source)
     }
 
     /// The vectors whose results are not complete.
@@ -123,100 +104,106 @@ final class VectorIndexSearch {
 
     /// About how many bytes of codes and how many documents are read for one vector; nil: that depends on the filter.
     var expectedWork: (codeByteCount: Int, documentCount: Int)? {
-        guard takesAll else { return nil }
-        let vectorCount = depth(forNearest: Double(choice.wantedCount)) * table.trainedCount / table.clusterCount
-        return (vectorCount * table.codeByteCount, candidateCount)
+        var count = table.trainedCount
+        if case .matches(let matches) = selection { count = min(count, matches.count) } else if !isWhole { return nil }
+        return (depth(among: count) * count / table.clusterCount * table.codeByteCount, candidateCount)
     }
 
-    /// Every document that is looked up is a match.
-    private var takesAll: Bool { filter.matchesEverything && presence == nil }
+    /// About how many documents match the filter, by the last probe.
+    var expectedMatchCount: Int { Int(Double(choice.documentCount) * probe.share) }
 
     func step(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Outcome {
+        defer {
+            clusters.park()
+            documents.park()
+        }
         if let keys {
             guard try keys.read(&clock, cancellation) else { return .paused }
-            // The estimate that chose this way counts deleted entries, too.
-            if choice.isCheaper(keys.count) { return .leftToScan(.narrowFilter) }
+            if keys.count <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
         }
         while target < targets.count {
             switch phase {
-            case .start:
-                if begin(targets[target]) {
-                    phase = .clusters
-                } else {
-                    odd.append(targets[target])
-                    target += 1
-                }
-            case .clusters:
-                guard try readClusters(&clock, cancellation) else { return park() }
-                candidates.order()
-                phase = .documents
-            case .documents:
-                switch try lookUp(targets[target], &clock, cancellation) {
-                case .paused: return park()
-                case .leftToScan(let reason): return .leftToScan(reason)
+            case .start: begin(targets[target])
+            case .probe:
+                let parts = ShareProbe.Parts(
+                    choice: choice, query: query, selection: selection, isSelectionExact: isSelectionExact, clusters: clusters,
+                    documents: documents)
+                switch try probe.step(parts, &ranking, &clock, cancellation) {
+                case .paused: return .paused
+                case .rare: return .leftToScan(.rareMatches)
                 case .done: break
                 }
-                if !takesAll, let cut = candidates.cutDistance, cut <= limit(of: targets[target]) {
-                    // Fewer documents match than expected, and candidates were left out that may be results.
-                    expectedShare = min(expectedShare / 4, Double(own.matched + 1) / Double(own.examined + 1))
-                    targets[target].restart()
-                    phase = .start
-                } else if try wantsMore(targets[target]) {
-                    phase = .clusters
-                } else {
-                    target += 1
-                    phase = .start
-                }
+                depthMin = max(2 * probe.depth, depth(forNearest: Double(choice.wantedCount) / probe.share))
+                // The probe may be wrong, and candidates that are left out cost a second pass.
+                expectedShare = probe.selectedShare < 1 ? 0.75 * probe.selectedShare : 1
+                beginClusters()
+            case .clusters:
+                guard try readClusters(&clock, cancellation) else { return .paused }
+                documents.order()
+                phase = .documents
+            case .documents:
+                guard try lookUp(targets[target], &clock, cancellation) else { return .paused }
+                guard try goOn(targets[target]) else { return .leftToScan(.rareMatches) }
             }
         }
-        _ = park()
         return odd.isEmpty ? .done : .leftToScan(.oddVector)
     }
 
-    private func park() -> Outcome {
-        clusters.park()
-        reader.release()
-        return .paused
+    private func begin(_ target: VectorTarget) {
+        guard table.prepareQuery(target.query.floats, into: query) else {
+            odd.append(target)
+            self.target += 1
+            return
+        }
+        ranking.rank(table, query)
+        guard isWhole else {
+            (probe, phase) = (ShareProbe(), .probe)
+            return
+        }
+        depthMin = depth(among: choice.documentCount)
+        beginClusters()
     }
 
-    // MARK: Clusters
+    // MARK: Depth
 
-    /// False: the clusters cannot be ranked for this vector.
-    private func begin(_ target: VectorTarget) -> Bool {
-        guard table.prepareQuery(target.query.floats, into: query) else { return false }
-        ranked.removeAll(keepingCapacity: true)
-        table.forEachDistance(query) { ranked.append(RankedCluster(cluster: $0, distance: $1)) }
-        ranked.makeHeap { $0.distance < $1.distance }
-        near.removeAll(keepingCapacity: true)
-        nearPlace = 0
-        own = Progress(vectorStart: clusters.vectorCount)
-        candidates.removeAll()
-        let count = Double(candidateCount) / expectedShare
-        candidates.countMax = takesAll || count < Double(Self.boundedCountMax) ? Int(count) : nil
-        depthWanted = depth(forNearest: Double(choice.wantedCount))
-        return true
+    /// How many clusters have to be read to find the nearest of so many matches.
+    private func depth(among matchCount: Int) -> Int {
+        depth(forNearest: Double(choice.wantedCount) * Double(choice.documentCount) / Double(max(1, matchCount)))
     }
 
-    /// How many clusters have to be read to find the nearest `wanted` candidates. The more vectors are deleted or not among
-    /// `keys`, the farther away these are.
+    /// The same for the nearest `wanted` of all vectors. The more vectors are deleted, the farther away these are.
     private func depth(forNearest wanted: Double) -> Int {
-        let thinning = max(1, Double(table.trainedCount) / Double(max(1, min(keys?.count ?? .max, choice.documentCount))))
+        let thinning = max(1, Double(table.trainedCount) / Double(max(1, choice.documentCount)))
         return table.header.depths.depth(
             effort, wanted: wanted * thinning, vectorCount: table.trainedCount, clusterCount: table.clusterCount)
     }
 
-    /// The clusters that were read have lost most of their vectors, so the nearest ones may lie far beyond them.
-    private var areClustersEmptied: Bool {
-        let sizeMean = min(table.trainedCount, choice.documentCount) / table.clusterCount
-        return clusters.vectorCount - own.vectorStart < depth(forNearest: Double(choice.wantedCount)) * sizeMean / 2
+    /// The vectors of so many clusters, on average.
+    private func vectorCount(in depth: Int) -> Int { depth * min(table.trainedCount, choice.documentCount) / table.clusterCount }
+
+    // MARK: Clusters
+
+    private func beginClusters() {
+        own = Progress(vectorStart: clusters.vectorCount, matchedStart: documents.matchedCount)
+        beginRound(upTo: depthMin, limit: .infinity)
+    }
+
+    /// Goes on to read clusters, and after them to look up documents.
+    private func beginRound(upTo depth: Int, limit: Float) {
+        let countMax = isWhole ? .max : max(1, Self.roundVectorCount * table.clusterCount / max(1, table.trainedCount))
+        own.depthWanted = own.depth + min(min(depth, table.clusterCount) - own.depth, countMax)
+        let count = Double(candidateCount) / expectedShare
+        documents.candidates.begin(countMax: isWhole || count < Double(Self.boundedCountMax) ? Int(count) : nil, limit: limit)
+        near.removeAll(keepingCapacity: true)
+        nearPlace = 0
+        phase = .clusters
     }
 
     /// False: the step's time is up.
     private func readClusters(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
-        while own.depth < depthWanted, candidates.countMax != nil || candidates.count < Self.candidateCountMax {
+        while own.depth < own.depthWanted {
             if nearPlace == near.count { takeNearest() }
-            guard nearPlace < near.count else { break }
-            let byteCount = try clusters.read(near[nearPlace], query.rotated, &candidates)
+            let byteCount = try clusters.read(near[nearPlace], query.rotated, selection, &documents.candidates)
             nearPlace += 1
             own.depth += 1
             if try clock.isTimeUp(after: byteCount, cancellation) { return false }
@@ -227,40 +214,45 @@ final class VectorIndexSearch {
     /// Takes the clusters that are read next. The nearest ones come first, because they set a limit for the candidates of all others.
     /// These come in the order of their keys, since many are neighbours in the store.
     private func takeNearest() {
-        let count = min(depthWanted - own.depth, own.depth == 0 ? Self.orderedClusterCount : 256)
+        let count = min(own.depthWanted - own.depth, own.depth == 0 ? Self.orderedClusterCount : 256)
         near.removeAll(keepingCapacity: true)
         nearPlace = 0
-        while near.count < count, let next = ranked.popTop(isAbove: { $0.distance < $1.distance }) { near.append(next.cluster) }
+        while near.count < count, let next = ranking.cluster(at: own.depth + near.count) { near.append(next) }
         if own.depth > 0 { near.sort() }
     }
 
-    /// Whether documents have to be looked up that were not candidates yet: prepares that.
-    private func wantsMore(_ target: VectorTarget) throws(DocumentError) -> Bool {
-        if own.depth < table.clusterCount, !own.hasReadOutside {
-            var wanted = depthWanted
-            if target.scoreNeeded == -.infinity || (own.matched == 0 && own.examined > 0) || areClustersEmptied {
-                // Not enough matches, wherever they are.
-                wanted = .max
-            } else if !takesAll, own.examined > 0 {
-                let share = Double(own.matched) / Double(own.examined)
-                wanted = depth(forNearest: Double(choice.wantedCount) / share)
+    /// Decides what follows when the candidates were looked up. False: a scan of all documents is cheaper than going on.
+    private func goOn(_ target: VectorTarget) throws(DocumentError) -> Bool {
+        let limit = limit(of: target)
+        if !isWhole, let cut = documents.candidates.cutBound, cut <= limit {
+            // Candidates were left out that may be results.
+            expectedShare /= 4
+            target.restart()
+            beginClusters()
+        } else if own.depth < table.clusterCount, !own.hasReadOutside, own.depth < depthMin || hasTooFew(target) {
+            // Without a limit every match in the clusters was looked up.
+            let matchedCount = documents.matchedCount - own.matchedStart
+            if !isWhole, limit == .infinity, choice.isRare(matchedCount: matchedCount, among: vectorCount(in: own.depth)) {
+                return false
             }
-            if own.depth < wanted {
-                depthWanted = min(wanted, 2 * own.depth + 1)
-                let deviationMax = candidates.deviationMax
-                candidates.removeAll()
-                candidates.distanceMax = limit(of: target) + deviationFactor * deviationMax
-                return true
-            }
+            beginRound(upTo: own.depth < depthMin ? depthMin : 2 * own.depth + 1, limit: limit)
+        } else if !own.hasReadOutside, metric != .cosine || target.scoreNeeded <= 0 {
+            // Vectors without a direction have the cosine 0 with all others.
+            own.hasReadOutside = true
+            documents.candidates.begin(countMax: nil)
+            _ = try clusters.read(CentroidTable.outside, query.rotated, selection, &documents.candidates)
+            documents.order()
+        } else {
+            self.target += 1
+            phase = .start
         }
-        // Vectors without a direction have the cosine 0 with all others.
-        guard !own.hasReadOutside, metric != .cosine || target.scoreNeeded <= 0 else { return false }
-        own.hasReadOutside = true
-        candidates.removeAll()
-        candidates.countMax = nil
-        depthWanted = 0
-        _ = try clusters.read(CentroidTable.outside, nil, &candidates)
-        return candidates.count > 0
+        return true
+    }
+
+    /// The results are not complete, or the clusters that were read have lost most of their vectors: the nearest ones may lie beyond
+    /// them. With a filter the probe has found that out.
+    private func hasTooFew(_ target: VectorTarget) -> Bool {
+        target.scoreNeeded == -.infinity || (isWhole && clusters.vectorCount - own.vectorStart < vectorCount(in: depthMin) / 2)
     }
 
     // MARK: Documents
@@ -278,60 +270,22 @@ final class VectorIndexSearch {
         }
     }
 
-    /// Looks up the documents of candidates, nearest first, until the others are too far away.
-    private func lookUp(
-        _ target: VectorTarget, _ clock: inout StepClock, _ cancellation: Cancellation
-    ) throws(DocumentError) -> Outcome {
+    /// Looks up the documents of candidates, nearest first, until the others are too far away. False: the step's time is up.
+    private func lookUp(_ target: VectorTarget, _ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError)
+        -> Bool
+    {
         var limit = limit(of: target)
-        while true {
-            if place == group.count {
-                if !takesAll, keys == nil, choice.isRare(matchedCount: own.matched, among: own.examined) {
-                    return .leftToScan(.rareMatches)
-                }
-                guard nextGroup(limit) else { return .done }
+        while let key = documents.first(upTo: limit, prefetches: true) {
+            switch try documents.judge(key, &clock, cancellation) {
+            case .paused: return false
+            case .noMatch: break
+            case .match(let document, let vector):
+                try target.offer(document, vector)
+                limit = self.limit(of: target)
             }
-            let candidate = group[place]
-            if candidate.distance - deviationFactor * candidate.deviation > limit {
-                place += 1
-                continue
-            }
-            let key = candidates.key(of: candidate)
-            let stored: StoredValue?
-            do throws(StorageError) {
-                stored = try reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn)
-            } catch { throw DocumentError(error) }
-            var byteCount = 0
-            if let stored {
-                byteCount = stored.bytes.count
-                let documentKey = DocumentWorker.documentKey(key)
-                guard let document = DocumentView(key: documentKey, value: stored.bytes, lsn: stored.lsn) else {
-                    throw QueryCursor.damage(documentKey)
-                }
-                guard let isMatch = try progress.judge(document.bytes, by: filter, &clock, cancellation) else { return .paused }
-                own.examined += 1
-                scannedCount += 1
-                if isMatch, presence?.includes(document.bytes) ?? true, let vector = vectorReader.vector(of: document) {
-                    own.matched += 1
-                    matchedCount += 1
-                    try target.offer(document, vector)
-                    limit = self.limit(of: target)
-                }
-            }
-            place += 1
-            if try clock.isTimeUp(after: byteCount, cancellation) { return .paused }
+            documents.pass()
+            if try clock.isTimeUp(after: documents.lastByteCount, cancellation) { return false }
         }
-    }
-
-    /// Takes the next candidates that are near enough, and loads their documents into the processor's cache. False: there are none.
-    private func nextGroup(_ limit: Float) -> Bool {
-        group.removeAll(keepingCapacity: true)
-        place = 0
-        while group.count < DocumentWorker.prefetchCountMax, let candidate = candidates.next() {
-            if candidate.distance - deviationFactor * candidates.deviationMax > limit { break }
-            group.append(candidate)
-        }
-        if group.isEmpty { return false }
-        reader.prefetch(group.count) { candidates.key(of: group[$0]) }
         return true
     }
 }

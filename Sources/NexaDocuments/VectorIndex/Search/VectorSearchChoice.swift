@@ -34,6 +34,8 @@ package struct VectorSearchChoice {
     package var filteredCount: Int?
     /// Entries of indexes name these documents.
     package var isFilterIndexed = false
+    /// `filteredCount` is an estimate, which differs from node to node. It does not decide for an exact search: the entries are read.
+    package var isEstimated = false
 
     package init(documentCount: Int) { self.documentCount = documentCount }
 
@@ -46,25 +48,29 @@ package struct VectorSearchChoice {
         }
         if documentCount < documentCountMin { return .fewDocuments }
         if wantedCount > documentCount / 10 { return .manyResults }
-        if let filteredCount, isCheaper(filteredCount) { return .narrowFilter }
+        if let filteredCount, !isEstimated, filteredCount <= narrowCountMax { return .narrowFilter }
         return .index
     }
 
-    /// Whether it is cheaper to score this many documents than to read clusters until enough documents of the filter are found.
-    func isCheaper(_ filteredCount: Int) -> Bool {
-        // Of the documents that the clusters lead to, at most this share matches.
-        let share = Double(filteredCount) / Double(documentCount)
-        let passedCount = Double(Self.documentsRead(wantedCount, share: share))
-        return Double(filteredCount) <= (isFilterIndexed ? passedCount * Self.keyCheckShare : passedCount)
+    /// Up to so many documents of a filter it is cheaper to score them all than to read clusters until enough of them are found.
+    package var narrowCountMax: Int {
+        isFilterIndexed ? max(IndexBatch.countMax, countMax(atCost: 1 / Self.keyCheckShare)) : countMax(atCost: 1)
     }
 
     /// Whether the entries that the filter leads to are read before the clusters (`FilterKeys`): they cost less than the look-ups
     /// that they save.
-    package var readsFilterKeys: Bool {
-        guard isFilterIndexed, let filteredCount else { return false }
-        let passedCount = Self.documentsRead(wantedCount, share: Double(filteredCount) / Double(documentCount))
-        return Double(filteredCount) * Self.entryShare <= Double(passedCount)
+    package var readsFilterKeys: Bool { isFilterIndexed && filteredCount ?? .max <= countMax(atCost: Self.entryShare) }
+
+    /// The number of a filter's documents at which, with so many look-ups for each, they cost as much as `documentsRead`.
+    private func countMax(atCost cost: Double) -> Int {
+        Int((3 * Double(max(wantedCount, 1)) * Double(documentCount) / cost).squareRoot())
     }
+
+    /// The cost of reading so many documents and entries, in look-ups.
+    static func cost(documents: Int, entries: Int) -> Int { documents + Int(Double(entries) * entryShare) }
+
+    /// The cost of caching the matches, in look-ups: each document is read, and each match gets a code.
+    func cachingCost(matchCount: Int) -> Int { (filteredCount ?? Int(Double(documentCount) / Self.lookUpCost)) + matchCount }
 
     /// About how many documents have to be looked up in the order of their distances to find the nearest ones that match, if this
     /// share of the documents does.

@@ -9,57 +9,92 @@ struct VectorSearchPlan {
         let table: CentroidTable
     }
 
-    let choice: VectorSearchChoice
-    let reason: VectorSearchChoice.Reason
+    private(set) var choice: VectorSearchChoice
     /// The index with the field, dimensions and metric of the search.
-    let found: FoundIndex?
-    private(set) var matches: MatchScan?
+    private(set) var found: FoundIndex?
+    private(set) var clusterCache: ClusterCache?
+    /// Nil: the matches of this filter are never cached.
+    private(set) var cachedFilter: CachedFilter?
+    /// At the position of the search.
+    private(set) var cachedMatches: CachedMatches?
+    /// How the documents of the filter are found without the vector index; nil: that was not asked.
+    private(set) var filterPlan: QueryPlan?
+    /// Entries of another index are exactly the matches.
+    private(set) var isCountable = false
+    /// Of `filterPlan`, and not begun.
+    private var scan: MatchScan?
 
-    init(
-        _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ reader: VectorReader, _ snapshot: Snapshot,
-        _ spec: VectorSearchSpec
-    ) throws(DocumentError) {
-        let engine = store.engine
-        let documentCount = engine.entryCount(under: collection.id, at: snapshot.lsn)?.count
-        var choice = VectorSearchChoice(documentCount: documentCount ?? .max)
-        choice.documentCountMin = store.vectorOptions.vectorCountMin
+    init(_ source: VectorSource, _ spec: VectorSearchSpec) throws(DocumentError) {
+        let (engine, collection, lsn) = (source.store.engine, source.collection, source.snapshot.lsn)
+        let documentCount = engine.entryCount(under: collection.id, at: lsn)?.count
+        choice = VectorSearchChoice(documentCount: documentCount ?? .max)
+        choice.documentCountMin = source.store.vectorOptions.vectorCountMin
         choice.isExact = spec.isExact
         choice.wantedCount = spec.limit + spec.skip
-        var found: FoundIndex?
         choice.index = .missing
-        if !spec.isExact, let index = collection.vectorIndexes.first(where: { $0.serves(reader, spec.metric) }) {
-            choice.index = .unbuilt
-            if let clusters = index.current {
-                try MatchScan.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: spec.mayBlock)
-                if let table = try clusters.centroids(engine, engine.makeReader(mayBlock: spec.mayBlock), at: snapshot.lsn) {
-                    found = FoundIndex(index: index, clusters: clusters, table: table)
-                    choice.index = .ready
-                    choice.documentCount = documentCount ?? table.trainedCount
-                }
-            }
-        }
-        if choice.reason == .index, !filter.matchesEverything {
-            let matches = try Self.matches(store, collection, filter, snapshot, mayBlock: spec.mayBlock)
-            choice.filteredCount = try matches.documentCount(engine, collection, mayBlock: spec.mayBlock)
-            choice.isFilterIndexed = matches.indexScan != nil
-            self.matches = matches
-        }
-        self.choice = choice
+        guard !spec.isExact, let index = collection.vectorIndexes.first(where: { $0.serves(source.vectorReader, spec.metric) })
+        else { return }
+        choice.index = .unbuilt
+        guard let clusters = index.current else { return }
+        try MatchScan.waitUntilApplied(lsn, in: engine, mayBlock: spec.mayBlock)
+        guard let table = try clusters.centroids(engine, engine.makeReader(mayBlock: spec.mayBlock), at: lsn) else { return }
+        let found = FoundIndex(index: index, clusters: clusters, table: table)
         self.found = found
-        reason = choice.reason
+        choice.index = .ready
+        choice.documentCount = documentCount ?? table.trainedCount
+        guard choice.reason == .index else { return }
+        let usesCache = spec.usesCache && lsn <= engine.appliedLSN
+        if usesCache { clusterCache = source.store.vectorCache.clusters(of: found, in: collection) }
+        guard !source.filter.matchesEverything else { return }
+        // Documents that expire cease to match without a write.
+        if usesCache, source.presence == nil {
+            cachedFilter = source.store.vectorCache.filter(spec.filter, source.filter, of: found, in: collection)
+        }
+        try planFilter(source)
     }
 
-    /// For a search by the clusters; they take the place of `matches`.
-    func makeFilterKeys() -> FilterKeys? { choice.readsFilterKeys ? matches?.indexScan.map(FilterKeys.init) : nil }
+    private mutating func planFilter(_ source: VectorSource) throws(DocumentError) {
+        let (engine, lsn) = (source.store.engine, source.snapshot.lsn)
+        let cached = try cachedFilter?.matches(at: lsn, engine, mayBlock: source.mayBlock)
+        cachedMatches = cached?.matches
+        let indexIDs = cached == nil ? [] : source.collection.indexes.filter { $0.usableFrom <= lsn }.map(\.id)
+        if let known = cached?.plan, known.indexIDs == indexIDs {
+            (filterPlan, isCountable, choice.isFilterIndexed) = (known.plan, true, true)
+        } else {
+            let scan = try source.makeScan()
+            self.scan = scan
+            (filterPlan, choice.isFilterIndexed) = (scan.plan, scan.indexScan != nil)
+            isCountable = scan.indexScan?.mayRepeat == false && !scan.plan.isFiltered && source.presence == nil
+            guard isCountable, let cachedMatches else {
+                choice.filteredCount = try scan.documentCount(engine, source.collection, mayBlock: source.mayBlock)
+                choice.isEstimated = choice.isFilterIndexed
+                if choice.readsFilterKeys, try scan.hasFewEntries() {
+                    choice.filteredCount = min(choice.filteredCount ?? 0, IndexBatch.countMax)
+                    choice.isEstimated = false
+                }
+                return
+            }
+            cachedFilter?.remember(CachedFilter.CountingPlan(plan: scan.plan, indexIDs: indexIDs), for: cachedMatches)
+        }
+        choice.filteredCount = cachedMatches?.count
+    }
+
+    /// The matches, if they are cached in this form.
+    func cachedMatches(_ form: CachedMatches.Forms) -> CachedMatches? {
+        cachedMatches?.forms.contains(form) ?? false ? cachedMatches : nil
+    }
 
     /// The documents of the filter, by whatever way costs least.
-    static func matches(
-        _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ snapshot: Snapshot, mayBlock: Bool
-    ) throws(DocumentError) -> MatchScan {
-        var request = MatchRequest()
-        request.snapshot = snapshot
-        request.mayBlock = mayBlock
-        return try MatchScan(store, collection, filter, request)
+    mutating func takeScan(_ source: VectorSource) throws(DocumentError) -> MatchScan {
+        if let scan = scan.take() { scan } else { try source.makeScan() }
+    }
+
+    /// For a search by the clusters. With cached codes the entries only have to tell whether the filter is narrow.
+    mutating func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
+        let hasCodes = cachedMatches(.codes) != nil
+        guard choice.readsFilterKeys, !hasCodes || choice.isEstimated else { return nil }
+        let countMax = hasCodes ? choice.narrowCountMax + 1 : .max
+        return try takeScan(source).indexScan.map { FilterKeys($0, countMax: countMax) }
     }
 }
 

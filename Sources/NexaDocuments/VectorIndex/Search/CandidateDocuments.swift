@@ -1,0 +1,102 @@
+import NexaStorage
+import NexaWire
+
+/// Looks up the documents of candidates in their order, at one snapshot, and evaluates the filter on them. Confined to one thread at
+/// a time.
+final class CandidateDocuments {
+    enum Verdict {
+        /// The step's time is up: the next step asks again.
+        case paused
+        case noMatch
+        /// Both are valid until the next look-up.
+        case match(DocumentView, vector: UnsafePointer<Float>)
+    }
+
+    var candidates: ClusterCandidates
+    /// Documents that were looked up, and matches among them.
+    private(set) var readCount = 0
+    private(set) var matchedCount = 0
+    /// Of the document that was judged last.
+    private(set) var lastByteCount = 0
+    private let filter: CompiledFilter
+    private let presence: Presence?
+    private let lsn: LSN
+    private let reader: Reader
+    private let vectorReader: VectorReader
+    private var progress = FilterProgress()
+    /// The candidates that come next.
+    private var group: ContiguousArray<ClusterCandidates.Candidate> = []
+    private var place = 0
+
+    init(_ source: VectorSource) {
+        candidates = ClusterCandidates(collectionID: source.collection.id)
+        filter = source.filter
+        presence = source.presence
+        lsn = source.snapshot.lsn
+        reader = source.store.engine.makeReader(mayBlock: source.mayBlock)
+        vectorReader = source.vectorReader
+        group.reserveCapacity(DocumentWorker.prefetchCountMax)
+    }
+
+    /// Releases the engine's memory between two steps.
+    func park() { reader.release() }
+
+    /// Ends the collection of candidates.
+    func order() {
+        candidates.order()
+        group.removeAll(keepingCapacity: true)
+        place = 0
+    }
+
+    /// The engine's key of the first candidate that was not passed; nil: there is none up to `limit`. With `prefetches` the documents of
+    /// the next ones are loaded into the processor's cache together.
+    func first(upTo limit: Float, prefetches: Bool) -> UnsafeRawBufferPointer? {
+        if place == group.count {
+            group.removeAll(keepingCapacity: true)
+            place = 0
+            while group.count < DocumentWorker.prefetchCountMax, let candidate = candidates.next(), candidate.bound <= limit {
+                group.append(candidate)
+            }
+            if group.isEmpty { return nil }
+            if prefetches { reader.prefetch(group.count) { candidates.key(of: group[$0]) } }
+        }
+        return group[place].bound <= limit ? candidates.key(of: group[place]) : nil
+    }
+
+    /// Of the candidate that `first` has answered.
+    var firstBound: Float { group[place].bound }
+
+    func pass() { place += 1 }
+
+    /// Whether the document with this key is there, matches, and has a vector.
+    func judge(_ key: UnsafeRawBufferPointer, _ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError)
+        -> Verdict
+    {
+        guard let document = try reader.document(key, at: lsn) else { return .noMatch }
+        guard let isMatch = try progress.judge(document.bytes, by: filter, &clock, cancellation) else { return .paused }
+        readCount += 1
+        lastByteCount = document.bytes.count
+        guard isMatch, presence?.includes(document.bytes) ?? true, let vector = vectorReader.vector(of: document) else {
+            return .noMatch
+        }
+        matchedCount += 1
+        return .match(document, vector: vector)
+    }
+}
+
+extension Reader {
+    /// The document with this engine's key; valid until the next call.
+    @inline(__always)
+    func document(_ key: UnsafeRawBufferPointer, at lsn: LSN) throws(DocumentError) -> DocumentView? {
+        let stored: StoredValue?
+        do throws(StorageError) { stored = try get(key, hash: DocumentWorker.hash(key), at: lsn) } catch {
+            throw DocumentError(error)
+        }
+        guard let stored else { return nil }
+        let documentKey = DocumentWorker.documentKey(key)
+        guard let document = DocumentView(key: documentKey, value: stored.bytes, lsn: stored.lsn) else {
+            throw QueryCursor.damage(documentKey)
+        }
+        return document
+    }
+}

@@ -1,0 +1,275 @@
+import NexaDocuments
+import NexaStorage
+import NexaTestKit
+import NexaWire
+import Synchronization
+import Testing
+
+/// A search has the same results with `VectorCache` as without it, whatever was written, and the cache stays within its memory.
+struct VectorCacheTests {
+    /// Documents `k0`, `k1` ... with a vector index, an index on the number `a` below 1,000, and none on `b` below 100.
+    private final class Fixture {
+        static let count = 6_000
+
+        let test: TestStore
+        let things: Collection
+        let seed: UInt64
+        let metric: VectorMetric
+        var vectors: ClusteredVectors
+        private let index: VectorIndex
+        private let upkeep: VectorCacheUpkeep
+        private var now: UInt64 = 0
+
+        init(
+            metric: VectorMetric = .cosine, precision: VectorPrecision? = nil, cacheByteCount: Int? = nil,
+            seed defaultSeed: UInt64
+        ) throws {
+            seed = SeededGenerator.seed(default: defaultSeed)
+            self.metric = metric
+            vectors = ClusteredVectors(dimensions: 24, seed: seed)
+            var options = VectorIndexOptions.small(seed: seed)
+            options.clusterVectorCount = 64
+            var engine = EngineOptions.documents(memoryByteCount: 64 << 20)
+            engine.segmentByteCount = 1 << 20
+            engine.cacheByteCount = cacheByteCount
+            test = try TestStore(options: engine, vectors: options)
+            things = try test.collection()
+            upkeep = VectorCacheUpkeep(test.store, now: 0)
+            index = try test.createVectorIndex(on: things, dimensions: 24, metric: metric, precision: precision)
+            _ = try test.batch(documents: (0..<Self.count).map { document($0) }, in: things)
+            try test.build(test.createIndex(["a": 1], on: things))
+            try fold()
+        }
+
+        var cache: VectorCache { test.store.vectorCache }
+
+        /// Some have no vector, some one without a direction, and some the same as others.
+        func document(_ number: Int) -> MessagePackValue {
+            let vector: MessagePackValue =
+                switch vectors.below(100) {
+                case 0: .null
+                case 1: .floats([Float](repeating: 0, count: 24))
+                case 2: .floats([Float](repeating: 1, count: 24))
+                default: .floats(vectors.next())
+                }
+            return [
+                "_id": .string("k\(number)"), "a": .int(Int64(vectors.below(1_000))), "b": .int(Int64(vectors.below(100))),
+                "vector": vector,
+            ]
+        }
+
+        func write(_ count: Int) throws {
+            for _ in 0..<count {
+                let number = vectors.below(Self.count)
+                let (key, new) = ("k\(number)", document(number))
+                let field = ["a", "b", "vector", nil][vectors.below(4)]
+                guard let field else {
+                    if try !test.delete(key, in: things) { try test.create(new, in: things) }
+                    continue
+                }
+                _ = try test.update(key, .map([.init(field, new[field] ?? .null)]), in: things)
+            }
+        }
+
+        func fold() throws { try test.keep(index, of: things) }
+
+        /// Does the cache's background work, so many seconds later.
+        func tend(after seconds: UInt64 = 0) throws {
+            now += seconds * 1_000_000_000
+            while try !upkeep.step(now: now) {}
+        }
+
+        /// Expects the same of a search with the cache and one without it, at one position.
+        @discardableResult
+        func compare(
+            _ wanted: WantedVectors? = nil, _ filter: MessagePackValue, at other: VectorSearch? = nil,
+            budget: StepBudget = StepBudget(), _ adjust: (inout VectorSearchSpec) -> Void = { _ in }
+        ) throws -> VectorSearch.Report {
+            let wanted = wanted ?? .vector(.floats(vectors.next()))
+            let cached = try test.makeSearch(wanted, filter: filter, in: things, at: other) {
+                $0.metric = metric
+                adjust(&$0)
+            }
+            let plain = try test.makeSearch(wanted, filter: filter, in: things, at: cached) {
+                ($0.metric, $0.usesCache) = (metric, false)
+                adjust(&$0)
+            }
+            for search in [cached, plain] { while try search.step(budget: budget) != .done {} }
+            #expect(TestStore.hits(of: cached) == TestStore.hits(of: plain), "seed \(seed), \(filter)")
+            #expect(!plain.report.isFilterCached)
+            return cached.report
+        }
+
+        /// Searches until the matches of the filter are cached.
+        func warm(_ filter: MessagePackValue, sourceLocation: SourceLocation = #_sourceLocation) throws {
+            for _ in 0..<500 {
+                if try compare(nil, filter).isFilterCached { return }
+                try tend()
+            }
+            Issue.record("seed \(seed): \(filter) is not cached", sourceLocation: sourceLocation)
+        }
+    }
+
+    /// Wide and narrow; with entries that are the matches, that only lead to them, and without entries.
+    private static let filters: [MessagePackValue] = [
+        ["a": ["$lt": 150]], ["a": ["$lt": 40]], ["a": ["$lt": 10]], ["b": ["$lt": 12]], ["b": 7, "a": ["$mod": [3, 0]]],
+        ["a": ["$lt": 200], "b": ["$lt": 50]], ["$or": [["a": ["$lt": 50]], ["a": ["$gt": 950]]]],
+    ]
+
+    @Test(arguments: [(VectorMetric.cosine, VectorPrecision.int4), (.l2, .int8), (.dot, .binary), (.cosine, .float32)])
+    func resultsAreTheSameWithoutTheCache(_ metric: VectorMetric, _ precision: VectorPrecision) throws {
+        let fixture = try Fixture(metric: metric, precision: precision, seed: 51)
+        for filter in Self.filters { try fixture.warm(filter) }
+        var cachedCount = 0
+        for round in 0..<40 {
+            try fixture.write([0, 1, 5, 30, 100][round % 5])
+            if round % 8 == 7 { try fixture.fold() }
+            if round == 20 { try fixture.test.engine.flush() }
+            for filter in Self.filters + [.null] {
+                let wanted: WantedVectors? =
+                    switch fixture.vectors.below(8) {
+                    case 0: .vectors((0..<3).map { _ in .floats(fixture.vectors.next()) })
+                    case 1: .vector(.floats([Float](repeating: 1, count: 24)))
+                    default: nil
+                    }
+                let (limit, skip) = ([1, 10, 10, 40][fixture.vectors.below(4)], fixture.vectors.below(4) == 0 ? 7 : 0)
+                let effort = [SearchEffort.fast, .balanced, .thorough, .percentage(20)][fixture.vectors.below(4)]
+                let scoreMin = metric == .cosine && fixture.vectors.below(5) == 0 ? 0.6 : nil
+                let report = try fixture.compare(wanted, filter, budget: StepBudget(nanoseconds: round % 2 == 0 ? 0 : .max)) {
+                    ($0.limit, $0.skip, $0.effort, $0.scoreMin) = (limit, skip, effort, scoreMin)
+                }
+                if report.isFilterCached { cachedCount += 1 }
+            }
+            try fixture.tend()
+        }
+        #expect(cachedCount > 40 * Self.filters.count / 4, "seed \(fixture.seed)")
+        #expect(fixture.cache.clusterMemory.byteCount > Fixture.count * 8)
+    }
+
+    @Test func cachedMatchesSaveTheReadsAndFollowEachWrite() throws {
+        let fixture = try Fixture(seed: 52)
+        let (test, things) = (fixture.test, fixture.things)
+        for (number, filter) in Self.filters.prefix(3).enumerated() {
+            let first = try fixture.compare(nil, filter)
+            #expect(!first.isFilterCached, "a filter is not cached for one search")
+            try fixture.warm(filter)
+            let (key, vector) = ("new\(number)", MessagePackValue.floats(fixture.vectors.next()))
+            func nearest() throws -> String? {
+                var report: VectorSearch.Report?
+                let hits = try test.search(.vector(vector), filter: filter, in: things, report: &report)
+                #expect(report?.isFilterCached == true && report?.entriesRead == 0, "seed \(fixture.seed), \(filter)")
+                #expect(report?.documentsRead ?? .max < 30, "seed \(fixture.seed), \(filter)")
+                return hits.first?.id
+            }
+            try test.create(["_id": .string(key), "a": 999, "vector": vector], in: things)
+            #expect(try nearest() != key)
+            _ = try test.update(key, ["a": 1], in: things)
+            #expect(try nearest() == key)
+            #expect(try fixture.compare(.like(key), filter).isFilterCached)
+            _ = try test.update(key, ["vector": .null], in: things)
+            #expect(try nearest() != key)
+            _ = try test.update(key, ["vector": vector], in: things)
+            #expect(try nearest() == key)
+            #expect(try test.delete(key, in: things))
+            #expect(try nearest() != key)
+        }
+    }
+
+    @Test func aSearchAtAnOlderPositionDoesNotSeeNewerMatches() throws {
+        let fixture = try Fixture(seed: 53)
+        for filter in Self.filters.prefix(3) {
+            try fixture.warm(filter)
+            let vector = MessagePackValue.floats(fixture.vectors.next())
+            let old = try fixture.test.makeSearch(.vector(vector), in: fixture.things)
+            for hit in try fixture.test.search(.vector(vector), filter: filter, in: fixture.things) {
+                #expect(try fixture.test.delete(hit.id, in: fixture.things))
+            }
+            #expect(try fixture.compare(.vector(vector), filter).isFilterCached)
+            #expect(try !fixture.compare(.vector(vector), filter, at: old).isFilterCached)
+            try fixture.compare(.vector(vector), .null, at: old)
+        }
+    }
+
+    @Test func matchesComeBackAfterMoreWritesThanAreRemembered() throws {
+        let fixture = try Fixture(seed: 54)
+        for count in [500, 9_000] {
+            try fixture.warm(Self.filters[0])
+            let operations = (0..<count).map { _ -> MessagePackValue in
+                let updates: MessagePackValue = ["a": .int(Int64(fixture.vectors.below(1_000)))]
+                return ["op": "update", "key": .string("k\(fixture.vectors.below(Fixture.count))"), "updates": updates]
+            }
+            for start in stride(from: 0, to: count, by: 250) {
+                _ = try fixture.test.batch(operations: Array(operations[start..<start + 250]), in: fixture.things)
+            }
+            #expect(try !fixture.compare(nil, Self.filters[0]).isFilterCached)
+        }
+        try fixture.warm(Self.filters[0])
+    }
+
+    @Test func documentsThatExpireAreNotCached() throws {
+        let fixture = try Fixture(seed: 55)
+        try fixture.warm(Self.filters[0])
+        try fixture.test.build(fixture.test.createIndex(["end": 1], on: fixture.things, expireAfter: 0))
+        #expect(try !fixture.compare(nil, Self.filters[0]).isFilterCached)
+    }
+
+    @Test func memoryIsBoundedAndGivenBack() throws {
+        let fixture = try Fixture(cacheByteCount: 1 << 20, seed: 56)
+        let (clusters, filters) = (fixture.cache.clusterMemory, fixture.cache.filterMemory)
+        try fixture.write(1_500)
+        // All of them need several times the share.
+        for round in 0..<400 {
+            try fixture.compare(nil, round % 5 == 4 ? .null : ["a": ["$lt": .int(Int64(100 + round % 5))]])
+            try fixture.tend()
+            #expect(clusters.byteCount <= (1 << 20) / 4 && filters.byteCount <= (1 << 20) / 8)
+        }
+        #expect(clusters.byteCount > (1 << 20) / 8 && filters.byteCount > 0, "seed \(fixture.seed)")
+        for _ in 0..<2 { try fixture.tend(after: 300) }
+        #expect(clusters.byteCount == 0 && filters.byteCount == 0, "what is not used is dropped")
+        try fixture.warm(Self.filters[1])
+        _ = try fixture.test.store.catalog.dropCollection(database: "default", name: "things")
+        try fixture.tend(after: 1)
+        #expect(clusters.byteCount == 0 && filters.byteCount == 0, "so is what belongs to a dropped collection")
+    }
+
+    /// Changes documents in random order until it is stopped.
+    private final class Writer: Sendable {
+        let isDone = Atomic<Bool>(false)
+        /// It writes no more than this, so that the searches keep up.
+        let allowedCount = Atomic<Int>(0)
+
+        func run(_ store: DocumentStore, _ things: Collection, seed: UInt64) {
+            var vectors = ClusteredVectors(dimensions: 24, seed: seed)
+            let worker = store.makeWorker()
+            var count = 0
+            while !isDone.load(ordering: .relaxed) {
+                guard count < allowedCount.load(ordering: .relaxed) else { continue }
+                count += 1
+                let updates: MessagePackValue = ["vector": .floats(vectors.next()), "a": .int(Int64(vectors.below(300)))]
+                withBytes("k\(vectors.below(Fixture.count))") { key in
+                    withBytes(updates) { _ = try? worker.update(things, key: key, updates: $0, options: WriteOptions()) }
+                }
+            }
+        }
+    }
+
+    @Test func resultsAreTheSameWhileOtherThreadsWrite() throws {
+        let fixture = try Fixture(seed: 57)
+        for filter in Self.filters.prefix(3) { try fixture.warm(filter) }
+        let (store, things, seed, writer) = (fixture.test.store, fixture.things, fixture.seed, Writer())
+        let threads = (1...2).map { number in
+            NexaThread(name: "writer") { writer.run(store, things, seed: seed &+ UInt64(number)) }
+        }
+        defer {
+            writer.isDone.store(true, ordering: .relaxed)
+            for thread in threads { thread.join() }
+        }
+        var cachedCount = 0
+        for round in 0..<300 {
+            writer.allowedCount.add(2, ordering: .relaxed)
+            if try fixture.compare(nil, round % 4 == 3 ? .null : Self.filters[round % 4]).isFilterCached { cachedCount += 1 }
+            try fixture.tend()
+        }
+        #expect(cachedCount > 50, "seed \(seed)")
+    }
+}
