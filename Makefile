@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-indexes bench-vectors bench-import bench-replication bench-http bench-clients cluster failover docs-swift lint format freeze-release package package-test asan tsan ubsan fuzz soak clean
+.PHONY: help setup build run test e2e bench bench-indexes bench-vectors bench-import bench-replication bench-http bench-clients cluster failover docs-swift lint format freeze-release package package-test asan tsan ubsan fuzz kernels soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -93,6 +93,9 @@ soak: setup ## Hours: a million simulated clusters (SEEDS=n), 10 million pairs o
 
 fuzz: setup ## libFuzzer on every decoder, SECONDS_EACH seconds each (default 60)
 	@Tests/Fuzz/run.sh $(or $(SECONDS_EACH),60)
+
+kernels: ## The vector kernels for ARM in an emulator, against the plain ones and against this x86-64 machine's
+	@Tests/scripts/setup.sh arm && Tests/Kernels/run.sh
 
 clean: ## Remove build products (never the data directory)
 	@rm -rf .build .build-* .fuzz .bench .venv-*

@@ -77,7 +77,7 @@ for source in Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift; do
     name=$(basename "${source%.*}")
     if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi
     targets+=("$name")
-    stale "$out/bin/$name" "$source" $out/obj/csupport.stamp $out/obj/NexaReplication.o || continue
+    stale "$out/bin/$name" "$source" Tests/Kernels/comparison.h $out/obj/csupport.stamp $out/obj/NexaReplication.o || continue
     echo "building $name"
     case $source in
     *.c) $clang $c_flags -fuse-ld=lld -fsanitize=fuzzer "$source" $out/obj/c_*.o $libraries -lm -lpthread -o "$out/bin/$name" ;;

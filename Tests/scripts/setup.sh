@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the build needs and this machine lacks, and what something else needs besides: "test" (the tests), "cluster" (a cluster on this
-# machine), "package" (packages of all kinds), "debian" (Debian packages, checked), "package-test" (machines on which packages are installed).
+# machine), "package" (packages of all kinds), "debian" (Debian packages, checked), "package-test" (machines on which packages are installed),
+# "arm" (C programs for 64-bit ARM, and an emulator for them).
 # Does nothing when all is there.
 set -euo pipefail
 want=${1:-build}
@@ -47,6 +48,11 @@ fi
 if [ "$want" = package-test ]; then
     command -v systemd-nspawn >/dev/null || packages+=(systemd-container)
     command -v tsc >/dev/null || packages+=(node-typescript)
+fi
+if [ "$want" = arm ]; then
+    command -v qemu-aarch64 >/dev/null || packages+=(qemu-user)
+    command -v aarch64-linux-gnu-gcc >/dev/null || packages+=(gcc-aarch64-linux-gnu)
+    [ -e /usr/aarch64-linux-gnu/lib/libc.a ] || packages+=(libc6-dev-arm64-cross)
 fi
 [ ${#packages[@]} -eq 0 ] && exit 0
 
