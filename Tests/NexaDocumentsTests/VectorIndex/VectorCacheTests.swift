@@ -206,6 +206,18 @@ struct VectorCacheTests {
         try fixture.warm(Self.filters[0])
     }
 
+    @Test func filtersThatNeverComeAgainDoNotKeepOthersOut() throws {
+        let fixture = try Fixture(seed: 58)
+        try fixture.warm(Self.filters[1])
+        for number in 0..<4_200 {
+            let filter: MessagePackValue = ["a": .int(Int64(-number))]
+            _ = try fixture.test.search(.vector(.floats(fixture.vectors.next())), filter: filter, in: fixture.things)
+        }
+        try fixture.tend(after: 1)
+        #expect(try fixture.compare(nil, Self.filters[1]).isFilterCached)
+        try fixture.warm(Self.filters[2])
+    }
+
     @Test func documentsThatExpireAreNotCached() throws {
         let fixture = try Fixture(seed: 55)
         try fixture.warm(Self.filters[0])

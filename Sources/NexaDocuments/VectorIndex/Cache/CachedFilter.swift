@@ -48,6 +48,7 @@ final class CachedFilter: Sendable {
     /// The writes that the matches are behind, if they are too many for a search.
     nonisolated(unsafe) private var lag: Int?
     nonisolated(unsafe) private var isUsed = true
+    nonisolated(unsafe) private var missCount = 0
 
     init(_ bytes: [UInt8], _ filter: CompiledFilter, _ collection: Collection, _ found: VectorSearchPlan.FoundIndex) {
         self.bytes = bytes
@@ -117,6 +118,7 @@ final class CachedFilter: Sendable {
         lock.withLock {
             wanted.formUnion(form)
             wasted += saving
+            missCount += 1
             guard wasted >= (isOnlyBehind ? lag ?? buildCost : buildCost) else { return false }
             wasted = 0
             return true
@@ -130,6 +132,9 @@ final class CachedFilter: Sendable {
 
     /// The forms that have to be built; nil: the matches have all that are wanted.
     var missingForms: CachedMatches.Forms? { lock.withLock { isOnlyBehind || wanted.isEmpty ? nil : wanted } }
+
+    /// The searches that its matches would have made faster; nil: it has matches.
+    var missCountWithoutMatches: Int? { lock.withLock { content == nil ? missCount : nil } }
 
     var changes: ChangedKeys? { lock.withLock { content?.changes } }
 

@@ -113,5 +113,15 @@ package final class VectorCache: Sendable {
         where !Source(collection: filter.collection, found: filter.found).isCurrent || (dropsUnused && !filter.takeUse()) {
             lock.withLock { self.filters[key] = nil }
         }
+        dropRareFilters()
+    }
+
+    /// Frees up to half of a full table, so that filters which never come again do not keep out those that do.
+    private func dropRareFilters() {
+        let all = lock.withLock { filters.count < Self.filterCountMax ? [] : Array(filters) }
+        let misses = all.compactMap { key, filter in filter.missCountWithoutMatches.map { (key: key, count: $0) } }
+        for (key, _) in misses.sorted(by: { $0.count < $1.count }).prefix(Self.filterCountMax / 2) {
+            lock.withLock { filters[key] = nil }
+        }
     }
 }
