@@ -1,3 +1,4 @@
+import CSupport
 import NexaStorage
 
 /// A `ClusterBlock` in memory of its own, which counts towards a share of the block cache. `@unchecked Sendable`: the memory is
@@ -7,6 +8,7 @@ final class CachedBlock: @unchecked Sendable {
     private static let alignment = 64
     /// This object, the padding, and what the allocator keeps.
     private static let overheadByteCount = 192
+    private static let prefetchByteCountMax = 3 << 10
 
     let block: ClusterBlock
     private let memory: UnsafeMutableRawPointer
@@ -28,6 +30,13 @@ final class CachedBlock: @unchecked Sendable {
             preconditionFailure("the writer has made it")
         }
         self.block = block
+    }
+
+    /// Loads its beginning into the processor's cache: the kernels load ahead only from there on.
+    func prefetch() {
+        for offset in stride(from: 0, to: min(reservedByteCount, Self.prefetchByteCountMax), by: Self.alignment) {
+            nexa_block_prefetch_slot(memory + offset)
+        }
     }
 
     deinit {

@@ -95,6 +95,11 @@ final class ClusterReader {
         return cached.block.count * table.codeByteCount
     }
 
+    /// Announces the cluster that is read next. The matches in a cluster are few, so most of their time is the wait for memory.
+    func prefetch(_ cluster: UInt32, _ selection: Selection) {
+        if case .matches(let matches) = selection, let place = table.place(of: cluster) { matches.clusters[place]?.prefetch() }
+    }
+
     // MARK: The store
 
     private func readStored(_ cluster: UInt32, _ keys: FilterKeys?, _ candidates: inout ClusterCandidates) throws(DocumentError)

@@ -203,6 +203,7 @@ final class VectorIndexSearch {
     private func readClusters(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
         while own.depth < own.depthWanted {
             if nearPlace == near.count { takeNearest() }
+            if nearPlace + 1 < near.count { clusters.prefetch(near[nearPlace + 1], selection) }
             let byteCount = try clusters.read(near[nearPlace], query.rotated, selection, &documents.candidates)
             nearPlace += 1
             own.depth += 1
