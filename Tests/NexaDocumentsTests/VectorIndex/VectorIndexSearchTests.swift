@@ -209,11 +209,16 @@ struct VectorIndexSearchTests {
     private final class Writer: Sendable {
         let isDone = Atomic<Bool>(false)
         let changeCount = Atomic<Int>(0)
+        /// It waits when it has made so many changes.
+        let allowedCount = Atomic<Int>(0)
+
+        var isWaiting: Bool { changeCount.load(ordering: .relaxed) >= allowedCount.load(ordering: .relaxed) }
 
         func run(_ store: DocumentStore, _ things: Collection, documentCount: Int, seed: UInt64) {
             var vectors = ClusteredVectors(dimensions: 64, seed: seed)
             let worker = store.makeWorker()
             while !isDone.load(ordering: .relaxed) {
+                if isWaiting { continue }
                 let isChanged = withBytes("k\(vectors.below(documentCount))") { key in
                     if vectors.below(20) == 0 {
                         return (try? worker.delete(things, key: key, options: WriteOptions())) != nil
@@ -235,22 +240,31 @@ struct VectorIndexSearchTests {
             writer.isDone.store(true, ordering: .relaxed)
             thread.join()
         }
-        var (found, wanted, searchCount) = (0, 0, 0)
-        while searchCount < 60 || writer.changeCount.load(ordering: .relaxed) < 500 {
-            searchCount += 1
+        /// How many of the ten nearest are found.
+        func search() throws -> Int {
             let query = WantedVectors.vector(.floats(fixture.vectors.next()))
-            // Both read the same state, whatever is written between them.
+            // All read the same state, whatever is written between them.
             let search = try fixture.test.makeSearch(query, in: things)
+            let plain = try fixture.test.makeSearch(query, in: things, at: search) { $0.usesCache = false }
             let exact = try fixture.test.makeSearch(query, in: things, at: search) { $0.isExact = true }
-            for each in [search, exact] { while try each.step(budget: StepBudget()) != .done {} }
+            for each in [search, plain, exact] { while try each.step(budget: StepBudget()) != .done {} }
             let scores = Dictionary(uniqueKeysWithValues: TestStore.hits(of: exact)[0].map { ($0.id, $0.score) })
             let hits = TestStore.hits(of: search)[0]
-            #expect(hits.count == 10 && scores.count == 10, "seed \(seed)")
+            #expect(hits.count == 10 && scores.count == 10 && hits == TestStore.hits(of: plain)[0], "seed \(seed)")
             for hit in hits where scores[hit.id] != nil { #expect(scores[hit.id] == hit.score, "seed \(seed)") }
-            found += hits.count { scores[$0.id] != nil }
-            wanted += scores.count
+            return hits.count { scores[$0.id] != nil }
         }
-        #expect(Double(found) >= 0.95 * Double(wanted), "seed \(seed)")
+        // The writer's vectors lie in other groups, so the centroids fit less with each, and nothing trains new ones here. Recall
+        // counts up to a quarter of the documents: twice what makes a node train.
+        var found = 0
+        for _ in 0..<100 {
+            while !writer.isWaiting {}
+            writer.allowedCount.add(15, ordering: .relaxed)
+            found += try search()
+        }
+        #expect(found >= 950, "seed \(seed)")
+        writer.allowedCount.store(6_000, ordering: .relaxed)
+        while !writer.isWaiting { _ = try search() }
     }
 
     @Test func everyStoredVectorFindsItself() throws {
