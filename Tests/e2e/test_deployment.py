@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import time
@@ -12,7 +13,7 @@ import pytest
 import yaml
 
 from rig import wire
-from rig.cluster import create
+from rig.cluster import create, free_ports
 from rig.local_cluster import HAPROXY, LocalCluster
 from rig.node import BINARY, ROOT, environment, tool
 
@@ -133,6 +134,28 @@ def test_haproxy_accepts_its_configuration(more):
     assert checked.returncode == 0 and "WARNING" not in checked.stderr, checked.stdout + checked.stderr
 
 
+@needs_haproxy
+def test_haproxy_sizes_its_tables_by_maxconn_and_not_by_the_descriptor_limit(tmp_path, manifests):
+    stats = tmp_path / "stats"
+    listeners = {name: str(tmp_path / name) for name in ("READS", "WRITES")}
+    nodes = {f"N{i}": f"127.0.0.1:{port}" for i, port in enumerate(free_ports(3), 1)}
+    admins = {f"{name}_ADMIN": address.split(":")[1] for name, address in nodes.items()}
+    variables = proxy_variables(STATS_SOCKET=str(stats), **listeners, **nodes, **admins)
+    with subprocess.Popen([HAPROXY, "-db", "-q", "-f", CLUSTER / "haproxy/haproxy.cfg"], env=variables) as proxy:
+        try:
+            with socket.socket(socket.AF_UNIX) as link:
+                eventually(lambda: link.connect_ex(str(stats)) == 0, "HAProxy's stats socket")
+                link.sendall(b"show info\n")
+                info = dict(re.findall(r"^(\w+): (\d+)$", link.makefile().read(), re.MULTILINE))
+        finally:
+            proxy.kill()
+    connections = int(info["Maxconn"])
+    assert connections == 4096 and int(info["Maxsock"]) < 3 * connections
+    container = manifests["Deployment", "nexadb-haproxy"]["spec"]["template"]["spec"]["containers"][0]
+    limit = int(container["resources"]["limits"]["memory"].removesuffix("Mi")) << 20
+    assert connections * 2 * 16384 <= limit / 2, "full buffers take at most half of the pod's memory"
+
+
 def accepts(arguments: list[str]) -> dict[str, str]:
     """The settings that a node would use with these arguments of `serve`."""
     printed = tool("serve", *arguments, "--print-config")
@@ -220,6 +243,39 @@ def test_prometheus_of_any_namespace_reaches_the_figures_and_nothing_else(manife
     rules = manifests["NetworkPolicy", "nexadb"]["spec"]["ingress"]
     assert [[port["port"] for port in rule["ports"]] for rule in rules if "from" not in rule] == [[6971]]
     assert manifests["StatefulSet", "nexadb"]["spec"]["template"]["metadata"]["annotations"]["prometheus.io/port"] == "6971"
+
+
+def open_ports(manifests: dict, owner: dict, client: dict[str, str] | None) -> set[int]:
+    """The ports of the owner's pods that the network policies open to a pod with the labels
+    `client`, or with None to a pod of another namespace. A pod that no policy selects is open."""
+    def selects(selector: dict, labels: dict[str, str]) -> bool:
+        assert set(selector) <= {"matchLabels"}
+        return selector.get("matchLabels", {}).items() <= labels.items()
+
+    def admits(peer: dict) -> bool:
+        assert set(peer) == {"podSelector"}
+        return client is not None and selects(peer["podSelector"], client)
+
+    pod = owner["spec"]["template"]
+    ports = {port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
+    policies = [document["spec"] for (kind, _), document in manifests.items()
+                if kind == "NetworkPolicy" and selects(document["spec"]["podSelector"], pod["metadata"]["labels"])]
+    if not policies:
+        return ports
+    rules = [rule for policy in policies for rule in policy["ingress"] if not rule.get("from") or any(map(admits, rule["from"]))]
+    return {port for rule in rules for port in [each["port"] for each in rule.get("ports", [])] or ports}
+
+
+@pytest.mark.parametrize("client, at_nodes, at_proxy", [
+    (None, {6971}, set()),
+    ({"app": "other"}, {6971}, set()),
+    ({"app": "shop", "nexadb-client": "true"}, {6969, 6970, 6971}, {7000, 7001, 7002}),
+    ({"app": "nexadb"}, {6969, 6970, 6971}, set()),
+    ({"app": "nexadb-haproxy"}, {6969, 6970, 6971}, set()),
+], ids=["another namespace", "no label", "client", "node", "proxy"])
+def test_only_labelled_clients_reach_the_data_directly_or_through_haproxy(manifests, client, at_nodes, at_proxy):
+    assert open_ports(manifests, manifests["StatefulSet", "nexadb"], client) == at_nodes
+    assert open_ports(manifests, manifests["Deployment", "nexadb-haproxy"], client) == at_proxy
 
 
 def test_the_manifests_fit_together(manifests):

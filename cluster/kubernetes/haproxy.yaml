@@ -1,5 +1,7 @@
 # The names that programs use: nexadb-leader:6970 takes writes, whoever leads, and nexadb-leader:6969 by HTTP; nexadb-read:6970 reads from followers that are not
 # older than two seconds. HAProxy asks every node's /leader and /replica.
+#
+# Only pods of this namespace with the label nexadb-client: "true" can connect.
 apiVersion: v1
 kind: Service
 metadata:
@@ -70,6 +72,7 @@ spec:
           readinessProbe:
             tcpSocket: {port: writes}
             periodSeconds: 2
+          # The limit holds the buffers of maxconn connections: raise them together.
           resources:
             requests: {cpu: 100m, memory: 64Mi}
             limits: {memory: 256Mi}
@@ -85,6 +88,25 @@ spec:
           configMap: {name: nexadb-haproxy}
         - name: run
           emptyDir: {}
+---
+# The nodes have no authentication and accept HAProxy, so whoever reaches HAProxy can read and write
+# everything. It admits the same clients as the nodes do. The network plug-in must enforce network
+# policies: one that does not ignores this object without an error.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: nexadb-haproxy}
+spec:
+  podSelector:
+    matchLabels: {app: nexadb-haproxy}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {nexadb-client: "true"}
+      ports:
+        - {port: 7000}
+        - {port: 7001}
+        - {port: 7002}
 ---
 # The text of cluster/haproxy/haproxy.cfg; a test compares them.
 apiVersion: v1
@@ -108,6 +130,10 @@ data:
     #                           as they stand, so they must be whole names there
     # Clients that follow NOT_LEADER by themselves need only `reads`, or no proxy at all.
     global
+        # Without maxconn HAProxy sizes its tables by the descriptor limit, which takes tens of GB where
+        # a container runtime leaves that unlimited. A connection needs two descriptors and up to 32 KiB
+        # of buffers. Further clients wait in the listen queue.
+        maxconn 4096
         stats socket "${STATS_SOCKET}" mode 600 level user
 
     resolvers names
@@ -118,6 +144,9 @@ data:
         mode tcp
         option clitcpka
         option srvtcpka
+        # Linux sends the first keep-alive probe after two hours by default, later than the timeouts.
+        clitcpka-idle 60s
+        srvtcpka-idle 60s
         timeout connect 2s
         timeout check 2s
         timeout client 1h
