@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Both promises to whoever uses a release: what it stored opens whole, and what was written against it keeps working. Checks the binary of this
-# checkout (NEXADB_BIN names another) against every release that stands beside this file. Each check ends with `N passed, M failed`.
+# checkout (NEXADB_BIN names another) against every release in releases.txt, oldest first. Each check ends with `N passed, M failed`.
+# NEXA_RELEASED_BIN names a released binary from which the rolling upgrade starts; without it the cluster is restarted on one version.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -9,13 +10,14 @@ export PYTHON=$root/.venv-e2e/bin/python
 "$root/Tests/e2e/setup.sh" >/dev/null || exit 1
 
 status=0
-mapfile -t releases < <(dirname "$here"/*/content.json)
+mapfile -t releases < <(sed "s,^,$here/," "$here/releases.txt")
 "$PYTHON" "$here/check_surface.py" "$binary" "$root" "${releases[@]}" || status=1
 for release in "${releases[@]}"; do
-    echo "$(basename "$release"): data, then programs"
+    echo "$(basename "$release"): data"
     "$PYTHON" "$here/check_data.py" "$binary" "$release" || status=1
-    "$here/check_programs.sh" "$binary" "$root" "$release" || status=1
 done
+echo "programs"
+"$here/check_programs.sh" "$binary" "$root" "${releases[@]}" || status=1
 echo "rolling restart of a cluster"
-"$PYTHON" "$here/check_upgrade.py" "$binary" "$binary" || status=1
+"$PYTHON" "$here/check_upgrade.py" "${NEXA_RELEASED_BIN:-$binary}" "$binary" || status=1
 exit $status

@@ -2,6 +2,7 @@
 """Whether a binary opens whole what a released one stored: check_data.py BIN RELEASE, the folder of that release.
 
 Everything is done on copies: folders of a node that was stopped and of one that was killed, two backups, and the nodes of a cluster.
+From a19e035b on also a store with indexes, a cluster with changed members, and one with a witness.
 """
 import json
 import os
@@ -178,6 +179,71 @@ def check_cluster(report: Report, binary: str, folder: Path):
         leader.stop()
 
 
+def check_majority_write(report: Report, leader: Node, members: list[Node], documents: list[str], name: str):
+    """The leader commits a write, and every member has it beside the released documents."""
+    with wire.Wire(leader.port, client="check_data") as link:
+        link.ask(wire.UPDATE, {"collection": "shared", "key": "later", "updates": {"n": 1}, "upsert": True,
+                               "w": "majority", "wtimeout_ms": 20_000}, flags=wire.TOKEN)
+        position = list(link.position)
+    for running in members:
+        nodes.wait(lambda: running.http("/readyz")[0] == 200, f"ready {running.data.name}")
+        with wire.Wire(running.port, client="check_data") as link:
+            found = link.documents(collection="shared", after=position, wait_ms=20_000)
+        report.equal([one["_id"] for one in found], [*documents, "later"], f"{name}: documents of {running.data.name}")
+
+
+def check_members(report: Report, binary: str, folder: Path):
+    """n2 and n3 elect a leader without n1, although the setting `members` does not name n3."""
+    cluster, expected = extract(RELEASE / "members.tar.gz", folder), CONTENT["members"]
+    ports = expected["ports"]
+    nodes.wait(lambda: all(map(nodes.is_free, ports)), f"free ports {ports}", 60)
+    with nodes.grown_member(binary, cluster, ports, 1) as n2, nodes.grown_member(binary, cluster, ports, 2) as n3:
+        nodes.wait(lambda: 200 in (n2.http("/leader")[0], n3.http("/leader")[0]), "a leader")
+        leader = n2 if n2.http("/leader")[0] == 200 else n3
+        check_majority_write(report, leader, [n2, n3], expected["documents"], "members")
+        with nodes.grown_member(binary, cluster, ports, 0) as n1:
+            check_majority_write(report, leader, [n1], expected["documents"], "members")
+
+
+def check_witnessed(report: Report, binary: str, folder: Path):
+    """The witness returns the stored record, and the only voter in it commits alone."""
+    cluster, expected = extract(RELEASE / "witnessed.tar.gz", folder), CONTENT["witnessed"]
+    ports = nodes.free_ports(2)
+    with nodes.Witness(binary, cluster / "witness") as witness:
+        with wire.Wire(witness.port) as link:
+            record = link.ask(wire.SHARED_RECORD, {"name": "default"})
+        report.equal((record["version"], record["value"].hex()), (expected["version"], expected["value"]), "witness: record")
+        with nodes.witnessed_member(binary, cluster, ports, 0, witness) as leader:
+            nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
+            check_majority_write(report, leader, [leader], expected["documents"], "witness")
+            with nodes.witnessed_member(binary, cluster, ports, 1, witness) as follower:
+                check_majority_write(report, leader, [follower], expected["documents"], "witness")
+
+
+def contains(found, expected) -> bool:
+    """A map may have more fields than expected; arrays and other values must match one to one."""
+    if isinstance(expected, dict):
+        return isinstance(found, dict) and all(name in found and contains(found[name], value) for name, value in expected.items())
+    if isinstance(expected, list):
+        return isinstance(found, list) and len(found) == len(expected) and all(map(contains, found, expected))
+    return type(found) is type(expected) and found == expected
+
+
+def check_indexed(report: Report, binary: str, folder: Path):
+    """Sends the probes of make_indexed.py after recovery, and again after a clean restart."""
+    data = extract(RELEASE / "indexed.tar.gz", folder)
+    for name in ("indexed", "indexed, opened again"):
+        found = tool(binary, "check", "--quiet", data)
+        report.check(found.returncode == 0, f"{name}: nexadb check: {found.stdout[-300:]}{found.stderr[-300:]}")
+        with Node(binary, data) as running, wire.Wire(running.port, client="check_data") as link:
+            for probe in CONTENT["indexed"]:
+                _, response = link.call(probe["type"], wire.Raw(bytes.fromhex(probe["payload"])))
+                response.get("indexes", []).sort(key=lambda index: index["name"])  # their order is unspecified
+                report.check(contains(response, probe["expected"]),
+                             f"{name}: {probe['what']}: {nodes.short(probe['expected'])} is not in {response}")
+            report.equal(running.stop(), 0, f"{name}: exit code")
+
+
 def check_part(report: Report, name: str, part, *arguments):
     """Runs one part; what ends it early is one failure, and the others still run."""
     try:
@@ -192,7 +258,9 @@ def main(binary: str) -> int:
         for archive, stage in (("data.tar.gz", "stopped"), ("data-killed.tar.gz", "killed")):
             check_part(report, stage, check_store, report, binary, extract(RELEASE / archive, folder), stage, stage)
         check_part(report, "backups", check_backups, report, binary, folder)
-        check_part(report, "cluster", check_cluster, report, binary, folder)
+        for name, part in (("cluster", check_cluster), ("members", check_members), ("witnessed", check_witnessed), ("indexed", check_indexed)):
+            if name in CONTENT:
+                check_part(report, name, part, report, binary, folder)
     finally:
         shutil.rmtree(folder)
     return report.end()

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # freeze.sh NAME: keeps what the checkout's binary stores and offers as release NAME, beside the earlier ones; `check.sh` holds every later
-# version to it. Extend make_data.py, surface/ and the programs first by what is new since the last release.
+# version to it. Extend make_data.py and surface/ first by what is new since the last release, and then write programs
+# that use it into NAME/programs: those of earlier releases run against this one's clients, too.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -18,9 +19,8 @@ chmod 755 "$new"
 mkdir "$new/clients"
 "$PYTHON" -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$new/clients" "$root/clients/python"
 npm pack --silent --pack-destination "$new/clients" "$root/clients/javascript" >/dev/null
-# The programs of the last release, which hold for this one too.
-last=$(git -C "$root" log --diff-filter=A --format= --name-only -- 'Tests/Released/*/content.json' | sed -n '/./{p;q;}')
-cp -r "$root/$(dirname "$last")/programs" "$new"
+mkdir "$new/programs"
 mv "$new" "$release"
 trap - EXIT
+echo "$name" >>"$here/releases.txt"
 echo "frozen: $release"

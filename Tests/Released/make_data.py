@@ -15,6 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import make_indexed
 import node as nodes
 import wire
 from node import Node, tool
@@ -315,6 +316,18 @@ def make_store(binary: str, work: Path, out: Path) -> dict:
     }
 
 
+def create(running: Node, keys: list[str], **options):
+    with wire.Wire(running.port, client="make_data") as link:
+        for key in keys:
+            link.ask(wire.CREATE, {"collection": "shared", "data": {"_id": key}, **options})
+
+
+def archive_cluster(folder: Path, out: Path):
+    for log in folder.glob("*.log"):
+        log.unlink()
+    archive(f"{folder.name}.tar.gz", folder, out)
+
+
 def make_cluster(binary: str, work: Path, out: Path) -> dict:
     """n1 leads, writes alone, is replaced by n2 and follows it: what it had written alone lies in its rollback files."""
     folder = work / "cluster"
@@ -323,11 +336,6 @@ def make_cluster(binary: str, work: Path, out: Path) -> dict:
 
     def member(index: int, *options: str) -> Node:
         return nodes.member(binary, folder / f"n{index + 1}", ports, index, *options)
-
-    def create(running: Node, keys: list[str], **options):
-        with wire.Wire(running.port, client="make_data") as link:
-            for key in keys:
-                link.ask(wire.CREATE, {"collection": "shared", "data": {"_id": key}, **options})
 
     with member(0) as old, member(1, "--follow", f"127.0.0.1:{ports[0]}") as follower:
         nodes.wait(lambda: old.http("/leader")[0] == 200, "a leader")
@@ -343,16 +351,52 @@ def make_cluster(binary: str, work: Path, out: Path) -> dict:
             nodes.wait(lambda: list((folder / "n1/rollback").glob("*.nxr")), "a rollback file")
             old.stop()
         new.stop()
-    for log in folder.glob("*.log"):
-        log.unlink()
-    archive("cluster.tar.gz", folder, out)
+    archive_cluster(folder, out)
     return {"documents": ["after1", "after2", "both1", "both2"], "cut": ["alone1", "alone2", "alone3"]}
+
+
+def make_members(binary: str, work: Path, out: Path) -> dict:
+    """Two members become three by `cluster add`. The nodes store the addresses, so the ports are fixed."""
+    folder, ports = work / "members", [17971, 17972, 17973]
+    folder.mkdir()
+    with (nodes.grown_member(binary, folder, ports, 0) as leader, nodes.grown_member(binary, folder, ports, 1) as n2,
+          nodes.grown_member(binary, folder, ports, 2) as n3):
+        nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
+        create(leader, ["before"], w=3, wtimeout_ms=20_000)
+        added = tool(binary, "cluster", "add", f"127.0.0.1:{ports[0]}", "--name", "n3", "--address", f"127.0.0.1:{ports[2]}")
+        assert added.returncode == 0, added.stderr
+        create(leader, ["after"], w=3, wtimeout_ms=20_000)
+        for running in (n3, n2, leader):
+            assert running.stop() == 0
+    archive_cluster(folder, out)
+    return {"ports": ports, "documents": ["after", "before"]}
+
+
+def make_witnessed(binary: str, work: Path, out: Path) -> dict:
+    """n2 is killed and n1 commits alone, so the witness's record names n1 as the only voter."""
+    folder, ports = work / "witnessed", nodes.free_ports(2)
+    folder.mkdir()
+    with (nodes.Witness(binary, folder / "witness") as witness,
+          nodes.witnessed_member(binary, folder, ports, 0, witness) as leader,
+          nodes.witnessed_member(binary, folder, ports, 1, witness) as follower):
+        nodes.wait(lambda: "n1 and n2 have everything" in tool(binary, "status", "--port", leader.port).stdout, "two voters")
+        create(leader, ["both"], w=2, wtimeout_ms=20_000)
+        follower.kill()
+        create(leader, ["alone"], w="majority", wtimeout_ms=25_000)
+        assert leader.stop() == 0 and witness.stop() == 0
+    archive_cluster(folder, out)
+    # Magic, version, value, checksum: see WitnessRecords.swift.
+    record = (folder / "witness/default.record").read_bytes()
+    return {"documents": ["alone", "both"], "version": int.from_bytes(record[8:16], "little"), "value": record[16:-8].hex()}
 
 
 def main(binary: str, out: Path):
     work = Path(tempfile.mkdtemp(prefix="released-make-"))
     try:
         content = {"made": time.strftime("%Y-%m-%d", time.gmtime()), **make_store(binary, work, out), "cluster": make_cluster(binary, work, out)}
+        content |= {"members": make_members(binary, work, out), "witnessed": make_witnessed(binary, work, out),
+                    "indexed": make_indexed.make(binary, work / "indexed")}
+        archive("indexed.tar.gz", work / "indexed", out)
         (out / "content.json").write_text(json.dumps(content, indent=0, ensure_ascii=True) + "\n")
     finally:
         shutil.rmtree(work)
