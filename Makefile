@@ -26,8 +26,8 @@ cluster: build ## A leader and two followers on this machine, with HAProxy and a
 failover: build ## The same nodes under writes, kill -9 for the leader, and a line a second
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python cluster/failover.py
 
-test: ## Set up, build and pass every test: linters, Swift, C, fuzz smoke, releases, end to end with real clients
-	@Tests/scripts/test.py
+test: ## Set up, build and pass every test: linters, Swift, C, fuzz smoke, releases, end to end (ONLY=stage or test)
+	@Tests/scripts/test.py $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
 e2e: build ## Only the end-to-end tests (Python, real clients)
 	@Tests/e2e/setup.sh && .venv-e2e/bin/python -m pytest -q Tests/e2e

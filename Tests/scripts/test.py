@@ -3,6 +3,8 @@
 
 A stage's output goes to .build/test-logs/STAGE.log and, where it fails, its end to the screen. The counts are read from each
 runner's own closing lines; a stage that closes without having run a test counts as failed.
+
+`test.py NAME` runs one stage or test (see selection.py), and builds only what that needs.
 """
 import os
 import pathlib
@@ -11,6 +13,8 @@ import signal
 import subprocess
 import sys
 import time
+
+import selection
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LOGS = ROOT / ".build" / "test-logs"
@@ -21,8 +25,8 @@ STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "2100"))
 def steps():
     """What runs, one step after the other. A step is a list of lanes that run side by side, and a lane a list of (name, command); each
     command prints a closing line that `counts` knows. Only stages that keep one core busy and put no load on a node share a step."""
-    yield [[("swift", ["Tests/scripts/release.sh", "test", "--skip-build", "--no-parallel"])]]
-    yield [[("fuzz smoke", ["Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "5")])],
+    yield [[("swift", selection.SWIFT)]]
+    yield [[("fuzz smoke", selection.RUNNERS["fuzz smoke"])],
            [("lint", ["Tests/scripts/lint.sh"]),
             ("end to end setup", ["bash", "-c", "Tests/e2e/setup.sh && echo '1 passed, 0 failed'"]),
             ("released", ["Tests/Released/check.sh"]),
@@ -30,6 +34,15 @@ def steps():
     yield [[("end to end", [".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs", "Tests/e2e"])]]
     for client in ("python", "javascript"):
         yield [[(f"client {client}", [f"clients/{client}/test.sh"])]]
+
+
+def build_arguments(stages):
+    """What `swift build` has to make for these stages; None for nothing."""
+    if "swift" in stages:
+        return ["--build-tests"]
+    if os.environ.get("NEXADB_BIN") or stages <= {"lint", "fuzz smoke", "end to end setup"}:
+        return None
+    return ["--product", "nexadb"]
 
 
 def counts(log):
@@ -107,18 +120,18 @@ class Stage:
     def show_last_lines(self):
         print("\n".join(self.path.read_text(errors="replace").splitlines()[-80:]), flush=True)
 
-    def row(self):
+    def row(self, is_verbose):
         """Its line of the summary, once it is over."""
         text = self.path.read_text(errors="replace")
         passed, failed, skipped = counts(text)
         if failed == 0 and (self.process.returncode != 0 or passed == 0):
             failed = 1
-        if failed:
+        if failed or is_verbose:
             self.show_last_lines()
         return self.name, passed, failed, skipped, time.monotonic() - self.started, failures(text)
 
 
-def run(lanes):
+def run(lanes, is_verbose):
     """Runs one step and gives the rows of its stages."""
     rows, running = [], []
     try:
@@ -128,7 +141,7 @@ def run(lanes):
             time.sleep(0.2)
             for stage, rest in [each for each in running if each[0].is_over()]:
                 running.remove((stage, rest))
-                rows.append(stage.row())
+                rows.append(stage.row(is_verbose))
                 if rest:
                     running.append((Stage(*rest[0]), rest[1:]))
     except (Interrupted, KeyboardInterrupt):
@@ -139,24 +152,42 @@ def run(lanes):
     return rows
 
 
-def main():
-    os.chdir(ROOT)
-    signal.signal(signal.SIGTERM, interrupt)
-    if subprocess.run(["Tests/scripts/setup.sh", "test"]).returncode != 0:
-        return 1
-    LOGS.mkdir(parents=True, exist_ok=True)
-    started = time.monotonic()
-    print("--- build (release, with tests)", flush=True)
+def build(arguments):
+    """Whether it succeeded; the errors are printed."""
+    print(f"--- build (release, {' '.join(arguments)})", flush=True)
     with open(LOGS / "build.log", "wb") as log:
-        built = subprocess.run(["Tests/scripts/release.sh", "build", "--build-tests"], stdout=log, stderr=subprocess.STDOUT).returncode == 0
+        built = subprocess.run(["Tests/scripts/release.sh", "build", *arguments], stdout=log, stderr=subprocess.STDOUT).returncode == 0
     if not built:
         text = (LOGS / "build.log").read_text(errors="replace").splitlines()
         print("\n".join([line for line in text if "error:" in line][:40] + text[-20:]))
-        print("0 passed, 1 failed")
+    return built
+
+
+def main(only=None):
+    if os.environ.get("NEXADB_BIN"):  # some stages change the directory
+        os.environ["NEXADB_BIN"] = os.path.abspath(os.environ["NEXADB_BIN"])
+    os.chdir(ROOT)
+    signal.signal(signal.SIGTERM, interrupt)
+    plan = list(steps())
+    stages = dict(stage for lanes in plan for lane in lanes for stage in lane)
+    if only:
+        try:
+            stages = dict(selection.select(only, stages))
+        except LookupError as error:
+            print(error, file=sys.stderr)
+            return 2
+        plan = [[[stage]] for stage in stages.items()]
+    if subprocess.run(["Tests/scripts/setup.sh", "test"]).returncode != 0:
         return 1
-    rows = [("build", 0, 0, 0, time.monotonic() - started, [])]
-    rows += [row for lanes in steps() for row in run(lanes)]
-    print("\nSummary")
+    LOGS.mkdir(parents=True, exist_ok=True)
+    rows, started = [], time.monotonic()
+    if arguments := build_arguments(stages.keys()):
+        if not build(arguments):
+            print("0 passed, 1 failed")
+            return 1
+        rows.append(("build", 0, 0, 0, time.monotonic() - started, []))
+    rows += [row for lanes in plan for row in run(lanes, is_verbose=bool(only))]
+    print(f"\nSummary of {only}" if only else "\nSummary")
     for name, passed, failed, skipped, seconds, _ in rows:
         print(f"{name:<20} {passed:>6} passed {failed:>4} failed {skipped:>4} skipped {seconds:>6.0f} s")
     passed, failed, skipped = (sum(row[i] for row in rows) for i in (1, 2, 3))
@@ -168,7 +199,7 @@ def main():
 
 
 try:
-    sys.exit(main())
+    sys.exit(main(*sys.argv[1:2]))
 except (Interrupted, KeyboardInterrupt):
     print("interrupted\n0 passed, 1 failed", flush=True)
     sys.exit(1)
