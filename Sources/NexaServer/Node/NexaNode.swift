@@ -243,23 +243,3 @@ package struct StartError: Error, CustomStringConvertible {
     package let description: String
     package init(_ description: String) { self.description = description }
 }
-
-extension NodeContext: AdminSource {
-    package func ailment() -> String? {
-        let metrics = engine.metrics()
-        return metrics.refusal.map { "writes are refused: \($0)" }
-            ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
-    }
-
-    /// A follower is ready when it has been in touch with its leader.
-    package func isReady() -> Bool {
-        !isDraining && (replication == nil || isLeader() || stalenessMilliseconds() != nil)
-    }
-
-    package func isLeader() -> Bool { gate.leads }
-
-    package func stalenessMilliseconds() -> Int? {
-        guard replication != nil, !gate.leads else { return nil }
-        return gate.readView(engine, visible: engine.visibleLSN).staleness.map { Int(clamping: $0 / 1000) }
-    }
-}
