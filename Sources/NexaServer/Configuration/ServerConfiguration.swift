@@ -108,6 +108,10 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var operationByteCountMax: ByteCount = .init(1 << 30)
     @Configured(.byteCount("change-log-bytes", "log that is kept for change streams that resume", \.changeLogByteCount))
     package var changeLogByteCount: ByteCount = .init(256 << 20)
+    @Configured(.byteCount("scrub-rate", "bytes a second that the background scrub reads, 0: no scrub", \.scrubByteRate))
+    package var scrubByteRate: ByteCount = .init(8 << 20)
+    @Configured(.limit("scrub-interval", "shortest time between the starts of two scrub passes", \.scrubInterval))
+    package var scrubInterval: TimeLimit = .seconds(10)
 
     // MARK: Cluster
 
