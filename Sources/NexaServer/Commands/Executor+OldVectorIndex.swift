@@ -11,7 +11,8 @@ extension Executor {
             throw Self.noVectors(requestedNames(session).collection)
         }
         let deadline = try deadline(call)
-        let cursor = try VectorKeyScan.filter.span.withUnsafeBytes { filter throws(DocumentError) in
+        let filterBytes = VectorKeyScan.filter
+        let cursor = try filterBytes.span.withUnsafeBytes { filter throws(DocumentError) in
             var spec = QuerySpec()
             spec.filter = filter
             spec.atLeast = position

@@ -18,7 +18,7 @@ extension SocketAddress {
         }
         guard status == 0 else { return nil }
         let address: SocketAddress? = withUnsafeBytes(of: &storage) { bytes in
-            switch Int32(bytes.load(as: sockaddr.self).sa_family) {
+            switch Int32(bytes.load(as: sa_family_t.self)) {
             case AF_INET: SocketAddress(bytes.load(as: sockaddr_in.self))
             case AF_INET6: SocketAddress(bytes.load(as: sockaddr_in6.self))
             default: nil
