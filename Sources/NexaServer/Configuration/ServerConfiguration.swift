@@ -255,6 +255,8 @@ package struct ServerConfiguration: Equatable, Sendable {
 
     /// Not a setting: the node's data cannot be cut back to where it agrees with the leader's, so the node requests a whole copy.
     var startsWithSnapshot = false
+    /// Not a setting: the node already ran with these settings in this process.
+    var isRestart: Bool = false
 
     package init() {}
 

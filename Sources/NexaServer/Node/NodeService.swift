@@ -39,6 +39,7 @@ package struct NodeService: Sendable {
         let counters = ReplicationCounters()
         var (node, gateway) = try await start(configuration, counters)
         onStart(node, gateway)
+        configuration.isRestart = true
         configuration.port = node.port
         if let port = node.adminPort { configuration.adminPort = port }
         if let gateway { configuration.httpPort = .number(gateway.port) }

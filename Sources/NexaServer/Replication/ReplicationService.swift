@@ -56,6 +56,10 @@ package final class ReplicationService: Sendable {
     package var counters: ReplicationCounters { parts.counters }
     /// Whether the witness or etcd answers; nil where none is configured.
     var coordinationHealth: CoordinationHealth? { parts.coordination?.health }
+    /// For connections to other nodes; nil: they are plaintext.
+    var tls: ClientTLS? { parts.tls }
+    /// For connections to the witness or etcd; nil: they are plaintext.
+    var coordinationTLS: ClientTLS? { parts.coordination?.tls }
     private let parts: ReplicationParts
     private let configuration: ServerConfiguration
     private let group: MultiThreadedEventLoopGroup

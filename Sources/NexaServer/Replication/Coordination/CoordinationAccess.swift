@@ -16,7 +16,7 @@ struct CoordinationAccess: Sendable {
     let health: CoordinationHealth
     private let address: CoordinationAddress
     private let logIn: CoordinationLogIn?
-    private let tls: ClientTLS?
+    let tls: ClientTLS?
 
     /// Nil where no third party is configured.
     init?(_ configuration: ServerConfiguration, logger: Logger) throws(StartError) {
