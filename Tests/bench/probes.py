@@ -48,10 +48,14 @@ class Link:
 class NexaLink(Link):
     CREATE, READ, BATCH_WRITE, SUCCESS, NOT_FOUND = 0x02, 0x03, 0x08, 0x81, 0x83
 
+    @staticmethod
+    def frame(kind: int, payload: dict) -> bytes:
+        body = pack(payload)
+        return struct.pack(">4sBBHI", b"NEXA", 1, kind, 0, len(body)) + body
+
     def ask(self, kind: int, payload: dict) -> int:
         """The type of the answer."""
-        body = pack(payload)
-        self.socket.sendall(struct.pack(">4sBBHI", b"NEXA", 1, kind, 0, len(body)) + body)
+        self.socket.sendall(self.frame(kind, payload))
         answer, length = struct.unpack(">5xB2xI", self.stream.read(12))
         content = self.stream.read(length)
         if answer not in (self.SUCCESS, self.NOT_FOUND):
@@ -59,7 +63,8 @@ class NexaLink(Link):
         return answer
 
     def write(self, key: str) -> None:
-        self.ask(self.CREATE, {"collection": "probes", "data": {"_id": key, "n": 1}})
+        """With `w: 1`: a write that waits for a follower would hide that follower's lag."""
+        self.ask(self.CREATE, {"collection": "probes", "data": {"_id": key, "n": 1}, "w": 1})
 
     def has(self, key: str) -> bool:
         try:

@@ -1,7 +1,7 @@
-/* Sends prepared requests and takes the answers: the same loop for NEXA, HTTP and PostgreSQL's protocol, so that a comparison measures
+/* Sends prepared requests and takes the answers: the same loop for NEXA, HTTP, PostgreSQL and MongoDB, so that a comparison measures
  * servers and protocols and no client library.
  *
- *     replay PORT nexa|http|postgres FILE CONNECTIONS IN_FLIGHT SECONDS COUNT_MAX keep|fresh [WARM_UP]
+ *     replay PORT nexa|http|postgres|mongo FILE CONNECTIONS IN_FLIGHT SECONDS COUNT_MAX keep|fresh [WARM_UP]
  *
  * FILE: u32 number of answers to the greeting, u32 length, greeting; then requests, each u32 length and bytes (integers big-endian). The
  * requests are taken in turn, again and again, until SECONDS or COUNT_MAX are over. `fresh`: a connection for each request, its opening is
@@ -46,7 +46,7 @@ static struct request greeting;
 static uint32_t greeting_answers, request_count, next_request;
 static uint64_t started, counted_from, finished, asked, answered, uncounted, failed, sent_bytes, received_bytes, segments, opened;
 static uint64_t seconds_ns, warm_up_ns, count_max;
-static int port, is_http, is_postgres, is_fresh, depth, epoll;
+static int port, is_http, is_postgres, is_mongo, is_fresh, depth, epoll;
 static uint32_t *latencies;
 static size_t latency_count;
 
@@ -166,9 +166,20 @@ static size_t postgres_answer_length(struct connection *c, int *is_error) {
     return 0;
 }
 
+/* An OP_MSG begins with its length, little-endian. A failed command, a write error and a write
+ * concern error all have the field "errmsg", which no response to a successful insert contains. */
+static size_t mongo_answer_length(struct connection *c, int *is_error) {
+    if (c->in_count < 4) return 0;
+    size_t total = __builtin_bswap32(big_endian(c->in));
+    if (total > c->in_count) return 0;
+    *is_error = memmem(c->in, total, "errmsg", sizeof "errmsg") != NULL;
+    return total;
+}
+
 /* The length of the answer at the beginning of the input, 0 where it is not complete; whether it is an error. */
 static size_t answer_length(struct connection *c, int *is_error) {
     if (is_postgres) return postgres_answer_length(c, is_error);
+    if (is_mongo) return mongo_answer_length(c, is_error);
     if (!is_http) {
         if (c->in_count < 12) return 0;
         if (memcmp(c->in, "NEXA\1", 5) != 0) die("that is no answer");
@@ -242,12 +253,13 @@ static double quantile(double q) {
 
 int main(int count, char **arguments) {
     if (count != 9 && count != 10) {
-        fprintf(stderr, "usage: replay PORT nexa|http|postgres FILE CONNECTIONS IN_FLIGHT SECONDS COUNT_MAX keep|fresh [WARM_UP]\n");
+        fprintf(stderr, "usage: replay PORT nexa|http|postgres|mongo FILE CONNECTIONS IN_FLIGHT SECONDS COUNT_MAX keep|fresh [WARM_UP]\n");
         return 2;
     }
     port = atoi(arguments[1]);
     is_http = strcmp(arguments[2], "http") == 0;
     is_postgres = strcmp(arguments[2], "postgres") == 0;
+    is_mongo = strcmp(arguments[2], "mongo") == 0;
     load(arguments[3]);
     int connection_count = atoi(arguments[4]);
     depth = atoi(arguments[5]);

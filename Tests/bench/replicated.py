@@ -1,6 +1,7 @@
 """Replicated servers of a comparison: a leader and its followers as processes on free ports of the loopback.
 
-Each kind has `nodes`, the leader first, and the same few methods; every write is on the leader's disk before its answer.
+Each kind has `nodes`, the leader first, and the same few methods; every write is on the leader's disk before its answer,
+except MongoDB's with `w: 1`.
 """
 
 import glob
@@ -13,6 +14,7 @@ import socket
 import subprocess
 import time
 
+import mongo_wire
 import peers
 
 
@@ -34,8 +36,7 @@ class Cluster:
     def settle(self, limit: float = 10) -> None:
         """Until followers have everything and nobody works any more behind the answers."""
         self.wait_caught_up()
-        for node in self.nodes:
-            node.settle(limit)
+        peers.settle(self.nodes, limit)
 
     def wait_caught_up(self) -> None:
         raise NotImplementedError
@@ -103,6 +104,10 @@ class Nexa(Cluster):
         subprocess.run([self.program, "cluster", "slots", f"127.0.0.1:{leader.port}", "--drop", gone.name], check=True, timeout=30,
                        stdout=subprocess.DEVNULL)
         shutil.rmtree(self.directory / gone.name)
+
+    def default_write_concern(self) -> str:
+        """As the leader reports it. Releases without the setting use 1."""
+        return self.nodes[0].status().get("default_write_concern", "1")
 
     def wait_log_given_up(self) -> None:
         """Until a new follower cannot have the whole log, and must take a copy."""
@@ -176,6 +181,67 @@ class Redis(Cluster):
                 info = node.info()
                 return info.get("master_link_status") == "up" and int(info["slave_repl_offset"]) >= end
             wait(there, "the replica", within)
+
+
+# MongoDB
+
+class MongoNode(peers.Peer):
+    name = "mongodb"
+
+    def __init__(self, program: str, directory: pathlib.Path):
+        self.port = peers.free_port()
+        # The default cache is half of the machine's memory, which three members cannot all have.
+        super().__init__([program, "--dbpath", str(directory), "--port", str(self.port), "--bind_ip", "127.0.0.1", "--nounixsocket",
+                          "--replSet", "bench", "--wiredTigerCacheSizeGB", "1", "--quiet", "--slowms", "600000",
+                          "--setParameter", "diagnosticDataCollectionEnabled=false"], directory)
+
+    def hello(self) -> dict:
+        """Empty while the server starts."""
+        if self.process.poll() is not None:
+            raise OSError(f"mongod exited with {self.process.returncode}")
+        try:
+            return mongo_wire.run(self.port, {"hello": 1})
+        except OSError:
+            return {}
+
+    def stop(self) -> None:
+        """A clean shutdown of a member waits 15 s for its clients, and the data is discarded anyway."""
+        self.process.kill()
+        super().stop()
+
+
+class Mongo(Cluster):
+    """A replica set in which all members vote and only the first can become primary."""
+
+    name = "mongodb"
+
+    def __init__(self, program: str, directory: pathlib.Path, count: int):
+        self.nodes = []
+        try:
+            for number in range(count):
+                self.nodes.append(MongoNode(program, directory / f"m{number + 1}"))
+            wait(lambda: all(node.hello() for node in self.nodes), "mongod accepts connections")
+            members = [{"_id": i, "host": f"127.0.0.1:{node.port}", "priority": int(i == 0)} for i, node in enumerate(self.nodes)]
+            self.run({"replSetInitiate": {"_id": "bench", "members": members}})
+            wait(lambda: self.nodes[0].hello().get("isWritablePrimary"), "a primary")
+            self.wait_caught_up()
+        except BaseException:
+            self.stop()
+            raise
+
+    def run(self, command: dict) -> dict:
+        return mongo_wire.run(self.nodes[0].port, command)
+
+    def default_write_concern(self) -> str:
+        return f"{self.run({'getDefaultRWConcern': 1})['defaultWriteConcern']['w']} (version {self.run({'buildInfo': 1})['version']})"
+
+    def wait_caught_up(self, within: float = 60) -> None:
+        end = self.nodes[0].hello()["lastWrite"]["opTime"]["ts"]
+        for node in self.nodes[1:]:
+            def there() -> bool:
+                hello = node.hello()
+                return bool(hello.get("secondary")) and hello["lastWrite"]["opTime"]["ts"] >= end
+            wait(there, "a secondary that has caught up", within)
 
 
 # PostgreSQL

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""Compares replication with Redis and PostgreSQL, side by side in one run. Results go to .bench/replication.md and .bench/replication.json.
+"""Compares replication with Redis, PostgreSQL and MongoDB, side by side in one run.
+Results go to .bench/replication.md and .bench/replication.json.
 
-    lag    from a write's answer on the leader until a follower shows it, while other writes come at a fixed rate
-    sync   durable creates that are answered when two nodes have them (w: 2; SET + WAIT 1; a synchronous standby)
-    cost   processor time of leader and follower for one write
-    reads  reads of one, two and three nodes, each held to the same part of a core
-    copy   a full copy to a new follower, and what the leader's clients see of it
+    concern  writes of three members that name no write concern, against w: 1 and a MongoDB replica set
+    lag      from a write's answer on the leader until a follower shows it, while other writes come at a fixed rate
+    sync     durable creates that are answered when two nodes have them (w: 2; SET + WAIT 1; a synchronous standby)
+    cost     processor time of leader and follower for one write
+    reads    reads of one, two and three nodes, each held to the same part of a core
+    copy     a full copy to a new follower, and what the leader's clients see of it
 
-usage: replication.py [--quick] [--only lag,sync,cost,reads,copy] [--peers nexadb,redis,postgres] [--runs N] [--seconds S] [--output DIR]
+usage: replication.py [--quick] [--only PART,...] [--peers nexadb,redis,postgres,mongodb] [--runs N] [--seconds S] [--output DIR]
 """
 
 import argparse
@@ -27,11 +29,14 @@ import compare
 import peers
 import probes
 import replicated
+import write_concern
 from grid import spread, thousands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PARTS = ["lag", "sync", "cost", "reads", "copy"]
-NAMES = {"nexadb": "NexaDB", "redis": "Redis", "postgres": "PostgreSQL"}
+PARTS = ["concern", "lag", "sync", "cost", "reads", "copy"]
+NAMES = {"nexadb": "NexaDB", "redis": "Redis", "postgres": "PostgreSQL", "mongodb": "MongoDB"}
+# For the parts that compare with an asynchronous Redis replica, whatever the node's default is.
+LEADER_ONLY = ("--write-concern", "1")
 # Of a core, so that three nodes and the generators fit on two.
 SHARE = 0.2
 
@@ -46,6 +51,11 @@ class Run:
         self.postgres_programs = replicated.postgres_programs(not options.quick) if "postgres" in options.peers else None
         self.notes = [f"{NAMES[name]} is missing and could not be installed." for name, there in
                       (("redis", self.redis_program), ("postgres", self.postgres_programs)) if name in options.peers and not there]
+        self.mongod = options.mongod or shutil.which("mongod") or peers.from_conda(
+            options.output.absolute() / "mongodb", "mongod", ["mongodb"], "mongodb" in options.peers and not options.quick)
+        if "mongodb" in options.peers and not self.mongod:
+            self.notes.append("MongoDB is skipped: mongod is not on the PATH and was not installed from conda-forge, which needs "
+                              "micromamba. Name it with --mongod.")
         self.started = 0
 
     def cluster(self, name: str, count: int, **more) -> replicated.Cluster | None:
@@ -61,6 +71,12 @@ class Run:
                 return replicated.Postgres(self.postgres_programs, directory)
             except (OSError, TimeoutError) as error:
                 self.notes.append(f"PostgreSQL did not start: {error}")
+        if name == "mongodb" and name in self.options.peers and self.mongod:
+            try:
+                return replicated.Mongo(self.mongod, directory, count)
+            except (OSError, TimeoutError) as error:
+                self.notes.append(f"MongoDB is skipped: it did not start: {error}")
+                self.mongod = None
         return None
 
     def clusters(self, names: list[str], count: int) -> list[replicated.Cluster]:
@@ -116,6 +132,31 @@ def turns(run: Run, clusters: list[replicated.Cluster]):
 
 # Parts
 
+def concern(run: Run) -> list[str]:
+    """Each run has new clusters, one at a time, so that no server's checkpoints or compactions fall
+    into the other's cells. Servers and write concerns change order from run to run."""
+    generator, defaults = write_concern.build_generator(run.data), {}
+    for number in range(run.options.runs):
+        order = 1 if number % 2 == 0 else -1
+        for name in list(write_concern.PROTOCOLS)[::order]:
+            cluster = run.cluster(name, 3)
+            if cluster is None:
+                continue
+            try:
+                defaults[name] = cluster.default_write_concern()
+                cells = [(load, level) for load in write_concern.LOADS for level in list(write_concern.CONCERNS)[::order]]
+                for index, (load, level) in enumerate(cells):
+                    run.settle(cluster)
+                    figures = write_concern.measure(generator, cluster, f"users{index}", load, level, run.seconds)
+                    run.keep("concern", name, load=load.name, concern=level, **figures)
+            finally:
+                cluster.stop()
+                # Otherwise the kernel writes its dirty pages back during the next cluster's cells.
+                for directory in filter(pathlib.Path.is_dir, run.data.glob(f"{name}-{run.started}/*")):
+                    shutil.rmtree(directory)
+    return write_concern.table([r for r in run.results if r["part"] == "concern"], defaults)
+
+
 def lag(run: Run) -> list[str]:
     rates = [0, 2000] if run.quick else [0, 5000, 20000, 60000]
     clusters = run.clusters(["nexadb", "redis"], 2)
@@ -127,7 +168,7 @@ def lag(run: Run) -> list[str]:
             for rate in rates:
                 run.settle(cluster)
                 load = run.generate(cluster, 0, "--mix", "create", "-c", "16", "-d", "16", "--rate", str(rate), "--warm-up", "0",
-                                    seconds=run.seconds + 0.6) if rate else None
+                                    *LEADER_ONLY, seconds=run.seconds + 0.6) if rate else None
                 time.sleep(0.3)
                 found = probes.lags(cluster.name, leader, follower, run.seconds, f"lag-{number}-{rate}")
                 wrote = load.result()["requests_per_second"] if load else 0
@@ -194,7 +235,7 @@ def cost(run: Run) -> list[str]:
             for load, arguments in loads.items():
                 run.settle(cluster)
                 before = [node.cpu_seconds() for node in cluster.nodes]
-                result = run.generate(cluster, 0, "--mix", "create", "--warm-up", "0", *arguments).result()
+                result = run.generate(cluster, 0, "--mix", "create", "--warm-up", "0", *LEADER_ONLY, *arguments).result()
                 run.settle(cluster)
                 leader, follower = ((node.cpu_seconds() - start) / result["requests"] * 1e6 for node, start in zip(cluster.nodes, before, strict=False))
                 run.keep("cost", cluster.name, load=load, writes=result["requests_per_second"], leader=leader, follower=follower,
@@ -267,7 +308,7 @@ def copy(run: Run) -> list[str]:
             if isinstance(cluster, replicated.Nexa):
                 cluster.wait_log_given_up()
             plain = megabytes / probes.plain_copy(run.data, megabytes << 20)
-            load = ("--mix", "ycsb-b", "-c", "8", "-d", "4", "--records", "2000", "--no-load", "--rate", rate)
+            load = ("--mix", "ycsb-b", "-c", "8", "-d", "4", "--records", "2000", "--no-load", "--rate", rate, *LEADER_ONLY)
             before = run.generate(cluster, 0, *load).result()
             follower = cluster.add()
             arrival = Arrival(cluster)
@@ -340,18 +381,23 @@ def worst(result: dict, field: str) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing, installs no PostgreSQL")
+    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing, installs no PostgreSQL or MongoDB")
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3.0, help="length of a cell")
     parser.add_argument("--only", default=",".join(PARTS))
     parser.add_argument("--peers", default=",".join(NAMES))
     parser.add_argument("--copy-mib", type=int, help="size of the full copy (1024)")
     parser.add_argument("--nexadb", default=str(ROOT / ".build/release/nexadb"))
+    parser.add_argument("--mongod", help="the program; by default from the PATH, else installed from conda-forge with micromamba")
     parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results and scratch data; on a real disk")
     options = parser.parse_args()
     parts, options.peers = options.only.split(","), options.peers.split(",")
     if unknown := (set(parts) - set(PARTS)) | (set(options.peers) - set(NAMES)):
         parser.error(f"no such part or peer: {', '.join(sorted(unknown))}")
+    # Peers that no chosen part uses are neither installed nor reported as missing.
+    used = {"nexadb", *(["mongodb"] if "concern" in parts else []), *(["postgres"] if "sync" in parts else []),
+            *(["redis"] if set(parts) - {"concern"} else [])}
+    options.peers = [name for name in options.peers if name in used]
     if options.quick:
         options.runs, options.seconds = 1, 0.4
     if not pathlib.Path(options.nexadb).exists():
@@ -362,7 +408,7 @@ def main() -> None:
     output.mkdir(parents=True, exist_ok=True)
     data = output / f"data-{os.getpid()}"
     data.mkdir()
-    report = ["# Replication beside Redis and PostgreSQL", "", *compare.machine()]
+    report = ["# Replication beside Redis, PostgreSQL and MongoDB", "", *compare.machine()]
     run = Run(options, data)
     try:
         for part in parts:

@@ -33,6 +33,14 @@ def test_quick_comparison_of_replication_drives_both_peers(tmp_path):
     assert "| follower / leader |" in report
 
 
+def test_quick_comparison_of_write_concerns_prints_a_ratio_for_each_load(tmp_path):
+    results, report = quick(tmp_path, "concern", "nexadb")
+    assert [r["concern"] for r in results] == ["default", "w: 1"] * 3 and all(r["rate"] > 0 for r in results)
+    for default, one in zip(results[::2], results[1::2], strict=True):
+        row = next(line for line in report.splitlines() if line.startswith(f"| {default['load']} |"))
+        assert f"**{default['rate'] / one['rate']:.2f}**" in row
+
+
 def test_quick_full_copy_is_one(tmp_path):
     results, _ = quick(tmp_path, "copy", "nexadb")
     assert [r["peer"] for r in results] == ["nexadb"] and results[0]["transfer"] > 0
