@@ -44,7 +44,9 @@ int nexa_poll_wait(int poll_fd, struct nexa_poll_event *events, int capacity, in
     if (capacity > capacity_max) capacity = capacity_max;
     struct timespec limit = {.tv_sec = timeout_ns / 1000000000, .tv_nsec = timeout_ns % 1000000000};
     int count = epoll_pwait2(poll_fd, ready, capacity, timeout_ns < 0 ? NULL : &limit, NULL);
-    if (count < 0 && errno == ENOSYS) { /* before Linux 5.11: milliseconds must do */
+    /* ENOSYS before Linux 5.11; EPERM from a seccomp profile that predates the call. The fallback
+     * has a resolution of milliseconds. */
+    if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
         count = epoll_wait(poll_fd, ready, capacity, timeout_ns < 0 ? -1 : nexa_poll_milliseconds(timeout_ns));
     }
     if (count < 0) return errno == EINTR ? 0 : -errno;

@@ -179,7 +179,8 @@ def test_parts_of_time_begin_by_the_clocks_of_a_zone(node, zone, unit, date, sta
         assert run(link, {"$limit": 1}, {"$project": {"_id": 0, "begin": begin}}) == [{"begin": start}]
 
 
-@pytest.mark.parametrize("zone", ["", "Europe", "Europe/Nowhere", "europe/berlin", "../../../etc/passwd", "Europe/../UTC", "/etc/passwd", "zone.tab", "+2", "+1:2:3", "right/UTC", "x" * 300])
+@pytest.mark.parametrize("zone", ["", "Europe", "Europe/Nowhere", "europe/berlin", "../../../etc/passwd", "Europe/../UTC", "/etc/passwd", "zone.tab", "+2", "+1:2:3", "right/UTC", "x" * 300,
+                                  "localtime", "posixrules", "+99:99", "+24:00", "-01:60", "+1:2"])
 def test_zones_that_do_not_exist_are_refused(node, zone):
     with node.wire() as link:
         answer = link.ask(wire.AGGREGATE, {"collection": "orders", "pipeline": [{"$project": {"h": {"$hour": {"date": "2026-01-01", "timezone": zone}}}}]})

@@ -7,19 +7,39 @@ extension TimeZone {
     enum Failure: Error { case unknown, noDatabase }
 
     static let folder = "/usr/share/zoneinfo"
-    /// The largest one has some 3 KB.
-    private static let byteCountMax = 64 << 10
+    /// A zone file has some 3 KB, `tzdata.zi` some 110 KB.
+    private static let zoneByteCountMax = 64 << 10
+    private static let sourceByteCountMax = 1 << 20
+    /// Files of the folder that stand for a setting of the machine, so that nodes could disagree.
+    private static let machineSettings: Set<Substring> = ["localtime", "posixrules"]
 
     static func named(_ name: String, in folder: String = folder) throws(Failure) -> TimeZone {
+        if let zone = load(name, in: folder) ?? linkTarget(of: name, in: folder).flatMap({ load($0, in: folder) }) { return zone }
+        throw access("\(folder)/Europe", F_OK) == 0 ? .unknown : .noDatabase
+    }
+
+    private static func load(_ name: String, in folder: String) -> TimeZone? {
         let parts = name.split(separator: "/", omittingEmptySubsequences: false)
         // Names have no dots, so the path cannot leave the folder.
         let isName =
             name.utf8.count <= 64
             && parts.allSatisfy { part in
-                part.first?.isLetter ?? false && part.utf8.allSatisfy { isNameByte($0) }
+                part.first?.isLetter ?? false && part.utf8.allSatisfy { isNameByte($0) } && !machineSettings.contains(part)
             }
-        if isName, let content = read("\(folder)/\(name)"), let zone = TimeZone(content) { return zone }
-        throw access("\(folder)/Europe", F_OK) == 0 ? .unknown : .noDatabase
+        guard isName, let content = read("\(folder)/\(name)", byteCountMax: zoneByteCountMax) else { return nil }
+        return TimeZone(content)
+    }
+
+    /// The zone of which `name` is an alias, by the lines `L TARGET NAME` of the database's source.
+    /// Debian 13 and Ubuntu 24.04 have no files for aliases such as `Asia/Calcutta` unless
+    /// `tzdata-legacy` is installed, and JavaScript's `Intl` returns such names.
+    private static func linkTarget(of name: String, in folder: String) -> String? {
+        guard let source = read("\(folder)/tzdata.zi", byteCountMax: sourceByteCountMax) else { return nil }
+        for line in source.split(separator: UInt8(ascii: "\n")) where line.starts(with: "L ".utf8) {
+            let fields = line.split(separator: UInt8(ascii: " "))
+            if fields.count == 3, fields[2].elementsEqual(name.utf8) { return String(decoding: fields[1], as: UTF8.self) }
+        }
+        return nil
     }
 
     private static func isNameByte(_ byte: UInt8) -> Bool {
@@ -31,7 +51,7 @@ extension TimeZone {
         }
     }
 
-    private static func read(_ path: String) -> [UInt8]? {
+    private static func read(_ path: String, byteCountMax: Int) -> [UInt8]? {
         let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard file >= 0 else { return nil }
         defer { close(file) }

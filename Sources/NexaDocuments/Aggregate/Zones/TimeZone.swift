@@ -22,18 +22,22 @@ final class TimeZone: Sendable {
         self.rule = rule
     }
 
-    /// `UTC`, or a distance such as `+02:00`, `-0330` or `+09`; nil for other texts.
+    /// `UTC`, or an offset below 24 hours such as `+02:00`, `-0330` or `+09`; nil for other texts.
     convenience init?(distance text: String) {
         if ["UTC", "GMT", "Z"].contains(text) {
             self.init(offset: 0)
             return
         }
-        let digits = text.utf8.dropFirst().filter { $0 != UInt8(ascii: ":") }.map { Int64($0) - 0x30 }
+        var bytes = Array(text.utf8.dropFirst())
+        if bytes.count == 5 && bytes[2] == UInt8(ascii: ":") { bytes.remove(at: 2) }
+        let digits = bytes.map { Int64($0) - 0x30 }
         guard text.first == "+" || text.first == "-", digits.count == 2 || digits.count == 4,
             digits.allSatisfy({ (0...9).contains($0) })
         else { return nil }
-        let minutes = (digits[0] * 10 + digits[1]) * 60 + (digits.count == 4 ? digits[2] * 10 + digits[3] : 0)
-        self.init(offset: text.first == "-" ? -minutes * 60 : minutes * 60)
+        let hours = digits[0] * 10 + digits[1]
+        let minutes = digits.count == 4 ? digits[2] * 10 + digits[3] : 0
+        guard hours < 24, minutes < 60 else { return nil }
+        self.init(offset: (text.first == "-" ? -60 : 60) * (hours * 60 + minutes))
     }
 
     /// Seconds ahead of UTC at an instant.
