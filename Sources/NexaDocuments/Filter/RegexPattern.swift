@@ -32,13 +32,18 @@ struct PatternOptions: OptionSet {
 }
 
 enum RegexPattern {
-    /// The pattern without white space, and without comments from `#` to the end of a line. Behind a backslash and within
-    /// brackets, both are kept.
+    /// The pattern without white space, and without comments from `#` to the end of a line. Behind a backslash, within
+    /// brackets and within `\Q...\E`, both are kept.
     static func withoutComments(_ pattern: [UInt8]) -> [UInt8] {
         var result: [UInt8] = []
         var rest = pattern[...]
         while let byte = rest.first {
             switch byte {
+            case UInt8(ascii: "\\") where rest.starts(with: #"\Q"#.utf8):
+                // Without `\E` the quotation extends to the end of the pattern.
+                let end = rest.indices.first { rest[$0...].starts(with: #"\E"#.utf8) }.map { $0 + 2 } ?? rest.endIndex
+                result += rest[..<end]
+                rest = rest[end...]
             case UInt8(ascii: "\\"):
                 result += rest.prefix(2)
                 rest = rest.dropFirst(2)
@@ -90,24 +95,39 @@ enum RegexPattern {
         scan: while index < pattern.count {
             var byte = pattern[index]
             switch byte {
-            case UInt8(ascii: "*"), UInt8(ascii: "?"), UInt8(ascii: "{"):
-                // The character before may not be there at all.
-                prefix.removeSubrange(lastStart...)
-                break scan
             case UInt8(ascii: "\\"):
                 // A backslash in front of punctuation means the character itself; in front of letters and digits it means
                 // something else.
                 guard index + 1 < pattern.count, isPunctuation(pattern[index + 1]) else { break scan }
                 index += 1
                 byte = pattern[index]
-            case _ where ".^$+()[]".utf8.contains(byte): break scan
+            case _ where ".^$*+?{()[]".utf8.contains(byte): break scan
             default: break
             }
             if byte & 0xC0 != 0x80 { lastStart = prefix.count }
             prefix.append(byte)
             index += 1
         }
+        if allowsZeroRepetitions(pattern[index...]) { prefix.removeSubrange(lastStart...) }
         return prefix.isEmpty ? nil : prefix
+    }
+
+    /// Whether `rest` may make the character before it optional. RE2 applies a quantifier to the
+    /// last operand, and neither a flag group such as `(?i)` nor an empty `\Q\E` is one.
+    private static func allowsZeroRepetitions(_ rest: ArraySlice<UInt8>) -> Bool {
+        var rest = rest
+        while true {
+            if rest.starts(with: "+".utf8) {
+                rest = rest.dropFirst(rest.starts(with: "+?".utf8) ? 2 : 1)
+            } else if rest.starts(with: #"\Q\E"#.utf8) {
+                rest = rest.dropFirst(4)
+            } else if rest.starts(with: "(?".utf8) {
+                rest = rest.dropFirst(2).drop { "imsU-".utf8.contains($0) }
+                guard rest.popFirst() == UInt8(ascii: ")") else { return false }
+            } else {
+                return rest.first.map { "*?{".utf8.contains($0) } ?? false
+            }
+        }
     }
 
     /// The first text behind all texts that begin with `prefix`. That is UTF-8, so its last byte is never FF and can be

@@ -20,6 +20,8 @@ struct KeyRangeTests {
             ("{\"_id\": {\"$regex\": \"^ab+c\"}}", "ab", "ac", nil),
             ("{\"_id\": {\"$regex\": \"^a\\\\.b.*\", \"$options\": \"s\"}}", "a.b", "a.c", nil),
             ("{\"_id\": {\"$regex\": \"^abc*\"}}", "ab", "ac", nil), ("{\"_id\": {\"$regex\": \"^ab{0,2}\"}}", "a", "b", nil),
+            ("{\"_id\": {\"$regex\": \"^ab(?i)*\"}}", "a", "b", nil),
+            ("{\"_id\": {\"$regex\": \"^ab(?i)c\"}}", "ab", "ac", nil),
             ("{\"_id\": {\"$regex\": \"^ a b # c\", \"$options\": \"x\"}}", "ab", "ac", nil),
             ("{\"_id\": {\"$regex\": \"^a\", \"$gt\": \"ab\"}}", "ab\u{0}", "b", nil),
             ("{\"_id\": {\"$all\": [\"b\"]}}", "b", "b\u{0}", ["b"]),
