@@ -42,7 +42,7 @@ bench-vectors: build ## Vector searches by index through the protocol, beside hn
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/pip install -q --disable-pip-version-check numpy faiss-cpu hnswlib
 	@.venv-e2e/bin/python Tests/bench/vectors.py $(ARGS)
 
-bench-replication: build ## Lag, durable copies, cost, read scaling and full copies beside Redis and PostgreSQL in one run
+bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB
 	@Tests/bench/replication.py $(ARGS)
 
 bench-import: build ## How fast a file gets in and out, beside Redis and PostgreSQL in one run
