@@ -1,4 +1,5 @@
 """A node on a host that restricts it: an old seccomp profile, fewer cores, a reduced tz database."""
+import os
 import shutil
 import subprocess
 import sys
@@ -51,3 +52,14 @@ def test_aliases_of_time_zones_need_no_files_of_their_own(make_node, tmp_path):
         assert offset("Europe/Kiev").value == [{"offset": "+0300"}]
         # An alias of a zone that is not installed.
         assert offset("Asia/Saigon").code == "BAD_REQUEST"
+
+
+def event_loop_count(node) -> int:
+    assert node.answers_ping(within=10)
+    return sum(name.read_text().startswith("nexa-net-") for name in Path(f"/proc/{node.pid}/task").glob("*/comm"))
+
+
+def test_the_event_loops_follow_the_cpu_affinity(make_node):
+    core = min(os.sched_getaffinity(0))
+    node = make_node("node", "--network", "epoll", wrapper=["taskset", "--cpu-list", str(core)]).start()
+    assert event_loop_count(node) == 1

@@ -66,7 +66,7 @@ package final class NexaNode: Sendable {
             try? context.engine.close()
             throw error
         }
-        let cores = System.coreCount
+        let cores = UsableCores.count
         let pool = WorkPool<Executor>(
             name: "nexa-io", threadCount: configuration.workerCount > 0 ? configuration.workerCount : max(2, cores),
             capacity: 65_536

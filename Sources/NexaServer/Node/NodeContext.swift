@@ -61,7 +61,7 @@ package final class NodeContext: Sendable {
         self.tls = tls
         authenticator = Authenticator(
             mode: configuration.authentication, catalog: store.catalog, logger: logger,
-            threadCount: max(1, System.coreCount / 2))
+            threadCount: max(1, UsableCores.count / 2))
         self.replication = replication
         self.checkpoints = checkpoints
         indexes = IndexKeeper(store, gate: gate, logger: logger)
