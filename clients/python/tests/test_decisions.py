@@ -131,6 +131,33 @@ def test_while_a_leader_is_silent_the_others_are_asked_whether_one_of_them_leads
     assert not servers.is_replaced(c), "a follower that is silent has no place to lose"
 
 
+def status(*hosts, role="leader"):
+    return {"role_in_cluster": role, "replication": {"members": [{"address": f"{host}:{port}"} for host, port in hosts]}}
+
+
+def test_the_only_member_of_a_cluster_is_polled_more_often_than_larger_clusters():
+    made = topology("leader")
+    first = made.servers[HOSTS[0]]
+    made.learned(first, status(HOSTS[0]), 10.0)
+    assert made.to_poll(10.5) == [first]
+    made.learned(first, status(*HOSTS), 10.5)
+    assert made.to_poll(20.0) == []
+    assert made.to_poll(20.5) == [first]
+    made.learned(first, status(*HOSTS, role="follower"), 20.5)
+    assert made.choose("primary") is None
+
+
+def test_an_unreachable_node_is_forgotten_only_when_it_is_not_a_member():
+    made = topology("leader")
+    made.learned(made.servers[HOSTS[0]], status(*HOSTS), 10.0)
+    for _ in range(10):
+        made.failed(made.servers[HOSTS[1]], OSError("no"), 10.0)
+    made.learned(made.servers[HOSTS[0]], status(HOSTS[0], HOSTS[2]), 11.0)
+    assert tuple(made.servers) == HOSTS
+    made.failed(made.servers[HOSTS[1]], OSError("no"), 11.0)
+    assert HOSTS[1] not in made.servers
+
+
 def test_two_addresses_of_one_node_are_one_node():
     made = topology("leader")
     made.discovered(("localhost", 1))
@@ -239,6 +266,23 @@ def test_a_write_is_not_repeated_when_the_machine_has_slept_until_nodes_forgot_i
         engine.failed(made, leader, lost(), True, 100.2)
     with pytest.raises(UnknownOutcomeError):
         engine.submit(link, made, None, 100.2)
+
+
+@pytest.mark.parametrize(
+    ("code", "role", "retries"),
+    [("CORRUPTION", "single", 0), ("CORRUPTION", "leader", 5), ("STALE_READ", "single", 1), ("STALE_READ", "leader", 3), ("", "leader", 3)],
+)
+def test_a_read_that_fails_on_a_cluster_member_is_retried_a_few_times(code, role, retries):
+    engine, server = Engine(ClientOptions()), Server(("h", 1), info=info(role))
+    made, error = engine.call(Request.READ, "c"), ServerError(code, "no") if code else lost()
+    made.attempts, made.deadline = 1, 1000.0
+    engine.failed(made, server, ServerError("SHUTTING_DOWN", "counts against no other limit"), True, 100.0)
+    for _ in range(retries):
+        made.attempts += 1
+        engine.failed(made, server, error, True, 100.0)
+    made.attempts += 1
+    with pytest.raises(ServerError if code else ConnectionError):
+        engine.failed(made, server, error, True, 100.0)
 
 
 def test_what_never_left_is_sent_again():

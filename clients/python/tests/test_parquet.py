@@ -54,3 +54,13 @@ def test_a_fault_is_named_and_fails_the_import_too(node, name, tmp_path, columns
     assert converted.returncode == 1
     assert cause in converted.stderr.decode()
     assert loaded.returncode != 0
+
+
+def test_timestamps_are_exact_before_1970_and_at_the_end_of_9999(node, name, tmp_path):
+    utc = datetime.timezone.utc
+    moments = [datetime.datetime(1969, 7, 20, 20, 17, 40, 500_000, utc), datetime.datetime.max.replace(tzinfo=utc)]
+    pq.write_table(pa.table({"key": [0, 1], "at": pa.array(moments, pa.timestamp("us"))}), tmp_path / "a")
+    converted, loaded = imported(node, name, tmp_path / "a")
+    assert (converted.returncode, loaded.returncode) == (0, 0), converted.stderr + loaded.stderr
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        assert [db.get(name, key)["at"] for key in "01"] == moments

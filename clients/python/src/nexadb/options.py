@@ -48,13 +48,14 @@ class ClientOptions:
     max_staleness_seconds: int = _option(0, "maxStalenessSeconds")
     local_threshold_ms: int = _option(15, "localThresholdMS")
     timeout_ms: int = _option(30_000, "timeoutMS")
-    server_selection_timeout_ms: int = _option(5_000, "serverSelectionTimeoutMS")
+    server_selection_timeout_ms: int = _option(10_000, "serverSelectionTimeoutMS")
     connect_timeout_ms: int = _option(10_000, "connectTimeoutMS")
     pool_size: int = _option(1, "poolSize", low=1, high=1000)
     max_queue: int = _option(10_000, "maxQueue", low=1)
     retry_reads: bool = _option(True, "retryReads")
     retry_writes: bool = _option(True, "retryWrites")
     durability: Durability | None = _option(None, "durability", choices=get_args(Durability))
+    #: None: writes name no `w`, and the node applies its `default-write-concern`.
     w: WriteConcern | None = _option(None, "w", low=1, choices=("majority",))
     wtimeout_ms: int = _option(0, "wtimeoutMS")
     read_concern: ReadConcern = _option("local", "readConcern", choices=get_args(ReadConcern))
@@ -87,6 +88,10 @@ class ClientOptions:
         if (self.tls_cert_file is None) != (self.tls_key_file is None):
             missing = "tlsCertFile" if self.tls_cert_file is None else "tlsKeyFile"
             raise ConfigurationError(f"tlsCertFile and tlsKeyFile are given together: {missing} is missing")
+
+    @property
+    def has_credentials(self) -> bool:
+        return self.username is not None or self.api_key is not None
 
     def with_(self, **changes: Any) -> ClientOptions:
         return replace(self, **changes)

@@ -14,6 +14,8 @@ import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from ._core.codec import timestamp
+
 _msgpack: Any = importlib.import_module("msgpack")
 #: A byte that MessagePack never uses. It ends output that is not complete, so that the import behind a pipe fails, too.
 _BROKEN = b"\xc1"
@@ -24,7 +26,7 @@ def _plain(value: object) -> object:
     if isinstance(value, datetime.datetime):
         if getattr(value, "nanosecond", 0):
             raise ValueError(f"{value} has nanoseconds")
-        return _msgpack.Timestamp.from_datetime(value if value.tzinfo else value.replace(tzinfo=datetime.timezone.utc))
+        return timestamp(value if value.tzinfo else value.replace(tzinfo=datetime.timezone.utc))
     if isinstance(value, datetime.date):
         return _plain(datetime.datetime.combine(value, datetime.time()))
     if isinstance(value, datetime.time | uuid.UUID):

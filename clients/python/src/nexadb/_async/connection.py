@@ -406,17 +406,19 @@ class Connection(asyncio.Protocol):
         if (is_waiting or has_waited) and self.is_usable:
             self._probe(now)
         if is_waiting and self.is_usable:
-            pause = PROBE_SECONDS if now - self._heard_at < PROBE_SECONDS else SILENT_SECONDS
+            pause = max(self._heard_at + PROBE_SECONDS - now, SILENT_SECONDS)
             self._arm(min(earliest, now + pause), now)
 
     def _probe(self, now: float) -> None:
         silence = now - self._heard_at
         if self._paused_by or silence < PROBE_SECONDS:
             return
-        is_replaced = self.on_silence(self)
         if self._probed_at <= self._heard_at:
             self._probed_at = now
             self._send(self.link.ping())
-        elif now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
+            return
+        # Only after an unanswered PING: an idle change stream is silent, too.
+        is_replaced = self.on_silence(self)
+        if now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
             why = ", and another node leads" if is_replaced else ""
             self.close(ConnectionError(f"{text_of(self.server.address)} has been silent for {silence:.0f} s{why}"))

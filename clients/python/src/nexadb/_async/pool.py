@@ -15,7 +15,7 @@ from .._core.engine import Engine, clock
 from .._core.frames import Request
 from .._core.link import ServerInfo
 from .._core.retry import after_unsuccessful_selection, closed
-from .._core.topology import GROW_AT, PREFERENCE_SECONDS, Server
+from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..events import ConnectionEvent
 from ..options import text_of
@@ -37,6 +37,7 @@ class Pool:
         self._tasks: set[asyncio.Task[None]] = set()
         self._waiting: set[asyncio.Future[None]] = set()
         self._refusal: tuple[float, AuthenticationError] | None = None
+        self._is_polling = False
         #: The only connection to the leader, as long as nothing changes.
         self.current: Connection | None = None
 
@@ -87,8 +88,8 @@ class Pool:
                 return connection
             for server in self.topology.to_look_at(now, connection is None):
                 self._look(server)
-            if self._refusal is not None and self._refusal[0] >= started:
-                raise self._refusal[1]
+            if self._refusal is not None and self._refusal[0] >= started and not self.topology.is_any_ready():
+                raise after_unsuccessful_selection(call, self._refusal[1])
             if now >= limit:
                 raise after_unsuccessful_selection(call, self.topology.explain(call.preference, now - started))
             full = self._full(call.preference)
@@ -154,10 +155,34 @@ class Pool:
         if server.address not in self.topology.servers:
             self._retire(server)
         elif info.role != "single":
+            if not self._is_polling:
+                self._is_polling = True
+                reference: weakref.ref[Pool] = weakref.ref(self)
+                self.loop.call_later(POLL_SECONDS, Pool._poll, reference)
             await self._members(server)
 
+    @staticmethod
+    def _poll(reference: weakref.ref[Pool]) -> None:
+        """Keeps the member list up to date, also while the client is idle. Ends with the pool."""
+        pool = reference()
+        if pool is None or pool.is_closed:
+            return
+        pool.loop.call_later(POLL_SECONDS, Pool._poll, reference)
+        for server in pool.topology.to_poll(clock()):
+            if server.is_ready:
+                pool._spawn(pool._members(server))
+            else:
+                pool._look(server)
+
+    def log_in_again(self, connection: Connection, error: AuthenticationError) -> None:
+        """Replaces the connections to a node that now requires a login. Their requests finish first."""
+        if self.engine.options.has_credentials and connection in self._connections.get(connection.server, []):
+            self._retire(connection.server)
+            self.topology.lost(connection.server, error)
+            self._notify()
+
     def _retire(self, server: Server) -> None:
-        """Closes the connections of an address that leads to the same node as another one."""
+        """Stops using the connections of a server, and closes each when it is idle."""
         for connection in self._connections.pop(server, []):
             connection.retire()
 
@@ -166,11 +191,15 @@ class Pool:
         call = Call(Request.STATUS, None, None)
         now = clock()
         call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
+        connection = next(iter(self._connections.get(server, [])), None)
+        if connection is None:
+            return
         try:
-            connection = self._connections[server][0]
             reply = await connection.submit(call, now)[0]
-            self.topology.learned(self.engine.result(reply))
-        except (NexaError, LookupError) as error:
+            self.topology.learned(server, self.engine.result(reply), clock())
+        except AuthenticationError as error:
+            self.log_in_again(connection, error)
+        except NexaError as error:
             log.debug("%s does not tell its members: %s", text_of(server.address), error)
         self._notify()
 
@@ -205,7 +234,7 @@ class Pool:
                 each.link.told(connection.link.info)
             connection.close()
         else:
-            connection.on_lost, connection.on_full, connection.on_silence = self._lost, self._forget_current, self._silent
+            connection.on_lost, connection.on_full = self._lost, self._forget_current
             usable.append(connection)
         return connection.link.info
 
@@ -220,6 +249,7 @@ class Pool:
             connection.close()
             raise ClosedError("this client was closed")
         self._made.add(connection)
+        connection.on_silence = self._silent
         log.info("connected to %s", text_of(server.address))
         self.engine.tell(ConnectionEvent(server.address, True, None))
         return connection

@@ -81,6 +81,10 @@ class Call:
     option_count = 0
     options = b""
     attempts = 0
+    #: The attempts that went to the wrong node or connection. They do not count against other limits.
+    redirects = 0
+    #: An attempt failed on a member of a cluster, so another member may serve the next one.
+    is_clustered = False
     first_sent_at = 0.0
     #: The result of `engine.slept` at that time.
     slept = 0.0

@@ -30,7 +30,8 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _TIMESTAMP_96 = struct.Struct(">Iq")
 
 
-def _timestamp(moment: datetime) -> msgpack.Timestamp:
+def timestamp(moment: datetime) -> msgpack.Timestamp:
+    """Uses integers only: `Timestamp.from_datetime` rounds through a float in msgpack 1.0 and 1.1."""
     if moment.tzinfo is None:
         raise TypeError("a datetime needs a time zone, for example datetime.now(timezone.utc)")
     microseconds = (moment - _EPOCH) // timedelta(microseconds=1)
@@ -75,7 +76,7 @@ def _plain(value: object) -> object:
 
 
 def _for_msgpack(value: object) -> object:
-    return _timestamp(value) if isinstance(value, datetime) else _plain(value)
+    return timestamp(value) if isinstance(value, datetime) else _plain(value)
 
 
 _msgpack_packer: Callable[..., Any] = getattr(msgpack, "Packer")  # noqa: B009 - typed here, since its author does not

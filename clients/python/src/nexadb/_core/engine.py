@@ -146,7 +146,7 @@ class Engine:
                 call.op_id = self._client_id + next(self._counter).to_bytes(8, "big")
         elif kind in ACCOUNT_CHANGES:
             call.is_write = True
-            defaults = {}
+            defaults = self._write_options
         else:
             defaults = self._read_options
             chosen = preference or self.options.read_preference
@@ -241,20 +241,23 @@ class Engine:
     def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
         """The seconds until the next attempt of a failed call. Raises the error if there is none."""
         window = server.info.op_id_window_seconds if server is not None and server.info is not None else 0.0
-        if isinstance(error, retry.Sent) and call.is_write:
+        if server is not None and server.info is not None and server.info.role != "single":
+            call.is_clustered = True
+        needs_failover = isinstance(error, ServerError) and retry.needs_failover(call, error)
+        if call.is_write and (needs_failover or isinstance(error, retry.Sent)):
             call.is_in_doubt = True
-        if isinstance(error, ServerError) and error.is_retryable and not call.is_in_doubt:
+        if isinstance(error, ServerError) and retry.was_not_executed(error) and not call.is_in_doubt:
             # The write was not executed, so its outcome is known.
             call.first_sent_at = 0.0
         if isinstance(error, ServerError) and server is not None:
             if error.code == "NOT_LEADER":
                 leader = error.details.get("leader")
                 self.topology.refused(server, parse_address(leader) if isinstance(leader, str) else None, now)
-            elif error.code in ("SHUTTING_DOWN", "STALE_READ"):
-                if error.code == "STALE_READ":
-                    call.preference = "primary"
-                else:
-                    self.topology.refused(server, None, now)
+            elif error.code == "SHUTTING_DOWN" or retry.is_deposed(error):
+                self.topology.refused(server, None, now)
+            elif needs_failover or error.code == "STALE_READ":
+                call.preference = "primary"
+                self.topology.poll_soon()
         awake_or_not = now + slept() - call.slept if call.is_write else now
         pause = retry.after_failure(call, error, self.options, has_op_id, window, awake_or_not, self.rng)
         if now + pause + _ATTEMPT_SECONDS >= call.deadline:

@@ -1,7 +1,9 @@
 """Decides what to do after a failed call: repeat it, and after which pause, or raise an error. Pure functions.
 
-Reads are repeated once. Writes are repeated only if they were certainly not executed (never sent, or refused as a whole), or if
-the node knows their `op_id` and returns the first result again. All attempts are within the time limit of the operation.
+A read whose connection was lost is retried once, in a cluster three times. A write is retried only
+if it was certainly not executed (never sent, or refused as a whole), or if the node recognises its
+`op_id`. The retry is the same request, so it waits for the same write concern. All attempts are
+within the time limit of the operation.
 """
 
 from __future__ import annotations
@@ -15,7 +17,6 @@ from ..errors import (
     OverloadedError,
     ProtocolError,
     ServerError,
-    ServerSelectionError,
     TooLargeError,
     UnknownOutcomeError,
 )
@@ -23,9 +24,13 @@ from ..options import ClientOptions
 from .calls import Call
 from .frames import Request
 
-#: The number of repetitions after each error.
-REFUSED_MAX = {"OVERLOADED": 3, "SHUTTING_DOWN": 40, "NOT_LEADER": 40, "STALE_READ": 1}
-WRITE_ATTEMPTS_MAX = 4
+#: The number of retries after an error that sends the call to another node or connection.
+_REDIRECTS_MAX = {"SHUTTING_DOWN": 40, "NOT_LEADER": 40, "UNAUTHENTICATED": 40}
+#: The number of retries after an error of a cluster member that a new leader resolves.
+_FAILOVER_RETRIES_MAX = {"WRITE_CONCERN_TIMEOUT": 5, "CORRUPTION": 5, "STALE_READ": 3}
+_OVERLOAD_RETRIES_MAX = 3
+_LOST_ATTEMPTS_MAX = 4
+_FAILOVER_BASE, _FAILOVER_MAX = 0.25, 1.5
 _OVERLOAD_BASE, _OVERLOAD_MAX = 0.05, 2.0
 _LEADERLESS_BASE, _LEADERLESS_MAX = 0.01, 0.25
 
@@ -50,19 +55,49 @@ def after_failure(
         return _backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if call.attempts > 1 else 0.0
     if isinstance(error, Sent):
         return _after_loss(call, error, options, has_op_id, window, now, rng)
-    if isinstance(error, ServerError) and (most := REFUSED_MAX.get(error.code)) and call.attempts <= most:
-        if isinstance(error, OverloadedError):
-            base = error.retry_after_seconds or _OVERLOAD_BASE
-            return _backoff(call.attempts, base, max(_OVERLOAD_MAX, base), rng)
+    if not isinstance(error, ServerError):
+        raise error
+    tries = call.attempts - call.redirects
+    if call.attempts <= _REDIRECTS_MAX.get(error.code, 0) and (error.code != "UNAUTHENTICATED" or options.has_credentials):
+        call.redirects += 1
         return _backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng)
+    if isinstance(error, OverloadedError) and tries <= _OVERLOAD_RETRIES_MAX:
+        base = error.retry_after_seconds or _OVERLOAD_BASE
+        return _backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
+    if error.code == "STALE_READ" and tries <= 1:
+        return 0.0
+    if needs_failover(call, error) and tries <= _FAILOVER_RETRIES_MAX[error.code] and _may_resend(call, options, has_op_id, window, now):
+        # After a change of leadership, server selection does the waiting.
+        return 0.0 if is_deposed(error) else _backoff(tries, _FAILOVER_BASE, _FAILOVER_MAX, rng)
     raise refused(call, error)
+
+
+def is_deposed(error: ServerError) -> bool:
+    """Whether a leader lost its leadership while a write waited for its write concern."""
+    return error.code == "WRITE_CONCERN_TIMEOUT" and "leadership changed" in str(error)
+
+
+def needs_failover(call: Call, error: ServerError) -> bool:
+    """Whether the error is a fault of one cluster member, so that the next leader can serve the call."""
+    return is_deposed(error) or (call.is_clustered and error.code in ("CORRUPTION", "STALE_READ"))
+
+
+def was_not_executed(error: ServerError) -> bool:
+    return error.is_retryable or error.code == "UNAUTHENTICATED"
+
+
+def _may_resend(call: Call, options: ClientOptions, has_op_id: bool, window: float, now: float) -> bool:
+    """Whether a call that may have been executed can be sent again."""
+    if not call.is_write:
+        return options.retry_reads
+    return has_op_id and options.retry_writes and call.op_id is not None and _is_remembered(call, window, now)
 
 
 def refused(call: Call, error: NexaError) -> NexaError:
     """The error that the user gets. If an earlier attempt was lost, its outcome is unknown, whatever the last error says."""
     if isinstance(error, ServerError) and error.code == "UNKNOWN_TYPE":
         return ServerError(error.code, f"the node is too old for this call: it does not know {Request(call.type).name}", error.details)
-    if call.is_in_doubt and isinstance(error, ServerError) and error.is_retryable:
+    if call.is_in_doubt and isinstance(error, ServerError) and was_not_executed(error):
         return _still_unknown(error)
     return error
 
@@ -73,13 +108,12 @@ def _after_loss(call: Call, error: Sent, options: ClientOptions, has_op_id: bool
         raise cause
     if isinstance(cause, Interrupted):
         call.attempts -= 1
+    tries = call.attempts - call.redirects
+    most = _LOST_ATTEMPTS_MAX if call.is_write or call.is_clustered else 2
+    if tries < most and _may_resend(call, options, has_op_id, window, now):
+        return _backoff(tries, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if tries > 1 else 0.0
     if not call.is_write:
-        if options.retry_reads and call.attempts < 2:
-            return 0.0
         raise ConnectionError(str(error)) from cause
-    is_safe = has_op_id and options.retry_writes and call.op_id is not None
-    if is_safe and _is_remembered(call, window, now) and call.attempts < WRITE_ATTEMPTS_MAX:
-        return _backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if call.attempts > 1 else 0.0
     raise UnknownOutcomeError(f"a write was sent and its answer never came: {error}") from cause
 
 
@@ -100,7 +134,7 @@ def midway(error: Sent) -> NexaError:
     return cause if isinstance(cause, ProtocolError) else ConnectionError(f"the rest of a result was lost: {error}")
 
 
-def after_unsuccessful_selection(call: Call, error: ServerSelectionError) -> NexaError:
+def after_unsuccessful_selection(call: Call, error: NexaError) -> NexaError:
     """If no node is found, a write that was sent before has an unknown outcome."""
     return _still_unknown(error) if call.is_write and call.first_sent_at else error
 

@@ -11,7 +11,7 @@ import logging
 import random
 from dataclasses import dataclass
 
-from ..errors import OverloadedError, ServerSelectionError
+from ..errors import AuthenticationError, OverloadedError, ServerSelectionError
 from ..options import Address, ClientOptions, text_of
 from ..uri import parse_address
 from .link import ServerInfo
@@ -24,6 +24,9 @@ _BACKOFF_MIN, _BACKOFF_MAX = 0.02, 0.5
 _STUCK_SECONDS = 0.1
 #: After this time, the role and the round-trip time of a node are determined again.
 REFRESH_SECONDS = 10.0
+#: The polling interval while the cluster has one member: if that one fails before the client has
+#: heard of a second, no address leads to the new leader. Larger clusters use `REFRESH_SECONDS`.
+POLL_SECONDS = 0.5
 #: The interval for asking the other nodes whether one of them leads, while the leader sends nothing with requests in flight.
 SILENT_SECONDS = 0.5
 #: If another node leads, the old leader has this many seconds to answer a PING before the connection is closed.
@@ -43,6 +46,7 @@ class Server:
     is_connecting: bool = False
     #: The address leads to several nodes: a further connection went to another one. So there will be no further ones.
     is_shared: bool = False
+    is_login_refused: bool = False
     round_trip: float = 0.0
     in_flight: int = 0
     failures: int = 0
@@ -69,6 +73,9 @@ class Topology:
         self.servers: dict[Address, Server] = {address: Server(address) for address in options.hosts}
         self._rng = rng or random.Random()
         self._aliases: set[Address] = set()
+        #: The latest member list. These nodes are kept, however long they are unreachable.
+        self._members: set[Address] = set()
+        self._polled_at = -REFRESH_SECONDS
 
     # New information
 
@@ -80,6 +87,7 @@ class Topology:
         server.round_trip = round_trip if first else (1 - _EWMA_WEIGHT) * server.round_trip + _EWMA_WEIGHT * round_trip
         server.info, server.is_ready, server.is_connecting = info, True, False
         server.failures, server.looked_at, server.last_error = 0, now, ""
+        server.is_login_refused = False
         self._drop_aliases(server)
         leader = parse_address(info.leader) if info.leader else None
         if leader is not None and not server.leads:
@@ -89,11 +97,11 @@ class Topology:
         """Connecting failed. The pause grows with each failure, and is partly random to spread the load of many clients."""
         server.is_ready = server.is_connecting = False
         server.failures += 1
-        server.last_error = _reason(error)
+        server.last_error, server.is_login_refused = _reason(error), isinstance(error, AuthenticationError)
         ceiling = min(_BACKOFF_MAX, _BACKOFF_MIN * 2 ** min(server.failures, 10))
         asked = error.retry_after_seconds if isinstance(error, OverloadedError) else 0.0
         server.retry_at = now + asked + self._rng.uniform(ceiling / 2, ceiling)
-        if not server.is_seed and server.failures > 3:
+        if not server.is_seed and server.address not in self._members and server.failures > 3:
             self.servers.pop(server.address, None)
 
     def lost(self, server: Server, error: BaseException) -> None:
@@ -123,12 +131,21 @@ class Topology:
         elif not known.is_ready:
             known.retry_at = 0.0
 
-    def learned(self, status: object) -> None:
-        """Adds the members of a cluster from the STATUS response of a node."""
-        for member in list_of(map_of(map_of(status).get("replication")).get("members")):
-            address = parse_address(str(map_of(member).get("address", "")))
-            if address is not None:
+    def learned(self, server: Server, status: object, now: float) -> None:
+        """Takes the members of the cluster from a STATUS response, and notices a deposed leader."""
+        fields = map_of(status)
+        listed = list_of(map_of(fields.get("replication")).get("members"))
+        members = [address for each in listed if (address := parse_address(str(map_of(each).get("address", ""))))]
+        self._members, self._polled_at = set(members) or self._members, now
+        for address in members:
+            if address not in self.servers:
                 self.discovered(address)
+        if server.leads and str(fields.get("role_in_cluster", "leader")) not in LEADING:
+            self.refused(server, None, now)
+
+    def poll_soon(self) -> None:
+        """A response suggests that the leader is about to change."""
+        self._polled_at = -REFRESH_SECONDS
 
     def _drop_aliases(self, server: Server) -> None:
         """If two addresses lead to the same node, keeps the configured one."""
@@ -185,6 +202,17 @@ class Topology:
             return []
         return [s for s in self.servers.values() if s.is_ready and not s.is_connecting and now - s.looked_at > REFRESH_SECONDS]
 
+    def to_poll(self, now: float) -> list[Server]:
+        """The nodes to ask for the member list now: a ready one, or else all that can be tried.
+
+        A refused login is not repeated in the background, because nodes count failed logins.
+        """
+        if len(self._members) > 1 and now - self._polled_at < REFRESH_SECONDS:
+            return []
+        self._polled_at = now
+        ready = self.choose("primaryPreferred")
+        return [ready] if ready is not None else [each for each in self.to_look_at(now, False) if not each.is_login_refused]
+
     def to_ask_instead(self, silent: Server, now: float) -> list[Server]:
         """The nodes to ask for the leader, while this one sends nothing."""
         return [
@@ -196,7 +224,7 @@ class Topology:
     def is_replaced(self, server: Server) -> bool:
         """Whether another node leads with a newer epoch."""
         leader = self.choose("primary")
-        if leader is None or leader.info is None or server.info is None or not server.leads:
+        if leader is None or leader.info is None or server.info is None or server.info.role not in LEADING:
             return False
         return leader.info.epoch > server.info.epoch
 
@@ -204,6 +232,9 @@ class Topology:
         """The seconds until the next node can be tried."""
         waiting = [_STUCK_SECONDS if each.is_ready else each.retry_at - now for each in self.servers.values() if not each.is_connecting]
         return max(0.0, min(waiting, default=_BACKOFF_MAX))
+
+    def is_any_ready(self) -> bool:
+        return any(each.is_ready for each in self.servers.values())
 
     def is_preferred_missing(self, preference: str) -> bool:
         """Whether a better node may be found when more nodes are known."""

@@ -101,6 +101,7 @@ class Connection:
         #: Called when the node sends nothing while requests are in flight. Returns whether another node is now the leader.
         self.on_silence: Callable[[Connection], bool] = lambda connection: False
         self.is_usable = True
+        self._is_retiring = False
         self._channel, self._tls = channel, tls
         self._unsent = b""
         self._send_lock, self._lock = threading.Lock(), threading.Lock()
@@ -181,8 +182,9 @@ class Connection:
         self._channel.socket.close()
 
     def retire(self) -> None:
-        """Closes the connection if no requests are in flight."""
+        """Closes the connection when no requests are in flight."""
         with self._lock:
+            self._is_retiring = True
             is_busy = bool(self.link.waiters())
         if not is_busy:
             self.close()
@@ -397,6 +399,8 @@ class Connection:
         try:
             if self._channel.wait(reads, True, min(remaining, TICK_SECONDS)):
                 self._receive(0.0)
+            elif clock() - self._heard_at > PROBE_SECONDS and self.on_silence(self):
+                raise ConnectionError(f"{text_of(self.server.address)} accepts no data, and another node leads")
         finally:
             if reads:
                 self._hand_over()
@@ -461,6 +465,8 @@ class Connection:
                         waiter.fail(_lost(error))
         finally:
             self._hand_over()
+        if self._is_retiring:
+            self.retire()
 
     def _hand_over(self) -> None:
         """Ends reading in this thread. The thread that has waited longest continues."""
@@ -518,7 +524,6 @@ class Connection:
         silence = now - self._heard_at
         if silence < PROBE_SECONDS or not self.link.pending or not self.is_usable:
             return
-        is_replaced = self.on_silence(self)
         if self._probed_at == 0.0:
             self._probed_at = now
             with self._lock:
@@ -530,6 +535,9 @@ class Connection:
                     pass
                 finally:
                     self._send_lock.release()
-        elif now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
+            return
+        # Only after an unanswered PING: an idle change stream is silent, too.
+        is_replaced = self.on_silence(self)
+        if now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
             why = ", and another node leads" if is_replaced else ""
             raise ConnectionError(f"{text_of(self.server.address)} has been silent for {silence:.0f} s{why}")

@@ -1,13 +1,15 @@
 """The connections of a `NexaClient`, and the state of their nodes. Can be used by several threads.
 
 One lock protects the pool and the topology. It is never held while sending or waiting for a node. With a single node, the
-calling thread opens the connection. With several nodes, each is tried in a separate thread, which ends afterwards.
+calling thread opens the connection. With several nodes, each is tried in a separate thread, which ends afterwards. A client of a
+cluster also has one daemon thread that polls the member list.
 """
 
 from __future__ import annotations
 
 import logging
 import threading
+import time
 import weakref
 from collections.abc import Callable
 
@@ -17,7 +19,7 @@ from .._core.engine import Engine, clock
 from .._core.frames import Request
 from .._core.link import ServerInfo
 from .._core.retry import Interrupted, after_unsuccessful_selection, closed
-from .._core.topology import GROW_AT, PREFERENCE_SECONDS, Server
+from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..events import ConnectionEvent
 from ..options import text_of
@@ -39,6 +41,7 @@ class Pool:
         self._lock = threading.RLock()
         self._changed = threading.Condition(self._lock)
         self._refusal: tuple[float, AuthenticationError] | None = None
+        self._is_polling = False
         #: The only connection to the leader, as long as nothing changes.
         self.current: Connection | None = None
 
@@ -94,8 +97,8 @@ class Pool:
             if connection is not None and not waits_for_better:
                 return connection
             to_look_at = self.topology.to_look_at(now, connection is None)
-            if self._refusal is not None and self._refusal[0] >= started:
-                raise self._refusal[1]
+            if self._refusal is not None and self._refusal[0] >= started and not self.topology.is_any_ready():
+                raise after_unsuccessful_selection(call, self._refusal[1])
             if now >= limit:
                 raise after_unsuccessful_selection(call, self.topology.explain(call.preference, now - started))
             if len(self.topology.servers) == 1 and to_look_at:
@@ -139,20 +142,58 @@ class Pool:
             connection.retire()
         if not is_alias and info.role != "single":
             self._spawn(self._members, server)
+            with self._lock:
+                if not self._is_polling:
+                    threading.Thread(target=Pool._poll, args=(weakref.ref(self),), name="nexadb-poll", daemon=True).start()
+                    self._is_polling = True
+
+    @staticmethod
+    def _poll(reference: weakref.ref[Pool]) -> None:
+        """Keeps the member list up to date, also while the client is idle. Ends with the pool."""
+        while True:
+            time.sleep(POLL_SECONDS)
+            pool = reference()
+            if pool is None or pool.is_closed:
+                return
+            with pool._lock:
+                due = pool.topology.to_poll(clock())
+                lost = [each for each in due if not each.is_ready]
+                for server in lost:
+                    server.is_connecting = True
+                    pool._spawn(pool._look, server)
+            if due and not lost:
+                pool._members(due[0])
+            # A client that was dropped without `close` can be collected while this thread sleeps.
+            del pool
+
+    def log_in_again(self, connection: Connection, error: AuthenticationError) -> None:
+        """Replaces the connections to a node that now requires a login. Their requests finish first."""
+        with self._lock:
+            if not self.engine.options.has_credentials or connection not in self._connections.get(connection.server, []):
+                return
+            stale = self._connections.pop(connection.server)
+            self.topology.lost(connection.server, error)
+            self._notify()
+        for each in stale:
+            each.retire()
 
     def _members(self, server: Server) -> None:
         """Asks for the other members of the cluster, for reads, and because one of them will lead if this node fails."""
         call = Call(Request.STATUS, None, None)
         now = clock()
         call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
+        with self._lock:
+            connection = next(iter(self._connections.get(server, [])), None)
+        if connection is None:
+            return
         try:
-            with self._lock:
-                connection = self._connections[server][0]
             status = self.engine.result(connection.exchange(call, now))
             with self._lock:
-                self.topology.learned(status)
+                self.topology.learned(server, status, clock())
                 self._notify()
-        except (NexaError, LookupError) as error:
+        except AuthenticationError as error:
+            self.log_in_again(connection, error)
+        except NexaError as error:
             log.debug("%s does not tell its members: %s", text_of(server.address), error)
 
     def _grow(self, server: Server) -> None:
@@ -188,7 +229,7 @@ class Pool:
                     server.is_shared = True
                     info = known
             if is_kept:
-                connection.on_lost, connection.on_silence = self._lost, self._silent
+                connection.on_lost = self._lost
                 usable.append(connection)
             for each in usable:
                 each.link.told(info)
@@ -212,6 +253,7 @@ class Pool:
         if is_closed:
             connection.close()
             raise ClosedError("this client was closed")
+        connection.on_silence = self._silent
         log.info("connected to %s", text_of(server.address))
         self.engine.tell(ConnectionEvent(server.address, True, None))
         return connection

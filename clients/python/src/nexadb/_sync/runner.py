@@ -16,7 +16,7 @@ from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.topology import Server
-from ..errors import ClosedError, NexaError
+from ..errors import AuthenticationError, ClosedError, NexaError
 from ..types import Document
 from .alone import read_alone
 from .connection import Connection, Expired, Sink
@@ -200,6 +200,8 @@ class Runner:
         """The seconds until the next attempt. Raises the error if there is none."""
         if self._is_closed and isinstance(error, (Sent, NotSent)):
             raise closed(call) from error
+        if isinstance(error, AuthenticationError):
+            self.pool.log_in_again(connection, error)
         return self.pool.changed(lambda: self.engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
 
     def _connection(self, call: Call, started: float) -> Connection:
@@ -248,6 +250,10 @@ class Runner:
         started = clock()
         call.deadline = self.engine.deadline(None, started)
         chosen = self.pool.select(call, started)
+        if not chosen.link.is_alone:
+            # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
+            self.run(self.engine.call(Request.PING, None, preference=call.preference))
+            chosen = self.pool.select(call, started)
         connection = self.pool.open(chosen.server)
         try:
             sink = connection.open_stream(call, clock(), StreamState())
