@@ -485,7 +485,7 @@ class NexaClient extends EventEmitter {
       fill(writer, operation);
       const { durability = this.options.durability, w = this.options.w, wtimeoutMS = this.options.wtimeoutMS } = options;
       writer.value('durability', durability);
-      if (w !== 1) writer.value('w', w);
+      writer.value('w', w ?? undefined);
       if (wtimeoutMS > 0) writer.value('wtimeout_ms', wtimeoutMS);
       this.#finish(operation, options);
     } catch (error) {

@@ -16,7 +16,7 @@ const { Topology } = require('./topology/topology');
 const { Deadlines } = require('./deadlines');
 const { Aborts } = require('./aborts');
 const { copyBytes } = require('./request');
-const { afterLoss, afterRefusal } = require('./retry');
+const { afterLoss, afterRefusal, isDeposed } = require('./retry');
 const { Type, Flag } = require('./wire/protocol');
 const { commandChannel } = require('./diagnostics');
 const errors = require('./errors');
@@ -34,6 +34,11 @@ class Dispatcher {
     this.clientID = randomBytes(16);
     this.counter = 0;
     this.session = { epoch: 0, lsn: 0, host: null };
+    /**
+     * The session without the positions of reads from the leader. Such a read may see a write that is not committed yet; if a
+     * failover rolls that back, reads continue from here.
+     */
+    this.required = this.session;
     this.deadlines = new Deadlines((operation) => this.expired(operation));
     this.aborts = new Aborts((operation) => this.giveUp(operation, cancelled(operation, operation.signal.reason)));
     this.waiting = new Set();
@@ -110,6 +115,7 @@ class Dispatcher {
     }
     operation.host = host;
     operation.connection = connection;
+    operation.isClustered ||= host.role !== 'single';
     const wantsToken = connection.hasToken && this.settings.readYourWrites && (operation.isWrite || host.role !== 'single');
     try {
       operation.id = connection.send(operation, operation.type, wantsToken ? Flag.TOKEN : 0, writePayload);
@@ -156,6 +162,7 @@ class Dispatcher {
       this.writeOperationID(encoder, operation.counter);
     }
     if (follows) {
+      operation.followsRead = session !== this.required;
       encoder.writeString('after');
       encoder.writeArrayHeader(2);
       encoder.writeNumber(session.epoch);
@@ -241,7 +248,7 @@ class Dispatcher {
   // Responses
 
   answered(operation, connection, type, value, flags, epoch, lsn) {
-    if (lsn !== 0) this.advance(epoch, lsn, operation.host);
+    if (lsn !== 0) this.advance(epoch, lsn, operation.host, operation.isWrite || operation.readPreference !== 'primary');
     if ((flags & Flag.SLOW_DOWN) !== 0) operation.host.slowUntil = performance.now() + SLOW_FOR_MS;
     switch (type) {
       case Type.SUCCESS:
@@ -307,15 +314,16 @@ class Dispatcher {
   }
 
   /** Remembers the latest position, which all following reads have to include. */
-  advance(epoch, lsn, host) {
-    const { session } = this;
-    if (epoch > session.epoch || (epoch === session.epoch && lsn > session.lsn)) this.session = { epoch, lsn, host };
+  advance(epoch, lsn, host, isRequired = true) {
+    const isLatest = isAfter(epoch, lsn, this.session);
+    if (isLatest) this.session = { epoch, lsn, host };
+    if (isRequired && isAfter(epoch, lsn, this.required)) this.required = isLatest ? this.session : { epoch, lsn, host };
   }
 
   refused(operation, connection, error) {
     // The node has not executed this request. Only an earlier attempt without a response may have been executed.
     operation.wasSent = operation.lossCount > 0;
-    if (error.code === 'NOT_LEADER') {
+    if (error.code === 'NOT_LEADER' || isDeposed(error)) {
       operation.host.deposed(typeof error.details.leader === 'string' ? error.details.leader : null);
       this.topology.ask();
     } else if (error.code === 'UNAUTHENTICATED') {
@@ -323,13 +331,16 @@ class Dispatcher {
       operation.host.retire(connection, error);
     } else if (error.code === 'TOKEN_LOST') {
       // The error is thrown once. Later reads must not require the lost position.
-      this.session = { epoch: 0, lsn: 0, host: null };
+      if (!operation.followsRead) this.required = { epoch: 0, lsn: 0, host: null };
+      this.session = this.required;
+    } else if (operation.isClustered && (error.code === 'STALE_READ' || error.code === 'CORRUPTION')) {
+      this.topology.ask();
     } else if (error.code === 'UNKNOWN_TYPE') {
       error.message = `The node is too old for ${operation.name}: ${error.message}`;
     }
     if (!this.startsOver(operation)) return this.fail(operation, error);
     if (this.waitsForStream(operation, connection, error)) return;
-    this.decide(operation, afterRefusal(operation, error), error);
+    this.decide(operation, afterRefusal(operation, error, this.settings), error);
   }
 
   /**
@@ -463,6 +474,10 @@ class Dispatcher {
     this.deadlines.forEach((operation) => this.giveUp(operation, closedWhile(operation)));
     this.topology.stop();
   }
+}
+
+function isAfter(epoch, lsn, position) {
+  return epoch > position.epoch || (epoch === position.epoch && lsn > position.lsn);
 }
 
 function timeLeft(operation) {

@@ -75,6 +75,12 @@ class Operation {
     this.hasWaited = false;
     this.lossCount = 0;
     this.refusalCount = 0;
+    /** The refusals that sent it to another node or connection. They do not count against other limits. */
+    this.redirectCount = 0;
+    /** Whether an attempt failed on a member of a cluster, so that another member may serve the next one. */
+    this.isClustered = false;
+    /** Whether the last attempt required a position that only a read from the leader had returned. */
+    this.followsRead = false;
     this.pause = null;
     /** Whether a stream has begun. It counts for its connection until the operation settles or starts over. */
     this.hasBegun = false;

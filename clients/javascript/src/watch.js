@@ -20,6 +20,10 @@ const BUFFER_HIGH = 1000;
 const BUFFER_LOW = 200;
 const HEARTBEAT_MS = 5_000;
 const SILENCE_MS = 4 * HEARTBEAT_MS;
+const WATCH_MS = 500;
+/** In a cluster, a node that was silent for this time gets a PING. It is left if it stays silent and another node can serve. */
+const PROBE_MS = 2_000;
+const UNANSWERED_MS = 900;
 
 const known = new Set([
   'operations',
@@ -63,6 +67,7 @@ class ChangeStream {
   #answerTimer = null;
   #attempt = 0;
   #lostAt = 0;
+  #probedAt = 0;
   #ready;
   #settleReady;
   #onAbort;
@@ -219,14 +224,27 @@ class ChangeStream {
     if (this.#sentToken === undefined && value.resume_token instanceof Uint8Array) {
       this.#token = this.#sentToken = value.resume_token;
     }
-    this.#watchdog = setInterval(() => {
-      const isSilent = performance.now() - connection.lastHeard > SILENCE_MS;
-      if (isSilent && !this.#isPaused) {
-        connection.close(new errors.ConnectionError(`${connection.address} said nothing for ${SILENCE_MS} ms`));
-      }
-    }, HEARTBEAT_MS);
+    this.#watchdog = setInterval(() => this.#checkSilence(connection), WATCH_MS);
     this.#watchdog.unref();
     this.#settleReady.resolve();
+  }
+
+  #checkSilence(connection) {
+    const now = performance.now();
+    const silenceMS = Math.round(now - connection.lastHeard);
+    if (this.#isPaused || silenceMS < PROBE_MS) return;
+    const leave = () => connection.close(new errors.ConnectionError(`${connection.address} said nothing for ${silenceMS} ms`));
+    if (silenceMS > SILENCE_MS) return leave();
+    const { topology } = this.#dispatcher();
+    if (topology.hosts.size < 2) return;
+    if (this.#probedAt < connection.lastHeard) {
+      this.#probedAt = now;
+      connection.send({ answer() {}, lost() {} }, Type.PING, 0, (encoder) => encoder.writeMapHeader(0));
+      return;
+    }
+    topology.seek();
+    const other = topology.choose({ isWrite: false, needsPrimary: false, readPreference: this.#options.readPreference });
+    if (other !== null && other.target !== connection.target && now - this.#probedAt >= UNANSWERED_MS) leave();
   }
 
   #event({ resume_token: resumeToken, subscription, epoch, lsn, ...event }) {

@@ -179,7 +179,7 @@ export interface ClientOptions {
   localThresholdMS?: number;
   /** The time limit of an operation, from the call to the result (30,000; 0: none). */
   timeoutMS?: number;
-  /** How long an operation waits for a suitable node (5,000). */
+  /** How long an operation waits for a suitable node (10,000). */
   serverSelectionTimeoutMS?: number;
   connectTimeoutMS?: number;
   /** Connections per node (1); each can have any number of operations in flight. */
@@ -193,6 +193,7 @@ export interface ClientOptions {
   retryReads?: boolean;
   retryWrites?: boolean;
   durability?: Durability;
+  /** Without it, the node's `default-write-concern` applies: majority wherever failover is automatic. */
   w?: number | 'majority';
   wtimeoutMS?: number;
   readConcern?: ReadConcern;

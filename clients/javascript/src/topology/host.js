@@ -31,6 +31,7 @@ class Host {
     this.epoch = 0;
     this.leader = null;
     this.members = [];
+    this.memberCount = 0;
     this.nodeID = null;
     this.roundTripMS = 0;
     this.lastError = null;
@@ -157,6 +158,7 @@ class Host {
     this.leader = typeof info.leader === 'string' && info.leader !== '' ? info.leader : null;
     this.nodeID = info.node_id ?? null;
     this.members = membersOf(info);
+    this.memberCount = this.members.length;
     this.owner.onChange(this);
   }
 
@@ -220,6 +222,7 @@ class Host {
               this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt);
               if (type === Type.SUCCESS) this.learn({ ...status, ...positionOf(status) });
               else this.lastError = errorFromAnswer(status);
+              if (type === Type.ERROR && this.lastError.code === 'UNAUTHENTICATED') this.retire(connection, this.lastError);
             }),
           lost: () => done(),
         },

@@ -68,6 +68,8 @@ class Topology {
 
   /** Checks for leaders that have requests in flight but send nothing. */
   watch() {
+    // If the only member of a cluster fails before the client has heard of a second, no address leads to the new leader.
+    if (this.settings.discover && this.primary?.role === 'leader' && this.primary.memberCount < 2) this.primary.ask(SILENCE_MS);
     if (this.hosts.size < 2) return;
     for (const host of [...this.hosts.values()]) {
       const looks = host.countSilence();

@@ -99,4 +99,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster };
+module.exports = { Cluster, freePorts };
