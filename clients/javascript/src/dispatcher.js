@@ -35,7 +35,7 @@ class Dispatcher {
     this.counter = 0;
     this.session = { epoch: 0, lsn: 0, host: null };
     /**
-     * The session without the positions of reads from the leader. Such a read may see a write that is not committed yet; if a
+     * The latest position of a write. A read may see a record that is not committed yet; if a
      * failover rolls that back, reads continue from here.
      */
     this.required = this.session;
@@ -248,7 +248,7 @@ class Dispatcher {
   // Responses
 
   answered(operation, connection, type, value, flags, epoch, lsn) {
-    if (lsn !== 0) this.advance(epoch, lsn, operation.host, operation.isWrite || operation.readPreference !== 'primary');
+    if (lsn !== 0) this.advance(epoch, lsn, operation.host, operation.isWrite);
     if ((flags & Flag.SLOW_DOWN) !== 0) operation.host.slowUntil = performance.now() + SLOW_FOR_MS;
     switch (type) {
       case Type.SUCCESS:

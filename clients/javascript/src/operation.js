@@ -79,7 +79,7 @@ class Operation {
     this.redirectCount = 0;
     /** Whether an attempt failed on a member of a cluster, so that another member may serve the next one. */
     this.isClustered = false;
-    /** Whether the last attempt required a position that only a read from the leader had returned. */
+    /** Whether the last attempt required a position that only a read had returned. */
     this.followsRead = false;
     this.pause = null;
     /** Whether a stream has begun. It counts for its connection until the operation settles or starts over. */

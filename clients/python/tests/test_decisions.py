@@ -285,6 +285,22 @@ def test_a_read_that_fails_on_a_cluster_member_is_retried_a_few_times(code, role
         engine.failed(made, server, error, True, 100.0)
 
 
+def test_a_lost_position_is_an_error_only_if_it_is_that_of_a_write():
+    engine, link = Engine(ClientOptions()), Link(ClientOptions())
+    link.told(info("follower"))
+    engine.answered(engine.call(Request.CREATE, "c"), (0, 0, b"", (1, 5)))
+    read = engine.call(Request.READ, "c", (encode("k"),), preference="nearest")
+    engine.answered(read, (0, 0, b"", (1, 9)))
+    read.deadline, error = 1000.0, ServerError("TOKEN_LOST", "rolled back")
+    engine.submit(link, read, None, 100.0)
+    assert engine.failed(read, None, error, True, 100.0) == 0.0
+    assert engine.position == (1, 5)
+    engine.submit(link, read, None, 100.0)
+    with pytest.raises(ServerError, match="rolled back"):
+        engine.failed(read, None, error, True, 100.0)
+    assert engine.position is None
+
+
 def test_what_never_left_is_sent_again():
     assert decide(call(True), NotSent("gone")) == 0.0
 

@@ -167,7 +167,7 @@ class NotLeaderError(ServerError):
 
 
 class StaleReadError(ServerError):
-    """No node has reached the position that the read requires. `TOKEN_LOST`: a write that was read before is lost."""
+    """No node has reached the position that the read requires. `TOKEN_LOST`: a failover rolled back a write of this client."""
 
 
 class OverloadedError(ServerError):

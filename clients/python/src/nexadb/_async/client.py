@@ -78,7 +78,7 @@ class AsyncNexaClient(AsyncAdministration):
 
     @position.setter
     def position(self, value: Position | None) -> None:
-        self._engine.position = value
+        self._engine.position = self._engine.required = value
 
     # Documents
 

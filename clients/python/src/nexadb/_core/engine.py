@@ -78,6 +78,9 @@ class Engine:
         self.listeners: list[Listener] = [OpenTelemetryListener()] if options.telemetry else []
         #: The latest position in any response. Reads have to include it.
         self.position: Position | None = None
+        #: The latest position of a write. A read may see a record that is not committed yet; if a
+        #: failover rolls that back, reads continue from here.
+        self.required: Position | None = None
         self._begin_anew()
         _engines.add(self)
         self._write_options = self._concern()
@@ -196,8 +199,10 @@ class Engine:
             if remaining < 1:
                 remaining = 1
         after = self.position
-        if after is not None and (link.is_alone or call.type not in READS):
-            after = None
+        if after is not None:
+            if link.is_alone or call.type not in READS:
+                after = None
+            call.follows_read = after != self.required
         return link.submit(call, waiter, remaining, call.op_id, after)
 
     # Answers
@@ -209,6 +214,8 @@ class Engine:
             with self.lock:
                 if self.position is None or position > self.position:
                     self.position = position
+                if call.is_write and (self.required is None or position > self.required):
+                    self.required = position
         if call.is_write and (is_slowed or self.pace.pause):
             self.pace.observe(is_slowed, clock())
 
@@ -233,9 +240,6 @@ class Engine:
             return ProtocolError(f"the node answered with type 0x{kind:02x}, which fits no request of this kind")
         if isinstance(error, ServerError) and error.code == "TIMEOUT":
             return TimeoutError(f"the node gave up: {error}")
-        if isinstance(error, ServerError) and error.code == "TOKEN_LOST":
-            # The error is raised once. Later reads must not require the lost position.
-            self.position = None
         return error
 
     def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
@@ -243,6 +247,9 @@ class Engine:
         window = server.info.op_id_window_seconds if server is not None and server.info is not None else 0.0
         if server is not None and server.info is not None and server.info.role != "single":
             call.is_clustered = True
+        if error.code == "TOKEN_LOST":
+            # The error is raised once at most. Later reads must not require the lost position.
+            self.position = self.required = self.required if call.follows_read else None
         needs_failover = isinstance(error, ServerError) and retry.needs_failover(call, error)
         if call.is_write and (needs_failover or isinstance(error, retry.Sent)):
             call.is_in_doubt = True

@@ -64,7 +64,7 @@ def after_failure(
     if isinstance(error, OverloadedError) and tries <= _OVERLOAD_RETRIES_MAX:
         base = error.retry_after_seconds or _OVERLOAD_BASE
         return _backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
-    if error.code == "STALE_READ" and tries <= 1:
+    if (error.code == "STALE_READ" and tries <= 1) or (error.code == "TOKEN_LOST" and call.follows_read and tries < _LOST_ATTEMPTS_MAX):
         return 0.0
     if needs_failover(call, error) and tries <= _FAILOVER_RETRIES_MAX[error.code] and _may_resend(call, options, has_op_id, window, now):
         # After a change of leadership, server selection does the waiting.

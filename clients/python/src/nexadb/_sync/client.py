@@ -79,7 +79,7 @@ class NexaClient(Administration):
 
     @position.setter
     def position(self, value: Position | None) -> None:
-        self._engine.position = value
+        self._engine.position = self._engine.required = value
 
     # Documents
 
