@@ -18,6 +18,7 @@ public struct ClientConfiguration: Sendable {
     /// A node may be chosen if its latency is at most this much above that of the fastest node.
     public var localThreshold: Duration = .milliseconds(15)
     public var readConcern: ReadConcern?
+    /// Nil: the node's `default-write-concern`, which is majority wherever failover is automatic.
     public var writeConcern: WriteConcern?
     /// How long a write may wait for its write concern; nil: as long as the operation may take.
     public var writeConcernTimeout: Duration?
@@ -26,8 +27,9 @@ public struct ClientConfiguration: Sendable {
 
     /// The time limit of one operation, from the call to the answer: finding a node, waiting, sending, retries. Nil: none.
     public var timeout: Duration? = .seconds(30)
-    /// How long an operation waits until a suitable node is available.
-    public var serverSelectionTimeout: Duration = .seconds(5)
+    /// How long an operation waits until a suitable node is available. The default outlasts three
+    /// rounds of an election.
+    public var serverSelectionTimeout: Duration = .seconds(10)
     /// The time limit of one attempt to connect, including the exchange of CONNECT.
     public var connectTimeout: Duration = .seconds(10)
     /// Connections per node. One carries hundreds of thousands of operations per second. With more, a lost packet delays only
@@ -51,6 +53,8 @@ public struct ClientConfiguration: Sendable {
     public var tls: TLSSettings?
     /// Adds TLS to a connection; `NexaClientTLS` provides one. Required if `tls` is set.
     public var transport: (any ClientTransport)?
+
+    package var hasCredentials: Bool { username != nil || apiKey != nil }
 
     public init(hosts: [HostAddress]) {
         precondition(!hosts.isEmpty, "a client needs a host")

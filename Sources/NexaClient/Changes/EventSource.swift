@@ -87,6 +87,11 @@ final class EventSource: @unchecked Sendable {
                 if refusal.code == "OVERLOADED", let connection { client.topology.widen(connection.host) }
                 try await rest()
                 return nil
+            case "UNAUTHENTICATED" where client.configuration.hasCredentials:
+                // If the credentials are wrong, the next subscription finds no connection and throws.
+                if let connection { client.topology.logInAgain(connection) }
+                try await rest()
+                return nil
             default: throw refusal
             }
         default: throw NexaError(.protocolViolation, "\(reply.type.name) is no event")

@@ -24,6 +24,8 @@ package final class Connection: Sendable {
     let unsentByteCount = Atomic<Int>(0)
     /// Change streams on this connection: the node limits their number.
     let subscriptionCount = Atomic<Int>(0)
+    /// Gets no new requests, and closes within a second of its last response.
+    let isRetired = Atomic<Bool>(false)
     /// How long writes are delayed because the node asked for slower writes.
     let slowDown = SlowDown()
 

@@ -325,6 +325,9 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func watchForSilence() {
         context?.eventLoop.scheduleTask(in: Self.watchInterval) { [weak self] in
             guard let self, case .ready(let connection) = phase, let context else { return }
+            if connection.isRetired.load(ordering: .relaxed), table.count == 0 {
+                return fail(NexaError(.connection, "The connection to \(host) was replaced"))
+            }
             let now = NIODeadline.now()
             if connection.hello.hasRequestIDs, table.count > 0, now - lastHeard >= Self.silenceMax {
                 if probed == nil { probe(connection, context) }

@@ -61,6 +61,7 @@ final class ChunkSource: @unchecked Sendable {
     private var retries: RetryState
     private var need: Need
     private var hasDelivered = false
+    private var followsRead = false
 
     init(client: NexaClient, request: Request, batchSize: Int?, isList: Bool) {
         self.client = client
@@ -118,7 +119,13 @@ final class ChunkSource: @unchecked Sendable {
                 case .error:
                     phase = .ended
                     let refusal = reply.refusal
-                    if refusal.code == "TOKEN_LOST" { client.position.forget() }
+                    if refusal.code == "TOKEN_LOST" {
+                        client.position.forget(wasFromRead: followsRead)
+                        if followsRead, !hasDelivered {
+                            phase = .idle
+                            continue
+                        }
+                    }
                     try await again(.refused(refusal, hadOperationID: false), on: connection)
                 default:
                     giveUp()
@@ -132,11 +139,16 @@ final class ChunkSource: @unchecked Sendable {
     /// error.
     private func again(_ failure: RetryState.Failure, on connection: Connection) async throws(NexaError) {
         if hasDelivered { throw failure.error }
-        switch retries.decide(failure, random: .random(in: 0..<1)) {
+        switch retries.decide(failure, random: .random(in: 0..<1), isClustered: connection.hello.isInCluster) {
         case .fail(let error): throw error
         case .retry(let delay):
             do { try await Task.sleep(for: delay) } catch { throw .cancelled }
         case .askPrimary: need = .read(.primary)
+        case .logInAgain: client.topology.logInAgain(connection)
+        case .awaitFailover(let delay):
+            need = .read(.primary)
+            client.topology.refreshRoles()
+            do { try await Task.sleep(for: delay) } catch { throw .cancelled }
         case .findLeader(let leader, _): client.topology.isNotLeader(connection.host, leader: leader)
         }
         phase = .idle
@@ -164,7 +176,8 @@ final class ChunkSource: @unchecked Sendable {
         let deadline = min(deadline, configuration.timeout.map { began &+ UInt64($0.nanoseconds) } ?? .max)
         let connection = try await client.topology.acquire(need, deadline: deadline)
         var attempt = Attempt()
-        if configuration.readsOwnWrites { attempt.after = client.position.needed(on: connection) }
+        if configuration.readsOwnWrites { client.position.require(in: &attempt, on: connection) }
+        followsRead = attempt.followsRead
         let stream = AnswerStream()
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, attempt, client.readFields, ticket: ticket, deadline: .max) {

@@ -62,7 +62,7 @@ extension NexaClient {
             }
             attempt.wantsToken = configuration.readsOwnWrites
         } else if configuration.readsOwnWrites {
-            attempt.after = position.needed(on: connection)
+            position.require(in: &attempt, on: connection)
             // Not `!=`, which is a generic call for an enum of another module.
             attempt.wantsToken = if case .primary = configuration.readPreference { false } else { true }
         }
@@ -71,7 +71,7 @@ extension NexaClient {
 
     /// Evaluates the position and the flag SLOW_DOWN of an answer.
     private func heard(_ reply: Reply, of connection: Connection, isWrite: Bool) {
-        if let token = reply.token { position.advance(to: token, by: connection.host) }
+        if let token = reply.token { position.advance(to: token, by: connection.host, isWrite: isWrite) }
         if isWrite { connection.slowDown.heard(reply.isSlowDown) }
     }
 
@@ -125,7 +125,10 @@ extension NexaClient {
                 heard(reply, of: connection, isWrite: request.isWrite)
                 guard reply.type == .error else { return reply }
                 let refusal = reply.refusal.naming(request.type)
-                if refusal.code == "TOKEN_LOST" { position.forget() }
+                if refusal.code == "TOKEN_LOST" {
+                    position.forget(wasFromRead: attempt.followsRead)
+                    if attempt.followsRead { continue }
+                }
                 failure = .refused(refusal, hadOperationID: isRemembered)
             case .notSent(let error): failure = .notSent(error)
             case .unanswered(let error): failure = .unanswered(error, hadOperationID: isRemembered)
@@ -136,12 +139,17 @@ extension NexaClient {
                 throw request.isWrite && (sent || retries?.isInDoubt == true) ? .cancelledWrite : .cancelled
             }
             var state = retries ?? RetryState(isWrite: request.isWrite, configuration)
-            let decision = state.decide(failure, random: .random(in: 0..<1))
+            let decision = state.decide(failure, random: .random(in: 0..<1), isClustered: connection.hello.isInCluster)
             retries = state
             switch decision {
             case .fail(let error): throw error
             case .retry(let delay): try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             case .askPrimary: need = .read(.primary)
+            case .logInAgain: topology.logInAgain(connection)
+            case .awaitFailover(let delay):
+                if !request.isWrite { need = .read(.primary) }
+                topology.refreshRoles()
+                try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             case .findLeader(let leader, let delay):
                 topology.isNotLeader(connection.host, leader: leader)
                 try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)

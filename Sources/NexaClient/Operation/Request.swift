@@ -54,6 +54,8 @@ package struct Attempt: Sendable {
     package var timeoutMilliseconds: Int = 0
     /// The position that the node has to have reached before it answers a read.
     package var after: PositionToken?
+    /// Whether only a read had returned `after`.
+    package var followsRead = false
     package var operationID: OperationID?
     /// Whether the answer should contain the node's position.
     package var wantsToken = false

@@ -13,6 +13,10 @@ package struct BackOff: Sendable {
     package static let connecting = BackOff(base: .milliseconds(20), limit: .milliseconds(800))
     /// Between attempts of an operation that a node refused because it was overloaded.
     package static let overloaded = BackOff(base: .milliseconds(10), limit: .seconds(1))
+    /// Between attempts of an operation that reached a node that is not the leader.
+    package static let leaderless = BackOff(base: .milliseconds(10), limit: .milliseconds(250))
+    /// Between attempts of an operation that the leader cannot serve, while it hands over its leadership.
+    package static let failover = BackOff(base: .milliseconds(250), limit: .milliseconds(1500))
 
     /// The delay after `failures` failures, counted from 1; `random` is in 0..<1.
     package func delay(failures: Int, random: Double) -> Duration {

@@ -7,14 +7,18 @@ package final class SessionPosition: Sendable {
     private struct State {
         var token: PositionToken?
         var host: HostAddress?
+        /// The newest position of a write. A read may see a record that is not committed yet; if a
+        /// failover rolls that back, reads continue from here.
+        var written: PositionToken?
     }
     private let state = NIOLockedValueBox(State())
 
     package init() {}
 
     /// Records the position in an answer of `host`.
-    package func advance(to token: PositionToken, by host: HostAddress) {
+    package func advance(to token: PositionToken, by host: HostAddress, isWrite: Bool = true) {
         state.withLockedValue { state in
+            if isWrite, state.written.map({ ($0.epoch, $0.lsn) < (token.epoch, token.lsn) }) ?? true { state.written = token }
             if let known = state.token, (known.epoch, known.lsn) >= (token.epoch, token.lsn) { return }
             state.token = token
             state.host = host
@@ -28,10 +32,15 @@ package final class SessionPosition: Sendable {
     }
 
     /// The role is the one from the answer to CONNECT: a node that rolls back records ends its connections.
-    func needed(on connection: Connection) -> PositionToken? {
-        needed(on: connection.host, leads: connection.hello.role == .primary)
+    func require(in attempt: inout Attempt, on connection: Connection) {
+        guard let token = needed(on: connection.host, leads: connection.hello.role == .primary) else { return }
+        attempt.after = token
+        attempt.followsRead = state.withLockedValue { $0.written != token }
     }
 
-    /// Forgets the position, because the write at it was lost in a failover.
-    package func forget() { state.withLockedValue { $0 = State() } }
+    /// Forgets a position that a failover rolled back. If only a read had returned it, the position of
+    /// the last write remains.
+    package func forget(wasFromRead: Bool) {
+        state.withLockedValue { $0 = wasFromRead ? State(token: $0.written, written: $0.written) : State() }
+    }
 }

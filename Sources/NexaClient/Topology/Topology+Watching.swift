@@ -9,19 +9,25 @@ extension Topology {
     /// for this time.
     private static let unansweredMax = TimeAmount.milliseconds(900)
 
-    func scheduleHeartbeat() {
-        group.any().scheduleTask(in: .nanoseconds(configuration.heartbeat.nanoseconds)) { [weak self] in
+    /// The polling interval while the cluster has one member: if that one fails before the client has
+    /// heard of a second, no address leads to the new leader.
+    private static let pollInterval = TimeAmount.milliseconds(500)
+
+    func scheduleHeartbeat(after previous: NIODeadline = .now()) {
+        let due = previous + .nanoseconds(configuration.heartbeat.nanoseconds)
+        group.any().scheduleTask(deadline: min(due, .now() + Self.pollInterval)) { [weak self] in
             guard let self, !state.withLockedValue(\.isClosed) else { return }
-            Task { [weak self] in await self?.check() }
-            scheduleHeartbeat()
+            let isDue = NIODeadline.now() >= due || state.withLockedValue { $0.members.map { $0.count < 2 } ?? false }
+            if isDue { Task { [weak self] in await self?.check() } }
+            scheduleHeartbeat(after: isDue ? .now() : previous)
         }
     }
 
-    /// Asks every node for its role, unless that was done less than 150 ms ago.
+    /// Asks every node for its role, unless that was done less than 75 ms ago.
     func refreshRoles() {
         let now = NIODeadline.now().uptimeNanoseconds
         let isDue = state.withLockedValue { state -> Bool in
-            guard now >= state.lastRefresh &+ 150_000_000, state.nodes.contains(where: { !$0.connections.isEmpty }) else {
+            guard now >= state.lastRefresh &+ 75_000_000, state.nodes.contains(where: { !$0.connections.isEmpty }) else {
                 return false
             }
             state.lastRefresh = now
@@ -50,14 +56,17 @@ extension Topology {
         }
         guard connection.hello.isInCluster else { return }
         let answer = await connection.send(Request(.status), Attempt(), StandingFields(), deadline: limit.uptimeNanoseconds)
-        guard case .reply(let reply) = answer, reply.type == .success, let status = try? reply.document() else { return }
+        guard case .reply(let reply) = answer else { return }
+        if reply.isError, reply.refusal.kind == .authentication { return logInAgain(connection) }
+        guard reply.type == .success, let status = try? reply.document() else { return }
         let replication = status["replication"]?.documentValue
         setRole(
             ServerHello.role(status["role_in_cluster"]?.stringValue), epoch: replication?["epoch"]?.intValue, of: connection.host)
         if let leader = ServerHello.address(replication?["leader"]?.stringValue) { learn(leader) }
-        for member in replication?["members"]?.arrayValue ?? [] {
-            if let address = ServerHello.address(member.documentValue?["address"]?.stringValue) { learn(address) }
-        }
+        let listed = replication?["members"]?.arrayValue ?? []
+        let members = listed.compactMap { ServerHello.address($0.documentValue?["address"]?.stringValue) }
+        state.withLockedValue { if !members.isEmpty || $0.members == nil { $0.members = members } }
+        for member in members { learn(member) }
     }
 
     /// Called while a node owes answers and has not answered a PING for `time`. A leader that hangs keeps its connections open,

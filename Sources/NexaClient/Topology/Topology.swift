@@ -34,6 +34,8 @@ package final class Topology: Sendable {
         var nextSleeper: UInt64 = 0
         var rotation: UInt64 = 0
         var lastRefresh: UInt64 = 0
+        /// The latest member list; nil outside a cluster. These nodes are kept, however long they are unreachable.
+        var members: [HostAddress]?
     }
 
     /// Limit of known nodes, because nodes name others.
@@ -105,7 +107,7 @@ package final class Topology: Sendable {
             }
             // A node does not announce a change of its role. No connected node is suitable, so ask them all.
             refreshRoles()
-            await sleep(need, until: min(limit, now &+ 200_000_000))
+            await sleep(need, until: min(limit, now &+ 100_000_000))
         }
     }
 
@@ -259,13 +261,25 @@ package final class Topology: Sendable {
             state.nodes[index].failures += 1
             state.nodes[index].lastError = error
             let node = state.nodes[index]
-            if !node.isSeed, node.connections.isEmpty, node.failures > Self.learnedFailuresMax { state.nodes.remove(at: index) }
+            let isKept = node.isSeed || state.members?.contains(host) == true
+            if !isKept, node.connections.isEmpty, node.failures > Self.learnedFailuresMax { state.nodes.remove(at: index) }
         }
         connectLater(host)
         if error.kind == .authentication { wakeAll() }
     }
 
+    /// Replaces a connection to a node that now requires a login. Its requests in flight finish first.
+    func logInAgain(_ connection: Connection) {
+        guard configuration.hasCredentials, !connection.isRetired.exchange(true, ordering: .relaxed) else { return }
+        state.withLockedValue { state in
+            guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
+            state.nodes[index].connections.removeAll { $0 === connection }
+        }
+        connect(connection.host)
+    }
+
     private func closed(_ connection: Connection, _ error: NexaError) {
+        if connection.isRetired.load(ordering: .relaxed) { return }
         logger.debug("connection ended", metadata: ["host": "\(connection.host)", "error": "\(error)"])
         state.withLockedValue { state in
             guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
