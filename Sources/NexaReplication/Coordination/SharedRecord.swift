@@ -26,4 +26,11 @@ package protocol SharedRecord: Sendable {
     /// Replaces the value if its version is still `version` (0: if there is none). False when somebody else has written since.
     func write(
         _ bytes: [UInt8], over version: UInt64, _ deliver: @escaping @Sendable (Result<Bool, SharedRecordFailure>) -> Void)
+
+    /// Whether every write takes space in the store until an operator compacts it.
+    var keepsRevisions: Bool { get }
+}
+
+extension SharedRecord {
+    package var keepsRevisions: Bool { false }
 }

@@ -6,8 +6,10 @@ import NexaStorage
 
 package final class CoordinationHealth: Sendable {
     private struct State {
-        /// Of the last question.
-        var failure: String?
+        /// Why the last request failed, and the last write: a successful read does not clear that one.
+        var requestFailure: String?
+        var writeFailure: String?
+        var failure: String? { requestFailure ?? writeFailure }
         /// Who leads and who has everything, by the last answer.
         var known: String?
     }
@@ -26,24 +28,27 @@ package final class CoordinationHealth: Sendable {
 
     func note(_ record: LeadershipRecord?, _ configuration: ClusterConfiguration) {
         let known = record.map { Self.describe($0, configuration) } ?? "nobody has led yet"
-        let before = exchange { $0 = State(known: known) }
-        if before.failure != nil { logger?.notice("the third party answers again", metadata: ["store": "\(store)"]) }
+        update { ($0.requestFailure, $0.known) = (nil, known) }
     }
 
-    func note(failure: String) {
-        let before = exchange { $0.failure = failure }
-        guard before.failure == nil else { return }
-        logger?.warning(
-            "the third party cannot be used: no node could go on alone",
-            metadata: ["store": "\(store)", "reason": "\(failure)"])
+    func noteWritable() { update { $0.writeFailure = nil } }
+
+    func note(failure: String, isWrite: Bool) {
+        update { if isWrite { $0.writeFailure = failure } else { $0.requestFailure = failure } }
     }
 
-    /// Answers what was there before.
-    private func exchange(_ change: (inout State) -> Void) -> State {
-        lock.withLock {
-            let before = state
+    private func update(_ change: (inout State) -> Void) {
+        let (before, after) = lock.withLock {
+            let before = state.failure
             change(&state)
-            return before
+            return (before, state.failure)
+        }
+        if before == nil, let after {
+            logger?.warning(
+                "the third party cannot be used: no node could go on alone",
+                metadata: ["store": "\(store)", "reason": "\(after)"])
+        } else if before != nil, after == nil {
+            logger?.notice("the third party answers again", metadata: ["store": "\(store)"])
         }
     }
 
