@@ -237,7 +237,7 @@ import Testing
         bench.attach("b", session: 1)
         bench.acknowledge(1, durable: 1)
         bench.tell(.tick, after: 3_600 * Self.second)
-        #expect(bench.node.role == .leader)
+        #expect(bench.node.role == .leader && bench.node.leaseEnd < bench.now)
         // The line was given up meanwhile.
         bench.attach("b", session: 2)
         bench.acknowledge(2, durable: 1)
@@ -245,18 +245,58 @@ import Testing
         #expect(bench.node.role == .leader)
     }
 
-    /// Nobody can have elected another leader: the others stopped on purpose, or burnt before this one was forced.
-    @Test func aLeaderThatNobodyCanReplaceStays() {
+    /// They may restart where the leader cannot reach them, and elect another one there.
+    @Test func votersThatStoppedCleanlyCountAsSilent() {
         var bench = Bench.leader(of: ["a", "b", "c"])
         for (session, name) in [(UInt64(1), "b"), (2, "c")] {
             bench.attach(name, session: session)
             bench.acknowledge(session, durable: 1)
             bench.tell(.downstream(SessionID(session), .stop(ReplicationStop(.shutdown))))
         }
-        for _ in 0..<20 { bench.tell(.tick, after: Self.second) }
-        #expect(bench.node.role == .leader)
+        for _ in 0..<7 { bench.tell(.tick, after: Self.second / 2) }
+        #expect(bench.node.role == .fenced)
+    }
 
-        bench = follower("b")
+    @Test func aLeaderWithFailoverOffStepsDownIfTheOthersElect() {
+        var options = ReplicationOptions()
+        options.failover = .off
+        for (features, role) in [([ReplicationFeature.noCandidate], NodeRole.leader), ([], .fenced)] {
+            var bench = Bench.leader(of: ["a", "b", "c"], options: options)
+            bench.attach("b", session: 1, features: [ReplicationFeature.members] + features)
+            bench.acknowledge(1, durable: 1)
+            for _ in 0..<7 { bench.tell(.tick, after: Self.second / 2) }
+            #expect(bench.node.role == role)
+        }
+    }
+
+    @Test func aRefusedConnectionStartsThePreVoteAtOnce() {
+        for isRefused in [true, false] {
+            var bench = follower("b")
+            bench.tell(.closed(SessionID(ReplicaNode.ownSessionBit | 1)))
+            let session = bench.tell(.tick).dialed!
+            if isRefused { bench.tell(.upstreamRefused(session)) }
+            bench.tell(.closed(session))
+            #expect(fences(bench.tell(.tick)).isEmpty != isRefused)
+            bench.tell(.peer(Self.c, .fenced(bench.reply(of: "c", epoch: 1, isGranted: false, isDry: true, last: position(1)))))
+            #expect((bench.node.role == .candidate) == isRefused)
+        }
+    }
+
+    @Test func aLeaderTransfersAtShutdownOnlyIfTheRestCanCommit() {
+        var bench = Bench.leader(of: ["a", "b", "c"])
+        bench.attach("b", session: 1)
+        bench.acknowledge(1, durable: 1)
+        #expect(bench.node.successorAtShutdown == nil)
+        bench.tell(.appended(end: 2, byteCount: 200))
+        bench.tell(.durable(2, generation: 0))
+        bench.attach("c", session: 2)
+        bench.acknowledge(2, durable: 2)
+        #expect(bench.node.successorAtShutdown == Self.c)
+    }
+
+    /// The operator has vouched that the others are gone.
+    @Test func aForcedLeaderStays() {
+        var bench = follower("b")
         bench.tell(.promote(.acceptLoss))
         bench.tell(.coordination(.acquired(4, nil)))
         bench.tell(.promisePersisted(Promise(epoch: 4, leader: Self.b)))
@@ -277,9 +317,10 @@ import Testing
             bench.acknowledge(1, durable: 1)
         }
         #expect(bench.node.role == .leader)
-        bench.tell(.tick, after: bench.node.setup.options.deadAfter / 2)
+        #expect(bench.node.leaseEnd == bench.now + 3 * Self.second / 2)
+        for _ in 0..<3 { bench.tell(.tick, after: Self.second) }
         #expect(bench.node.role == .leader)
-        bench.tell(.tick, after: bench.node.setup.options.deadAfter)
+        bench.tell(.tick, after: Self.second / 2)
         #expect(bench.node.role == .fenced)
     }
 }

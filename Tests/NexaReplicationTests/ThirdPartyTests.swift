@@ -84,6 +84,37 @@ import Testing
         #expect(requests(bench.tell(.tick, after: 300_000)) == [.restore(record(1, a, [a, b]))])
     }
 
+    @Test func aLeaderRewritesARecordThatWasRolledBack() {
+        var bench = leader()
+        bench.tell(.tick, after: 1_100_000)
+        bench.tell(.coordination(.votersSet([a], epoch: 1)))
+        #expect(requests(bench.tell(.tick, after: 500_000)) == [.look])
+        #expect(requests(bench.tell(.coordination(.present(record(1, a, [a]))))).isEmpty)
+        #expect(requests(bench.tell(.coordination(.present(record(1, a, [a, b]))))) == [.restore(record(1, a, [a]))])
+    }
+
+    @Test func aRecordBehindTheClaimantCountsAsLost() {
+        let members = ClusterConfiguration(members: ["a", "b"].map { Member(name: $0, address: "\($0):1") })
+        let claim = LeadershipClaim(node: a, clusterID: Bench.cluster, floor: 5, proposed: 6)
+        let outcome = LeadershipRecord.decide(.acquire(claim), present: record(4, a, [a]), configuration: members)
+        guard case .write(let written, _) = outcome else { return #expect(Bool(false), "\(outcome)") }
+        #expect(!written.isSettled && Set(written.voters) == [a, b])
+    }
+
+    @Test func aNodeThatLacksKnownCommitsNeverCampaigns() {
+        let state = DurableState(clusterID: Bench.cluster, promise: Promise(epoch: 1, leader: b))
+        var bench = Bench("a", of: ["a", "b"], follow: "b:1", state: state, hasThirdParty: true)
+        var reply = bench.reply(of: "b", epoch: 1, isGranted: false, isDry: true, last: LogPosition(epoch: 1, lsn: 9))
+        reply.committed = 9
+        var lookCount = 0
+        for _ in 0..<80 where requests(bench.tell(.tick, after: 250_000)).contains(.look) {
+            lookCount += 1
+            bench.tell(.peer(b, .fenced(reply)))
+            bench.tell(.coordination(.present(record(1, b, [a, b]))))
+        }
+        #expect(lookCount > 2 && bench.node.role == .follower)
+    }
+
     @Test func aLeaderWhoseRecordAnotherHasTakenStepsDown() {
         var bench = leader()
         bench.tell(.tick, after: 1_100_000)

@@ -3,8 +3,8 @@
 
 /// Rules that a planted bug leaves out.
 package struct SafetyRules: OptionSet, Sendable {
-    package let rawValue: UInt16
-    package init(rawValue: UInt16) { self.rawValue = rawValue }
+    package let rawValue: UInt32
+    package init(rawValue: UInt32) { self.rawValue = rawValue }
 
     /// A follower acknowledges what is on its disk, not what it was sent.
     package static let acknowledgesOnlyDurable = SafetyRules(rawValue: 1)
@@ -41,5 +41,10 @@ package struct SafetyRules: OptionSet, Sendable {
     /// The durable position of one leader does not count for the records of the next leader.
     package static let forgetsOtherEnds = SafetyRules(rawValue: 8192)
 
-    package static let all = SafetyRules(rawValue: 16383)
+    /// Check quorum counts a voter that was shut down cleanly as silent.
+    package static let countsStoppedVoters = SafetyRules(rawValue: 1 << 14)
+    /// A leader compares the voters in the coordination record with its own.
+    package static let comparesRecordVoters = SafetyRules(rawValue: 1 << 15)
+
+    package static let all = SafetyRules(rawValue: .max)
 }

@@ -57,16 +57,18 @@ package struct LeadershipRecord: Hashable, Sendable {
     }
 
     private static func acquire(
-        _ claim: LeadershipClaim, _ present: LeadershipRecord?, _ configuration: ClusterConfiguration
+        _ claim: LeadershipClaim, _ stored: LeadershipRecord?, _ configuration: ClusterConfiguration
     ) -> Outcome {
         guard configuration.isVoter(claim.node) else { return .answer(.refused("not a voter of this cluster")) }
+        if let stored, stored.clusterID != claim.clusterID {
+            return .answer(
+                .refused(
+                    "the record belongs to another cluster: use a name of its own (/NAME), or remove the record where it is kept")
+            )
+        }
+        // The claimant knows a later epoch, so the record has been rolled back and counts as lost.
+        let present = stored.flatMap { $0.epoch >= claim.floor ? $0 : nil }
         if let present {
-            guard present.clusterID == claim.clusterID else {
-                return .answer(
-                    .refused(
-                        "the record belongs to another cluster: use a name of its own (/NAME), or remove the record where it is kept"
-                    ))
-            }
             guard claim.isForced || present.voters.contains(claim.node) else {
                 let names = present.voters.map { id in configuration.member(id)?.name ?? "\(id)" }
                 return .answer(

@@ -48,6 +48,12 @@ struct FollowerState: Sendable {
     var leaderStreamedAt: Microseconds = 0
     /// A leader that has told this node itself that it leads, and when; used until this node streams from it.
     var leaderWord: (leader: LeaderHint, at: Microseconds)?
+    /// The address of the last stream, if that came straight from the leader.
+    var directAddress: String?
+    /// That address has refused a connection, and no leader was heard since.
+    var isLeaderDown = false
+    /// When it did; nil once the pre-vote that this makes due has ended or is left to a peer.
+    var refusedAt: Microseconds?
     /// The inquiry whether other members miss the leader, too.
     var inquiry: LeaderInquiry?
     var inquiryCount: UInt64 = 0

@@ -34,6 +34,9 @@ struct VoterChange: Sendable {
         missingSince = nil
     }
 
+    /// Whether the store may hold these voters without having been rolled back.
+    func mayBeRecorded(_ voters: [NodeID]) -> Bool { Set(voters) == Set(present) || Set(voters) == next.map(Set.init) }
+
     /// Whether this node can become the leader whatever is written.
     func allows(_ node: NodeID) -> Bool { present.contains(node) && next?.contains(node) ?? true }
 }

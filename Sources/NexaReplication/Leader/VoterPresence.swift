@@ -1,21 +1,22 @@
-// Whether a leader may have been replaced without knowing it: so many voters have been silent that they could have elected
-// another one. Voters that cannot vote do not count, however long they are silent: newcomers, nodes that have announced their
-// stop, and nodes that were lost before an operator forced this leader.
+// When a leader last heard from each of the other voters: the input of check quorum.
+//
+// A voter that announced its shutdown counts like any other silent one, because it may restart where
+// this leader cannot reach it. Only the voters that an operator gave up with `--accept-loss` are left
+// out, until they acknowledge again.
 
-/// When a leader heard each of the other voters.
 struct VoterPresence: Sendable {
     private struct Voter: Sendable {
         let node: NodeID
         var heardAt: Microseconds
-        var mayElect: Bool
+        var isWrittenOff = false
     }
 
     private var voters: [Voter]
 
-    /// `areMembers`: voters that were not heard yet have voted before, and may again.
-    init(configuration: ClusterConfiguration, own id: NodeID, since: Microseconds, areMembers: Bool) {
-        voters = configuration.members.filter { $0.isVoter && $0.id != id }.map {
-            Voter(node: $0.id, heardAt: since, mayElect: areMembers)
+    /// `isForced`: an operator promoted this leader and vouches that the other voters are gone.
+    init(configuration: ClusterConfiguration, own id: NodeID, since: Microseconds, isForced: Bool) {
+        voters = configuration.voterIDs.filter { $0 != id }.map {
+            Voter(node: $0, heardAt: since, isWrittenOff: isForced)
         }
     }
 
@@ -25,36 +26,32 @@ struct VoterPresence: Sendable {
     ) {
         let nodes = Set(members.voterIDs + previous.voterIDs)
         voters = nodes.filter { $0 != id }.map { node in
-            voters.first { $0.node == node } ?? Voter(node: node, heardAt: moment, mayElect: true)
+            voters.first { $0.node == node } ?? Voter(node: node, heardAt: moment)
         }
     }
 
-    /// It acknowledged, and said whether it is a newcomer.
-    mutating func heard(_ node: NodeID, at moment: Microseconds, isNewcomer: Bool) {
+    /// The voter sent a message on its replication stream. One that `isStreaming` may have caught up,
+    /// and so may vote.
+    mutating func heard(_ node: NodeID, at moment: Microseconds, isStreaming: Bool = true) {
         guard let index = voters.firstIndex(where: { $0.node == node }) else { return }
         voters[index].heardAt = max(voters[index].heardAt, moment)
-        voters[index].mayElect = !isNewcomer
+        if isStreaming { voters[index].isWrittenOff = false }
     }
 
-    /// It is connected, and busy with its data.
-    mutating func isThere(_ node: NodeID, at moment: Microseconds) {
+    /// Only for the planted bug without `SafetyRules.countsStoppedVoters`.
+    mutating func writeOff(_ node: NodeID) {
         guard let index = voters.firstIndex(where: { $0.node == node }) else { return }
-        voters[index].heardAt = max(voters[index].heardAt, moment)
+        voters[index].isWrittenOff = true
     }
 
-    /// It has announced that it stops.
-    mutating func left(_ node: NodeID) {
-        guard let index = voters.firstIndex(where: { $0.node == node }) else { return }
-        voters[index].mayElect = false
-    }
-
-    /// This node stood still, and messages that came since `moment` are not read yet: no voter counts as silent before that.
+    /// This process was paused and has unread messages: no voter counts as silent before `moment`.
     mutating func wakeUp(at moment: Microseconds) {
         for index in voters.indices { voters[index].heardAt = max(voters[index].heardAt, moment) }
     }
 
-    /// How many of `nodes` can elect a leader and were last heard before `moment`.
-    func silentCount(since moment: Microseconds, among nodes: [NodeID]) -> Int {
-        voters.count { $0.mayElect && $0.heardAt < moment && nodes.contains($0.node) }
+    /// Since when enough voters to win `ballot` have been silent; `.max` if the others are too few.
+    func silentSince(_ ballot: Ballot) -> Microseconds {
+        let times = voters.filter { !$0.isWrittenOff && ballot.voters.contains($0.node) }.map(\.heardAt)
+        return times.count < ballot.needed ? .max : times.sorted()[ballot.needed - 1]
     }
 }

@@ -68,6 +68,8 @@ package struct Fenced: Equatable, Sendable {
     package var leaderEpoch: Epoch
     /// The peer came with an empty disk and has not caught up: only for a founder its promise counts.
     package var isNewcomer: Bool
+    /// The peer's cluster, if that is not the candidate's: this is no vote then.
+    package var otherCluster = ClusterID.none
 
     package init(
         node: NodeID, epoch: Epoch, isGranted: Bool, isDry: Bool = false, promised: Epoch, last: LogPosition, committed: LSN,
@@ -90,7 +92,7 @@ package struct Fenced: Equatable, Sendable {
             ("node", .node(node)), ("epoch", .number(epoch)), ("granted", .bool(isGranted)), ("dry", .bool(isDry)),
             ("promised", .number(promised)), ("last", .position(last)), ("committed", .number(committed)),
             ("leader", leader.map { .node($0) }), ("leader_epoch", .number(leaderEpoch)),
-            ("newcomer", .bool(isNewcomer)),
+            ("newcomer", .bool(isNewcomer)), ("other_cluster", otherCluster == .none ? nil : .cluster(otherCluster)),
         ])
     }
 
@@ -105,6 +107,7 @@ package struct Fenced: Equatable, Sendable {
         leader = try fields.optionalNode("leader")
         leaderEpoch = try fields.uint("leader_epoch", default: 0)
         isNewcomer = try fields.flag("newcomer")
+        if fields.optional("other_cluster") != nil { otherCluster = try fields.cluster("other_cluster") }
         guard promised < .tooHigh else { throw .badField("promised") }
     }
 }

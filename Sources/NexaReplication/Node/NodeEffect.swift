@@ -148,6 +148,10 @@ package enum NodeNote: Equatable, Sendable {
     case leaderMissed(NodeID?, silence: Microseconds)
     case electionLost(PromotionFailure)
     case newMembers(ClusterConfiguration)
+    /// An empty node founds no cluster, because this member belongs to one.
+    case joinsExistingCluster(through: NodeID)
+    /// The witness or etcd has lost the coordination record, or has an outdated one.
+    case recordOutdated
 }
 
 /// What a node is.

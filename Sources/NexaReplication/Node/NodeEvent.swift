@@ -86,6 +86,8 @@ package enum NodeEvent: Sendable {
     // MARK: Connections
     /// `connectUpstream` has worked.
     case upstreamConnected(SessionID)
+    /// `connectUpstream` has failed because nothing listens on the port. `closed` follows.
+    case upstreamRefused(SessionID)
     /// A connection has ended, whichever side closed it. Nothing is reported for it afterwards.
     case closed(SessionID)
     /// A control message on the upstream connection.

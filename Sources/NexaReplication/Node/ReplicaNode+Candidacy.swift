@@ -116,7 +116,7 @@ extension ReplicaNode {
             if leading?.epoch == epoch { loseRecord(into: &effects) }
         case .present(let record): noteRecord(record, into: &effects)
         case .votersSet(let voters, let epoch): if leading?.epoch == epoch { noteVotersSet(voters, into: &effects) }
-        case .missing(let epoch): if leading?.epoch == epoch { noteMissingRecord() }
+        case .missing(let epoch): if leading?.epoch == epoch { noteMissingRecord(into: &effects) }
         }
     }
 

@@ -8,8 +8,9 @@
 // What follows is a candidacy like any other: the quorums and promises of +Candidacy protect what was committed, not this file.
 //
 // This file only avoids needless elections. A node that hears a living leader promises nothing to a candidate that became one by
-// itself. A node with a longer log than the candidate's refuses it and becomes a candidate itself. A leader that misses the
-// majority steps down.
+// itself. A node with a longer log than the candidate's refuses it and becomes a candidate itself.
+//
+// A leader whose port refuses connections is down, not slow: its followers start the pre-vote at once.
 
 import NexaStorage
 
@@ -37,10 +38,10 @@ extension ClusterConfiguration {
 
 extension ReplicaNode {
     /// Whether members of this cluster elect leaders.
-    package var hasElections: Bool {
-        setup.options.failover != .off
-            && (configuration.isElective || setup.hasThirdParty && configuration.voterCount > 1)
-    }
+    package var hasElections: Bool { setup.options.failover != .off && allowsElections }
+
+    /// Whether the members are enough for an election, whatever this node's `failover` setting is.
+    var allowsElections: Bool { configuration.isElective || setup.hasThirdParty && configuration.voterCount > 1 }
 
     /// How long a leader may be silent. What a follower of a follower hears is older, by up to two heartbeats for each node between.
     var leaderPatience: Microseconds {
@@ -84,12 +85,29 @@ extension ReplicaNode {
         guard setup.options.failover == .auto else { return .max }
         let dice = (setup.id.rawValue ^ (following.inquiryCount &* 0x9E37_79B9_7F4A_7C15)) &* 0xBF58_476D_1CE4_E5B9
         let handicap = timeout * UInt64(ReplicationOptions.priorityMax - setup.options.priority) / 50
-        return following.leaderHeardAt + leaderPatience + handicap + (dice >> 33) % max(1, timeout)
+        let due = following.leaderHeardAt + leaderPatience + (dice >> 33) % max(1, timeout)
+        return min(due, following.refusedAt ?? due) + handicap
+    }
+
+    /// The upstream's port refused the connection. If this node streamed from the leader at that
+    /// address, the pre-vote is due at once. Only the first refusal counts: later ones would undo a
+    /// decision to leave the election to a peer.
+    mutating func noteRefusal(_ session: SessionID, into effects: inout [NodeEffect]) {
+        guard isUpstream(session), !following.isLeaderDown, following.epoch == promise.epoch,
+            following.address == following.directAddress
+        else { return }
+        following.isLeaderDown = true
+        following.leaderWord = nil
+        following.refusedAt = now
+        following.inquiry?.graceEnd = now
+        // Followers of this node would report the leader as alive.
+        if hasElections { closeDownstreams(ReplicationStop(.roleChanged, "the leader is down"), into: &effects) }
     }
 
     /// A leader lives, or another node is about to become one.
     mutating func noteLeaderIsHeard(_ age: Microseconds = 0) {
         following.leaderHeardAt = max(following.leaderHeardAt, now - min(now, age))
+        following.refusedAt = nil
         if let calledAt = following.calledAt, calledAt < following.leaderHeardAt { following.calledAt = nil }
     }
 
@@ -103,7 +121,7 @@ extension ReplicaNode {
         }
         let new = LeaderInquiry(
             deadline: now + setup.options.askTimeout + setup.options.electionGrace, nextTry: now,
-            graceEnd: now + setup.options.electionGrace)
+            graceEnd: following.isLeaderDown ? now : now + setup.options.electionGrace)
         var inquiry = following.inquiry ?? new
         let others = configuration.members.filter { $0.id != setup.id }
         let ballot = ballot(inquiry.record, inquiry.hasLooked)
@@ -138,6 +156,7 @@ extension ReplicaNode {
     mutating func forgetInquiry() {
         following.inquiry = nil
         following.calledAt = nil
+        following.refusedAt = nil
         following.inquiryCount += 1
     }
 
@@ -161,7 +180,10 @@ extension ReplicaNode {
         if isAhead(reply.last) && configuration.isVoter(reply.node) && !reply.isNewcomer {
             // The peer has a longer log. It was told where this one ends, and becomes a candidate itself; or it cannot, and the
             // others have to do without its vote.
-            guard !following.gaveWayTo.contains(reply.node) else { return }
+            // Never where the peer knows of commits that this node lacks: a coordination record that
+            // lets this node lead all the same has been rolled back.
+            let lacksCommits = setup.hasThirdParty && reply.committed > log.end
+            guard lacksCommits || !following.gaveWayTo.contains(reply.node) else { return }
             return giveWay(to: reply.node)
         }
         guard !reply.isNewcomer || promise.standing == .founder, !following.inquiry!.answered.contains(reply.node) else { return }
@@ -172,7 +194,7 @@ extension ReplicaNode {
     /// Once for each peer: one that receives no answers would otherwise repeat its inquiry for ever.
     private mutating func giveWay(to peer: NodeID) {
         forgetInquiry()
-        following.gaveWayTo.append(peer)
+        if !following.gaveWayTo.contains(peer) { following.gaveWayTo.append(peer) }
         noteLeaderIsHeard()
     }
 
@@ -190,6 +212,8 @@ extension ReplicaNode {
         {
             giveWay(to: fence.candidate)
         } else if following.inquiry == nil, let leader, leader.node != fence.candidate {
+            // The peer was first, and a second candidate would only delay it.
+            following.refusedAt = nil
             // The leader may live, and only a connection to it be broken: this node asks it directly, and the answer is here
             // before the vote. A node that may not become a candidate asks as well: it votes, and may be a member that does not
             // know it yet.
@@ -198,6 +222,13 @@ extension ReplicaNode {
                 members: configuration.stamp)
             effects.append(.sendPeer(leader.node, .fence(question)))
         }
+    }
+
+    /// This node has refused its vote. Its last records may have reached the disk only after the
+    /// pre-vote: then it has to campaign in the candidate's place.
+    mutating func noteRefusedVote(_ fence: Fence) {
+        guard fence.isElection, following.isLeaderDown, mayStand, let last = fence.last, isBehind(last) else { return }
+        following.calledAt = following.calledAt ?? now
     }
 
     /// Whether a candidate gets no promise, whatever its epoch.
@@ -220,41 +251,13 @@ extension ReplicaNode {
 
     // MARK: - The leader
 
-    /// So many voters have been silent that they could have elected another leader. The time is long enough for a follower whose
-    /// connection was closed after `deadAfter` to connect again.
-    private var mayBeReplaced: Bool {
-        let patience = setup.options.deadAfter + setup.options.electionTimeout
-        guard hasElections, let leading else { return false }
-        return ballots(leading.voters).contains { ballot in
-            leading.presence.silentCount(since: now - min(now, patience), among: ballot.voters) >= ballot.needed
-        }
-    }
-
-    /// Steps down when there may be another leader: what is written here would be cut.
-    mutating func checkPresence(into effects: inout [NodeEffect]) {
-        for downstream in downstreams where downstream.phase != .streaming {
-            // It cuts its log or copies a snapshot, and may be silent for long.
-            let isBusy = now - downstream.lastHeard < setup.options.stuckAfter
-            leading!.presence.isThere(downstream.node, at: isBusy ? now : downstream.lastHeard)
-        }
-        guard mayBeReplaced else { return }
-        stepDown(to: nil, reason: "the voters that are silent may have another leader", resumeAfter: 0, into: &effects)
-    }
-
-    /// The process or its machine stood still: messages that came meanwhile are not read yet.
-    mutating func wakeUp(at now: Microseconds) { leading?.presence.wakeUp(at: now - setup.options.deadAfter) }
-
     /// A node that leads only because nobody else had its records hands over as soon as a candidate has them.
     mutating func lookForCandidate(into effects: inout [NodeEffect]) {
         guard let due = leading!.handsOverAt, now >= due, leading!.handover == nil else { return }
         leading!.handsOverAt = now + setup.options.electionTimeout
-        let heir = downstreams.filter {
-            $0.isCandidate && !$0.isNewcomer && $0.phase == .streaming && configuration.isVoter($0.node)
-                && $0.durable >= leading!.firstLSN!
-        }.max { $0.durable < $1.durable }
-        guard let heir else { return }
+        guard let successor else { return }
         // Writes wait during a switchover: if this one fails, the next one comes only after a while.
         leading!.handsOverAt = now + 10 * setup.options.deadAfter
-        beginSwitchover(heir.node, setup.options.deadAfter, into: &effects)
+        beginSwitchover(successor, setup.options.deadAfter, into: &effects)
     }
 }

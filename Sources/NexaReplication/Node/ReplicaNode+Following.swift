@@ -238,6 +238,8 @@ extension ReplicaNode {
         following.phase = .streaming
         following.lastHeard = now
         following.leaderStreamedAt = now
+        following.directAddress = following.via.count == 1 ? following.address : nil
+        following.isLeaderDown = false
         following.gaveWayTo = []
         following.isSearching = false
         noteLeaderIsHeard()
@@ -347,7 +349,17 @@ extension ReplicaNode {
         }
         lookForMember(into: &effects)
         compareRecord(into: &effects)
-        if following.phase == .streaming, now - following.lastAck >= setup.options.heartbeatInterval { sendAck(into: &effects) }
+        if now - following.lastAck >= setup.options.heartbeatInterval {
+            if following.isChangingLog { sendKeepAlive(into: &effects) } else { sendAck(into: &effects) }
+        }
         connect(into: &effects)
+    }
+
+    /// An ACK of nothing, so that check quorum counts a follower that is busy with a snapshot.
+    private mutating func sendKeepAlive(into effects: inout [NodeEffect]) {
+        guard let session = following.session else { return }
+        following.lastAck = now
+        let ack = Ack(epoch: promise.epoch, written: 0, durable: 0, applied: 0, sentAt: max(1, now), echo: 0, isNewcomer: true)
+        effects.append(.send(session, .ack(ack)))
     }
 }

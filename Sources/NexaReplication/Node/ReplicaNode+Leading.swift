@@ -28,6 +28,8 @@ struct LeaderState: Sendable {
     /// The node is no candidate and leads only because it alone had the newest log: when it next looks for a successor.
     var handsOverAt: Microseconds?
     var presence: VoterPresence
+    /// A voter that campaigns by itself has followed this leadership.
+    var hasCandidates = false
     /// The voters that decide, as the record of the witness or etcd says; all voters where there is none.
     var voters: VoterChange
     var members: MemberChangeUnderWay?
@@ -53,7 +55,7 @@ extension ReplicaNode {
     /// Enough peers promised: take the log over.
     mutating func lead(_ epoch: Epoch, into effects: inout [NodeEffect]) {
         let isStandIn = candidacy?.cause == .election && setup.options.failover == .noCandidate
-        let areMembers = candidacy?.force != .acceptLoss && promise.standing == .member
+        let isForced = candidacy?.force == .acceptLoss
         let record = candidacy?.record
         let missed = candidacy?.cause == .election ? leader?.node : nil
         candidacy = nil
@@ -63,7 +65,7 @@ extension ReplicaNode {
             commit: CommitPoint(
                 configuration: configuration, own: setup.id, needsEpochStart: setup.rules.contains(.commitsFromEpochStart),
                 deciding: voters),
-            presence: VoterPresence(configuration: configuration, own: setup.id, since: now, areMembers: areMembers),
+            presence: VoterPresence(configuration: configuration, own: setup.id, since: now, isForced: isForced),
             voters: VoterChange(present: voters, isSettled: record?.isSettled ?? true, missed: missed))
         if isStandIn { leading!.handsOverAt = now + setup.options.electionTimeout }
         leader = LeaderHint(node: setup.id, address: setup.address, epoch: epoch)
@@ -108,22 +110,27 @@ extension ReplicaNode {
             clusterID: clusterID, epoch: promise.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address)
         for member in configuration.members
         where member.id != setup.id
-            && !downstreams.contains(where: { $0.node == member.id || $0.relayed.contains { $0.node == member.id } })
+            && !downstreams.contains(where: { $0.node == member.id || relays($0, member.id) })
         {
             effects.append(.sendPeer(member.id, .promoted(promoted)))
         }
+    }
+
+    /// A silent follower feeds nobody: the members behind it have to connect to the leader.
+    private func relays(_ downstream: Downstream, _ node: NodeID) -> Bool {
+        now - downstream.lastHeard <= 2 * setup.options.heartbeatInterval && downstream.relayed.contains { $0.node == node }
     }
 
     // MARK: - Positions
 
     /// A follower has acknowledged.
     mutating func leaderHeard(_ index: Int, into effects: inout [NodeEffect]) {
-        leading!.presence.heard(downstreams[index].node, at: now, isNewcomer: downstreams[index].isNewcomer)
+        leading!.presence.heard(downstreams[index].node, at: now)
         if !downstreams[index].isNewcomer {
             noteVoter(downstreams[index].node, durable: downstreams[index].durable, echoed: downstreams[index].echoed)
         }
         for position in downstreams[index].relayed {
-            leading!.presence.heard(position.node, at: now, isNewcomer: false)
+            leading!.presence.heard(position.node, at: now)
             noteVoter(position.node, durable: min(position.durable, downstreams[index].durable), echoed: 0)
         }
         positionsMoved(into: &effects)
@@ -286,7 +293,7 @@ extension ReplicaNode {
 
     mutating func tickLeader(into effects: inout [NodeEffect]) {
         guard leading?.firstLSN != nil else { return }
-        checkPresence(into: &effects)
+        checkQuorum(into: &effects)
         guard role == .leader else { return }
         changeVoters(into: &effects)
         stepMembers(into: &effects)

@@ -106,6 +106,8 @@ extension ReplicaNode {
     }
 
     private func isThere(_ node: NodeID) -> Bool {
+        // A member that was just added has not acknowledged anything as a voter yet.
+        if downstreams.contains(where: { $0.node == node && $0.phase == .streaming && !$0.isNewcomer }) { return true }
         guard let voter = leading?.commit.voters.first(where: { $0.node == node }) else { return false }
         return voter.lastHeard > 0 && now - voter.lastHeard < setup.options.deadAfter
     }

@@ -5,6 +5,7 @@ import NexaStorage
 
 extension ReplicaNode {
     mutating func fromPeer(_ peer: NodeID, _ message: ReplicationMessage, into effects: inout [NodeEffect]) {
+        guard !takeForeign(message, from: peer, into: &effects) else { return }
         switch message {
         case .fence(let fence): take(fence, from: peer, into: &effects)
         case .fenced(let reply):
@@ -39,6 +40,7 @@ extension ReplicaNode {
         // While this founder is indispensable, newcomers elect no other node. A promise to a candidate that cannot win would
         // leave the cluster without a leader.
         if (isIndispensable && !makesWay(for: fence)) || refuses(fence) {
+            noteRefusedVote(fence)
             return replyFenced(to: peer, epoch: fence.epoch, isGranted: false, into: &effects)
         }
 
@@ -123,10 +125,13 @@ extension ReplicaNode {
         case .follower:
             following.resumeAt = nil
             following.leaderWord = (hint, now)
-            // This node already connects to the leader, or follows a node that hears it.
+            following.isLeaderDown = false
+            // This node already connects to the leader, or follows a node that hears it. There is no
+            // allowance for the nodes in between: the leader may need this one for its quorum.
+            let patience = hasElections ? setup.options.electionTimeout : leaderPatience
             if following.session != nil && following.phase != .connecting && following.phase != .greeting
                 && following.epoch >= promoted.epoch
-                && (following.phase != .streaming || now - following.leaderStreamedAt < leaderPatience)
+                && (following.phase != .streaming || now - following.leaderStreamedAt < patience)
             {
                 return
             }

@@ -53,7 +53,9 @@ extension ReplicaNode {
         case .stop(let stop):
             effects.append(.note(.downstreamLost(downstreams[index].node, reason: "\(stop.code.rawValue): \(stop.message)")))
             sawEpoch(stop.epoch)
-            if stop.code == .shutdown { leading?.presence.left(downstreams[index].node) }
+            if stop.code == .shutdown, !setup.rules.contains(.countsStoppedVoters) {
+                leading?.presence.writeOff(downstreams[index].node)
+            }
             remove(index, .quiet, into: &effects)
         // The shells transfer snapshots without the core. For the core these messages only show that the follower is alive.
         case .snapshotBegin, .snapshotGet, .snapshotDone: break
@@ -248,7 +250,10 @@ extension ReplicaNode {
         if isUpstream(session) {
             effects.append(.note(.upstreamLost(reason: "the connection ended")))
             failReads("the upstream is gone", into: &effects)
+            let wasStreaming = following.phase == .streaming
             leaveUpstream()
+            // The next attempt shows whether the upstream's process is gone.
+            if wasStreaming { following.retryAt = now }
         } else if let index = index(of: session) {
             effects.append(.note(.downstreamLost(downstreams[index].node, reason: "the connection ended")))
             remove(index, .quiet, into: &effects)

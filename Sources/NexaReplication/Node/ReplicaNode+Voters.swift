@@ -6,6 +6,10 @@
 //
 // While a change is being written nobody knows which record holds, and commits need the quorums of both. The new quorum has to have
 // everything up to the leader's own EPOCH_START first, as nothing older is certain to be there.
+//
+// A store that is restored from a backup returns an old record, which may name a voter that lacks
+// committed writes. A node that knows a later epoch treats such a record as lost, and the leader, which
+// also knows the voters, writes it again.
 
 import NexaStorage
 
@@ -48,11 +52,11 @@ extension ReplicaNode {
         return record.voters.contains(setup.id) ? ballot(record) : nil
     }
 
-    /// The voters that could elect another leader while this one leads.
+    /// The voters that could make another leader while this one leads.
     func ballots(_ voters: VoterChange) -> [Ballot] {
         guard setup.hasThirdParty else {
             return [configuration, leading?.members?.previous].compactMap { members in
-                members.map { Ballot(voters: $0.voterIDs, needed: $0.electionQuorum) }
+                members.map { Ballot(voters: $0.voterIDs, needed: $0.fenceQuorum) }
             }
         }
         return [voters.present, voters.next].compactMap { nodes in
@@ -68,12 +72,16 @@ extension ReplicaNode {
     }
 
     mutating func noteRecord(_ record: LeadershipRecord?, into effects: inout [NodeEffect]) {
+        // Every epoch comes from the record, so one that is behind this node has been rolled back, or
+        // was begun again by an older claim after a loss.
+        let record = record.flatMap { $0.epoch >= (leading?.epoch ?? promise.epoch) ? $0 : nil }
         if let leading, leading.isOpen {
-            // A claim that is older than this leadership has begun a new record: the leadership's own record is missing.
-            guard let record, record.epoch >= leading.epoch else { return noteMissingRecord() }
+            guard let record else { return noteMissingRecord(into: &effects) }
             if record.epoch > leading.epoch { return loseRecord(into: &effects) }
-            // The same after a repeated claim of this leadership. Left unsettled, the record would allow no failover.
-            if leading.voters.isSettled && !record.isSettled { noteMissingRecord() }
+            // A repeated claim of this leadership can leave it unsettled, which allows no failover.
+            let isUnsettled = leading.voters.isSettled && !record.isSettled
+            let isRolledBack = setup.rules.contains(.comparesRecordVoters) && !leading.voters.mayBeRecorded(record.voters)
+            if isUnsettled || isRolledBack { noteMissingRecord(into: &effects) }
         } else if candidacy?.stage == .asking {
             candidacy!.record = record
             candidacy!.hasLooked = true
@@ -112,10 +120,12 @@ extension ReplicaNode {
         stepDown(to: nil, reason: "another node has taken the leadership", resumeAfter: 0, into: &effects)
     }
 
-    mutating func noteMissingRecord() {
+    mutating func noteMissingRecord(into effects: inout [NodeEffect]) {
         guard leading!.voters.missingSince == nil else { return }
+        effects.append(.note(.recordOutdated))
         leading!.voters.missingSince = nextStamp()
         leading!.voters.missingEnd = log.end
+        changeVoters(into: &effects)
     }
 
     /// Removes missing voters from the record, and puts back those that have everything again.
@@ -150,10 +160,11 @@ extension ReplicaNode {
         effects.append(.coordinate(.setVoters(leading!.voters.next!, epoch: promise.epoch)))
     }
 
-    /// A candidate that failed may have taken the record. The leader reads it now and then, to notice that before it needs the
-    /// record.
+    /// A candidate that failed may have taken the record, or the store may have been restored. While a
+    /// voter is left out an old record would let that one lead, so the leader then reads it at every tick.
     private mutating func checkRecord(into effects: inout [NodeEffect]) {
-        guard now >= leading!.voters.nextLook else { return }
+        let isReduced = leading!.voters.present.count < configuration.voterCount
+        guard isReduced || now >= leading!.voters.nextLook else { return }
         leading!.voters.nextLook = now + setup.options.deadAfter
         look(into: &effects)
     }
@@ -165,7 +176,11 @@ extension ReplicaNode {
             if index == leading!.commit.own { return true }
             let since = voter.node == leading!.voters.missed ? 0 : leading!.since
             let isHeard = now - min(now, max(voter.lastHeard, since)) <= patience
-            if leading!.voters.present.contains(voter.node) { return isHeard }
+            if leading!.voters.present.contains(voter.node) {
+                // Where each voter is needed for a commit, only an outdated record names one that lacks any.
+                let isUnanimous = leading!.commit.quorum.count == leading!.voters.present.count
+                return isHeard && !(isUnanimous && voter.lastHeard > 0 && voter.durable < log.committed)
+            }
             let isProven = voter.durable >= max(log.committed, leading!.firstLSN!) || !setup.rules.contains(.provesNewVoters)
             return isHeard && voter.lastHeard > 0 && isProven && sharesRecord(voter.node)
         }.map(\.element.node)

@@ -8,7 +8,7 @@
 //        +------------------(log sealed)------------------ fenced <------------------------+
 //
 // One file per concern: +Log (news of the disk), +Following, +Serving, +Shipping and +Slots (followers of this node), +Leading, +Voters, +Members,
-// +Elections, +Candidacy, +Reads, +Peers, +Status.
+// +Elections, +Candidacy, +CheckQuorum, +Transfer, +Bootstrap, +Reads, +Peers, +Status.
 
 import NexaStorage
 
@@ -147,10 +147,8 @@ package struct ReplicaNode: Sendable {
     /// Takes one event and appends what follows from it. Events about connections and log generations that are over have no effect.
     package mutating func handle(_ event: NodeEvent, now: Microseconds, into effects: inout [NodeEffect]) {
         // There is a tick every `heartbeatInterval`, unless the process or its machine stood still.
-        if now > self.now + setup.options.deadAfter {
-            slots.skip(now - self.now)
-            wakeUp(at: now)
-        }
+        if now > self.now + setup.options.deadAfter { slots.skip(now - self.now) }
+        notePause(until: now)
         self.now = max(self.now, now)
         guard role != .failed else { return refuseAll(event, into: &effects) }
         switch event {
@@ -173,6 +171,7 @@ package struct ReplicaNode: Sendable {
         case .logFailed(let reason): fail(reason, into: &effects)
 
         case .upstreamConnected(let session): greet(session, into: &effects)
+        case .upstreamRefused(let session): noteRefusal(session, into: &effects)
         case .closed(let session): noteClosed(session, into: &effects)
         case .upstream(let session, let message): fromUpstream(session, message, into: &effects)
         case .batch(let session, let batch): take(batch, session, into: &effects)
@@ -236,7 +235,8 @@ package struct ReplicaNode: Sendable {
         dropUpstream(.stop(stop), into: &effects)
         closeDownstreams(stop, into: &effects)
         effects.append(.gate(.closed(leader: nil, address: nil, epoch: promise.epoch)))
-        setRole(.failed, into: &effects)
+        // A shutdown is no failure, and gets no line in the log that says so.
+        if stop.code == .shutdown { role = .failed } else { setRole(.failed, into: &effects) }
     }
 
     /// A node that takes part in nothing still answers requests.

@@ -11,6 +11,12 @@ enum ConnectFailure {
         return text(of: last.error)
     }
 
+    /// Whether the host is up and nothing listens on the port, at one of its addresses at least.
+    static func isRefusal(_ error: any Error) -> Bool {
+        let errors = (error as? NIOConnectionError)?.connectionErrors.map(\.error) ?? [error]
+        return errors.contains { ($0 as? IOError)?.errnoCode == ECONNREFUSED }
+    }
+
     private static func text(of error: any Error) -> String {
         if case ChannelError.connectTimeout = error { return "no answer in time" }
         return (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"

@@ -15,7 +15,7 @@ extension NodeContext: AdminSource {
         !isDraining && (replication == nil || isLeader() || stalenessMilliseconds() != nil)
     }
 
-    package func isLeader() -> Bool { gate.leads }
+    package func isLeader() -> Bool { gate.holdsLease }
 
     package func stalenessMilliseconds() -> Int? {
         guard replication != nil, !gate.leads else { return nil }

@@ -61,6 +61,7 @@ package struct NodeService: Sendable {
             }
         }
         logger.info("stopping")
+        await node.context.replication?.transferLeadership()
         try await node.stop(gateway: gateway)
         logger.info("stopped")
     }

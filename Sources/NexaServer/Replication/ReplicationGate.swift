@@ -50,6 +50,9 @@ package final class ReplicationGate: Sendable {
     nonisolated(unsafe) private let onNodes: UnsafeMutablePointer<Atomic<LSN>>
     /// See `feedsUnsynced`.
     private let feeds = Atomic<Bool>(false)
+    /// `ReplicaNode.leaseEnd`, on `BootTime`.
+    private let leaseEnd = Atomic<Microseconds>(.max)
+    private let failsOver = Atomic<Bool>(false)
     private let isClustered: Bool
     private let lock = NexaLock()
     nonisolated(unsafe) private var leader: (address: String?, epoch: Epoch) = (nil, 0)  // guarded by `lock`
@@ -116,6 +119,14 @@ package final class ReplicationGate: Sendable {
     }
 
     package var leads: Bool { refusals.load(ordering: .relaxed) & Self.notLeading == 0 }
+
+    /// Whether this node leads and has heard from a quorum within `failover-timeout`. The clock is read
+    /// here, so that a process that was paused does not claim the lease before it has caught up.
+    package var holdsLease: Bool { leads && BootTime.microseconds() < leaseEnd.load(ordering: .relaxed) }
+
+    /// Whether the members replace a failed leader without an operator.
+    @inline(__always)
+    package var hasAutomaticFailover: Bool { failsOver.load(ordering: .relaxed) }
 
     /// Position up to which no later leader can lack a record.
     package var committedLSN: LSN { committed.load(ordering: .acquiring) }
@@ -245,6 +256,11 @@ package final class ReplicationGate: Sendable {
         onNodes[count].store(lsn, ordering: .releasing)
         changeCount.add(1, ordering: .releasing)
         return true
+    }
+
+    func note(leaseEnd end: Microseconds, hasAutomaticFailover: Bool) {
+        leaseEnd.store(end, ordering: .relaxed)
+        failsOver.store(hasAutomaticFailover, ordering: .relaxed)
     }
 
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }

@@ -140,6 +140,19 @@ package final class ReplicationService: Sendable {
         }.get()
     }
 
+    /// The longest time by which a leadership transfer delays a shutdown.
+    private static let transferTimeout: Microseconds = 2_000_000
+
+    /// Transfers the leadership, if this node has it, before the node stops serving.
+    func transferLeadership() async {
+        guard let shell else { return }
+        let deadline = ReplicationShell.now() + Self.transferTimeout
+        try? await eventLoop.submit { shell.value.beginTransfer(timeout: Self.transferTimeout) }.get()
+        while ReplicationShell.now() < deadline, (try? await eventLoop.submit { shell.value.isTransferring }.get()) == true {
+            try? await Task.sleep(nanoseconds: 2_000_000)
+        }
+    }
+
     func stop() async {
         if let observer { parts.engine.removeDurabilityObserver(observer) }
         if let syncObserver { parts.engine.removeSyncObserver(syncObserver) }
@@ -172,7 +185,8 @@ package final class ReplicationService: Sendable {
         return setup
     }
 
-    /// The state that is on disk. A node that belongs to no cluster and may lead founds one.
+    /// The state that is on disk. A node that belongs to no cluster and may lead founds one, unless it
+    /// hears of an existing one first (`ReplicaNode+Bootstrap`).
     private func durableState(_ setup: NodeSetup, _ kept: CoordinationState?) throws -> DurableState {
         try parts.engine.follow()
         let point = parts.engine.durablePoint

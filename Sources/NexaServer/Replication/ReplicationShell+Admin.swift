@@ -32,6 +32,16 @@ extension ReplicationShell {
         handle(.switchover(target: order.target, timeout: order.timeout))
     }
 
+    /// Begins the leadership transfer of a node that shuts down, if there is a target.
+    func beginTransfer(timeout: Microseconds) {
+        guard let target = node.successorAtShutdown, !node.isTransferring else { return }
+        logger.notice("transferring leadership", metadata: ["to": "\(name(of: target))"])
+        handle(.switchover(target: target, timeout: timeout))
+    }
+
+    /// Until the new leader is known: parked writes are then redirected to it.
+    var isTransferring: Bool { node.role == .leader ? node.isTransferring : gate.isParked }
+
     func administer(_ request: SlotAdmin, for connection: ReplicationConnection) {
         guard !connection.isChangingSlots else {
             return connection.send(.slotAdminReply(SlotAdminReply(isDone: false, slots: node.status().slots)))
@@ -51,6 +61,8 @@ extension ReplicationShell {
     }
 
     func membersChanged(_ reply: MemberChangeReply) {
+        // With a third member the default write concern changes, before the administrator hears of it.
+        publishStatus()
         for connection in waitingForMembers { connection.send(.changeMembersReply(reply)) }
         waitingForMembers.removeAll()
     }

@@ -40,6 +40,7 @@ extension ReplicationShell {
             .connect(host: host, port: port)
             .whenFailure { error in
                 if handler.value.side == .upstream { shell.value.noteDial(succeeded: false) }
+                if ConnectFailure.isRefusal(error) { shell.value.handle(.upstreamRefused(handler.value.session)) }
                 shell.value.tell(unreachable: address, because: ConnectFailure.reason(error, host: host))
                 shell.value.connectionEnded(handler.value)
             }

@@ -243,7 +243,7 @@ final class ReplicationShell {
         keepSlots()
         tickPull()
         dismissSilent()
-        gate.publish(node.status())
+        publishStatus()
     }
 
     /// Publishes a new role or promise before any message tells of it, so that a client sent to a new leader finds it leading.
@@ -251,7 +251,12 @@ final class ReplicationShell {
         guard node.role != shownRole || node.promise.epoch != shownEpoch else { return }
         shownRole = node.role
         shownEpoch = node.promise.epoch
+        publishStatus()
+    }
+
+    func publishStatus() {
         gate.publish(node.status())
+        gate.note(leaseEnd: node.leaseEnd, hasAutomaticFailover: node.hasAutomaticFailover)
     }
 
     /// The engine has refused a write. A leader that can write no tables ends like one whose log has failed, where the others
@@ -371,6 +376,9 @@ final class ReplicationShell {
             // Addresses may have changed.
             for link in peers.values { link.close() }
             peers.removeAll()
+        case .joinsExistingCluster(let peer):
+            logger.notice("the members already form a cluster: joining it", metadata: ["through": "\(name(of: peer))"])
+        case .recordOutdated: logger.warning("the coordination record is lost or rolled back: writing it again")
         case .electionLost(let failure): logger.notice("not elected", metadata: ["reason": "\(text(failure))"])
         }
     }

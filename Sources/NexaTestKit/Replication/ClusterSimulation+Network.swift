@@ -5,14 +5,18 @@ import NexaReplication
 import NexaStorage
 
 extension ClusterSimulation {
-    func isCut(_ from: Int, _ to: Int) -> Bool { from != to && cut[from][to] }
+    func isCut(_ from: Int, _ to: Int) -> Bool { from != to && (cut[from][to] || from == unreachable || to == unreachable) }
 
     // MARK: - Connections
 
     func connect(_ index: Int, _ life: Int, _ session: SessionID, to target: Int?) {
         guard machines[index].life == life, machines[index].isRunning else { return }
         guard let target, target != index, machines[target].isRunning, !isCut(index, target), !isCut(target, index) else {
-            // The connection is refused at once, or fails after a delay.
+            // A machine whose process is gone refuses the connection. So does a firewall at times, although
+            // the node behind it runs. Otherwise the attempt fails after a delay.
+            if let target, !isHealed, majority == nil, random.chance(machines[target].isRunning ? 0.1 : 0.5) {
+                deliver(.upstreamRefused(session), to: index)
+            }
             schedule.add(.event(index, life: life, .closed(session)), at: now + latency() * (random.chance(0.5) ? 1 : 50))
             return
         }

@@ -54,6 +54,8 @@ extension ClusterSimulation {
         case .promoted:
             report.promotionCount += 1
             believedLeader = index
+            machines[index].openedAt = now
+            openedLeaderships.append((machines[index].core.promise.epoch, now))
             disasterEnds(index)
         case .promotionFailed: disasterGoesOn(index)
         case .coordinate(let request):

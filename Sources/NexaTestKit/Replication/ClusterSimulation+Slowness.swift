@@ -11,11 +11,13 @@ extension ClusterSimulation {
         let index = random.below(machines.count)
         if random.chance(0.3) {
             machines[index].clockOffset += UInt64(random.below(random.chance(0.2) ? 5_000_000 : 100_000))
+            machines[index].disturbedUntil = max(machines[index].disturbedUntil, now)
             note("the clock of \(machines[index].name) jumps")
         } else {
             // An earlier pause is never shortened: waiting events would then be delivered after newer ones.
             let end = now + UInt64(random.below(random.chance(0.2) ? 900_000 : 60_000))
             machines[index].standsStillUntil = max(machines[index].standsStillUntil, end)
+            machines[index].disturbedUntil = machines[index].standsStillUntil
             note("\(machines[index].name) stands still")
         }
     }
@@ -29,7 +31,9 @@ extension ClusterSimulation {
         case .frame(let number, let toServer, _), .hangUp(let number, let toServer):
             toServer ? connections[number].server : connections[number].client
         case .write(let admitted, _): admitted.node
-        case .client, .trouble, .operate, .disaster, .coordinate, .thirdPartyTrouble, .changeMembers, .slowDown, .restart: nil
+        case .client, .trouble, .operate, .disaster, .coordinate, .thirdPartyTrouble, .changeMembers, .slowDown, .restart,
+            .restartApart:
+            nil
         }
     }
 }

@@ -1,5 +1,6 @@
 // A witness or etcd in a simulated cluster. It stores one record; nodes may be unable to reach it, and its answers can be lost.
-// The requests and answers of each node stay in order, as on a connection. Occasionally the store loses its data.
+// The requests and answers of each node stay in order, as on a connection. Occasionally the store loses its data,
+// or is restored from a backup (+Outages).
 
 import NexaReplication
 import NexaStorage
@@ -8,6 +9,9 @@ struct SimulatedThirdParty: Sendable {
     var record: LeadershipRecord?
     /// The epoch of the record that was lost last.
     var lostEpoch: Epoch?
+    /// The records that were written, from which a backup is chosen.
+    var history: [LeadershipRecord] = []
+    var rollback: SimulatedRollback?
     /// Nodes that cannot reach it at the moment.
     var isCut: [Bool]
     var isDown = false
@@ -41,12 +45,15 @@ extension ClusterSimulation {
     }
 
     func coordinate(_ request: CoordinationRequest, from index: Int, life: Int) {
+        guard admitDuringRollback(request, from: index) else { return }
         let outcome = LeadershipRecord.decide(request, present: thirdParty!.record, configuration: configuration)
         let answer: CoordinationEvent
         switch outcome {
         case .answer(let event): answer = event
         case .write(let record, let event):
             thirdParty!.record = record
+            thirdParty!.rollback = nil
+            if record != thirdParty!.history.last { thirdParty!.history.append(record) }
             answer = event
             // From now on this node may lead, even after a crash. Committed records that it lacks are therefore lost with this
             // claim.
@@ -73,8 +80,12 @@ extension ClusterSimulation {
         case 3:
             guard thirdParty!.random.chance(0.2) else { return }
             note("the record is lost")
+            abandonRollback()
             thirdParty!.lostEpoch = thirdParty!.record?.epoch ?? thirdParty!.lostEpoch
             thirdParty!.record = nil
+        case 4:
+            healThirdParty()
+            rollBackRecord()
         default: healThirdParty()
         }
     }
@@ -115,7 +126,7 @@ extension ClusterSimulation {
         guard let thirdParty else { return nil }
         // The leader was deposed, or the record is lost. The judge then only checks that later leaders have the committed
         // records.
-        guard let record = thirdParty.record, record.epoch == epoch else { return ([], 0) }
+        guard let record = thirdParty.record, record.epoch == epoch, thirdParty.rollback == nil else { return ([], 0) }
         // A repeated claim has begun the lost record again. Like no record, it lets only all voters together elect a leader.
         guard record.isSettled || thirdParty.lostEpoch != epoch else { return ([], 0) }
         return (

@@ -33,6 +33,8 @@ package final class ClusterSimulation {
         package var electedCount = 0
         package var memberChangeCount = 0
         package var calmCount = 0
+        package var cleanStopCount = 0
+        package var rollbackCount = 0
         /// Leaderships that an operator forced, and committed records that were lost with destroyed disks.
         package var forcedCount = 0
         package var burntCount = 0
@@ -58,6 +60,8 @@ package final class ClusterSimulation {
             total.electedCount += part.electedCount
             total.memberChangeCount += part.memberChangeCount
             total.calmCount += part.calmCount
+            total.cleanStopCount += part.cleanStopCount
+            total.rollbackCount += part.rollbackCount
             total.forcedCount += part.forcedCount
             total.burntCount += part.burntCount
             total.violations += part.violations
@@ -91,6 +95,10 @@ package final class ClusterSimulation {
     var connections: [Connection] = []
     /// cut[a][b]: messages from a to b are lost.
     var cut: [[Bool]] = []
+    /// A node that no other one reaches until the faults end, whatever `cut` says.
+    var unreachable: Int?
+    /// The leaderships that have taken writes, and since when.
+    var openedLeaderships: [(epoch: Epoch, at: Microseconds)] = []
     var judge: ClusterJudge
     var report = Report()
     var configuration: ClusterConfiguration
@@ -201,8 +209,13 @@ package final class ClusterSimulation {
         // A separate generator, so that seeds without a disaster keep their runs.
         var fate = SeededGenerator(seed: ~seed)
         if !isDuel && fate.chance(0.1) { schedule.add(.disaster, at: 400_000 + UInt64(fate.below(2_000_000))) }
+        if hasElections && fate.chance(0.15) { schedule.add(.restartApart, at: 300_000 + UInt64(fate.below(1_000_000))) }
         while let (time, what) = schedule.next() {
             now = max(now, time)
+            if !isHealed && now >= ClusterSimulation.healAt {
+                unreachable = nil
+                abandonRollback()
+            }
             if !isHealed && now >= ClusterSimulation.healAt && !mustElect { heal() }
             report.stepCount += 1
             happen(what)
@@ -241,6 +254,7 @@ package final class ClusterSimulation {
         case .tick(let index, let life):
             guard machines[index].life == life, machines[index].isRunning else { return }
             deliver(.tick, to: index)
+            checkSingleLeader(index)
             scheduleTick(index)
         case .event(let index, let life, let event):
             guard machines[index].life == life else { return }
@@ -262,6 +276,7 @@ package final class ClusterSimulation {
         case .changeMembers: changeMembers()
         case .slowDown: slowDown()
         case .coordinate(let index, let life, let request): coordinate(request, from: index, life: life)
+        case .restartApart: restartApart()
         case .thirdPartyTrouble: troubleThirdParty()
         case .restart(let index): if !machines[index].isRunning && !disaster.isHeld[index] { restart(index) }
         }
@@ -352,6 +367,9 @@ package final class ClusterSimulation {
         guard let leader = machines.firstIndex(where: { $0.role == .leader && isOpen($0.gate) }), let lastWrite else {
             return false
         }
+        // A connection that the faults have broken unnoticed would be a second fault in the calm phase.
+        guard !connections.contains(where: { $0.clientOpen && $0.serverOpen && ($0.toServerIsDead || $0.toClientIsDead) })
+        else { return false }
         let end = machines[leader].disk.end
         if let thirdParty {
             // A request of another node for the leadership may still be in transit.

@@ -16,6 +16,8 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case commitsWithOneQuorum = "a change of the voters counts before it is written"
     case changesUnknownMembers = "members change before a quorum knows of it"
     case countsUnprovenVoters = "voters count before they have everything"
+    case ignoresStoppedVoters = "check quorum ignores voters that stopped cleanly"
+    case trustsRolledBackRecord = "the voters of a rolled-back record are not compared"
 
     /// All rules except the disabled one.
     package var rules: SafetyRules {
@@ -34,6 +36,8 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .commitsWithOneQuorum: SafetyRules.all.subtracting(.needsBothQuorums)
         case .changesUnknownMembers: SafetyRules.all.subtracting(.settlesMembers)
         case .countsUnprovenVoters: SafetyRules.all.subtracting(.provesNewVoters)
+        case .ignoresStoppedVoters: SafetyRules.all.subtracting(.countsStoppedVoters)
+        case .trustsRolledBackRecord: SafetyRules.all.subtracting(.comparesRecordVoters)
         }
     }
 }

@@ -113,6 +113,10 @@ final class SimulatedMachine {
     var clockOffset: Microseconds = 0
     /// The machine is paused until this time.
     var standsStillUntil: Microseconds = 0
+    /// The end of its last pause, or the time of the last jump of its clock.
+    var disturbedUntil: Microseconds = 0
+    /// When its last leadership began to take writes.
+    var openedAt: Microseconds = 0
     /// The connection of each session in the machine's current life.
     var connections: [SessionID: Int] = [:]
     var nextServerSession: UInt64 = 1

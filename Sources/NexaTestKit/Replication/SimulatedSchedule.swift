@@ -40,6 +40,7 @@ enum SimulatedHappening: Sendable {
     case disaster
     indirect case coordinate(Int, life: Int, CoordinationRequest)
     case thirdPartyTrouble
+    case restartApart
     case changeMembers
     case slowDown
     case restart(Int)

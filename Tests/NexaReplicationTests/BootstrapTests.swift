@@ -1,0 +1,34 @@
+import NexaReplication
+import NexaStorage
+import Testing
+
+/// A member with an empty disk and no upstream, among members of an existing cluster.
+@Suite struct BootstrapTests {
+    private let a = NodeID(name: "a"), b = NodeID(name: "b")
+    private let drawn = ClusterID(high: 9, low: 9)
+
+    private func founder() -> Bench {
+        let state = DurableState(clusterID: drawn, promise: Promise(epoch: 0, leader: nil, standing: .founder))
+        return Bench("a", of: ["a", "b", "c"], state: state)
+    }
+
+    @Test func anEmptyFounderJoinsTheClusterOfAMember() {
+        var (empty, member) = (founder(), Bench.leader(of: ["b", "a", "c"]))
+        let responses = member.tell(.peer(a, empty.effects.messages[0])).messages
+        #expect(empty.tell(.peer(b, responses[0])).dialed != nil)
+        #expect(empty.node.role == .follower && empty.node.clusterID == .none && empty.node.promise.standing == .newcomer)
+        #expect(member.node.role == .leader)
+    }
+
+    @Test func aFounderWithRecordsKeepsItsCluster() {
+        var bench = Bench.leader(of: ["a", "b", "c"], standing: .founder)
+        bench.tell(.peer(b, .promoted(Promoted(clusterID: drawn, epoch: 8, firstLSN: 1, leader: b, address: "b:1"))))
+        #expect(bench.node.role == .leader && bench.node.clusterID == Bench.cluster)
+    }
+
+    @Test func twoEmptyFoundersDoNotJoinEachOther() {
+        var bench = founder()
+        let fence = Fence(clusterID: Bench.cluster, epoch: 0, candidate: b, isDry: true)
+        #expect(bench.tell(.peer(b, .fence(fence))).messages.isEmpty && bench.node.clusterID == drawn)
+    }
+}

@@ -1,0 +1,58 @@
+"""Changes of the leader that do not wait for the failover timeout, and a founder that has lost its disk."""
+import shutil
+
+import pytest
+
+from rig.cluster import create, ids
+
+# No election by timeout can happen within a test.
+PATIENT = ("--failover-timeout", "600s")
+
+
+def write(node, key: str):
+    with node.wire() as link:
+        create(link, "c", key)
+
+
+def test_sigterm_transfers_the_leadership_before_the_process_ends(cluster):
+    c = cluster(3, *PATIENT)
+    write(c[0], "a")
+    c.settle(c[0])
+    assert c[0].stop() == 0
+    assert "state=done" in c[0].output() and "role=failed" not in c[0].output(), c[0].output()
+    leader = c.wait_leader()
+    assert "the leader is gone" not in leader.output()
+    c.wait(leader.takes_writes, "writes")
+    write(leader, "b")
+    assert ids(leader, "c") == ["a", "b"]
+
+
+@pytest.mark.parametrize("is_chained", [False, True])
+def test_a_refused_connection_starts_an_election(cluster, is_chained):
+    c = cluster(3, *PATIENT)
+    if is_chained:
+        assert c[2].stop() == 0
+        c[2].follows = c[1].address
+        c[2].start()
+    write(c[0], "a")
+    c.settle(c[0])
+    c[0].kill()
+    leader = c.wait_leader()
+    c.wait(leader.takes_writes, "writes")
+    write(leader, "b")
+    assert ids(leader, "c") == ["a", "b"]
+
+
+@pytest.mark.parametrize("count", [3, 2])
+def test_a_founder_with_an_empty_disk_joins_its_cluster(cluster, count):
+    c = cluster(count)
+    write(c[0], "a")
+    c.settle(c[0])
+    c[0].kill()
+    shutil.rmtree(c[0].data)
+    c[0].start()
+    c.wait(lambda: "already form a cluster" in c[0].output(), "sign that n1 joins")
+    leader = c.wait_leader() if count == 3 else c.promote(c[1])
+    assert leader is not c[0]
+    c.settle(leader)
+    assert ids(c[0], "c") == ["a"]
