@@ -8,8 +8,8 @@ extension Executor {
     func changeByFilter(_ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
         if !mayBlock, try !namesItsDocument() { throw .wouldBlock }
-        let spec = try filterChangeSpec(call, session)
         try checkWriteConcern()
+        let spec = try filterChangeSpec(call, session)
         let missing: StaticString = "Missing 'collection' field"
         if let collection = try collection(session, create: false, for: spec.operation, missing: missing) {
             let change = try worker.makeFilterChange(collection, spec)

@@ -218,7 +218,7 @@ extension Executor {
 
     func writeOptions(_ session: Session) throws(DocumentError) -> WriteOptions {
         var options = WriteOptions()
-        options.durability = try fields.durability(default: node.configuration.durability)
+        options.durability = durability(try fields.durability(default: node.configuration.durability))
         options.usesIDField = session.dialect == .plain
         options.mayBlock = mayBlock
         if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }

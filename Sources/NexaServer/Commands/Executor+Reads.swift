@@ -56,6 +56,14 @@ struct PendingConcern {
     var latest: UInt64?
 }
 
+extension NodeContext {
+    /// The write concern of a request that names no `w`.
+    @inline(__always)
+    var defaultWriteConcern: WriteConcern {
+        configuration.defaultWriteConcern.resolved(hasAutomaticFailover: gate.hasAutomaticFailover)
+    }
+}
+
 extension Executor {
     /// How long a read on a node of a cluster waits for its token, when it does not say.
     private static let waitMillisecondsDefault = 1_000
@@ -183,24 +191,33 @@ extension Executor {
     /// Notes what the answer of a write has to wait for besides this node's disk.
     @inline(__always)
     func checkWriteConcern() throws(DocumentError) {
-        if fields.has(.writeConcern) { try noteWriteConcern() }
+        if fields.has(.writeConcern) || node.replication != nil { try noteWriteConcern() }
+    }
+
+    /// The durability of the current write. Other nodes acknowledge only what this one has
+    /// synced, so a write that waits for them is synced at once.
+    @inline(__always)
+    func durability(_ asked: Durability) -> Durability { concern == nil ? asked : .disk }
+
+    /// The request's `w`, or else the node's default.
+    private func writeConcern() throws(DocumentError) -> WriteConcern {
+        guard let raw = fields.raw(.writeConcern) else { return node.defaultWriteConcern }
+        var reader = MessagePackReader(raw)
+        switch reader.nextKind {
+        case .int:
+            guard let count = try? reader.readInt64(), count <= Int64(ReplicationGate.nodeCountMax) else { throw Self.badConcern }
+            return .nodes(Int(max(1, count)))
+        case .string:
+            guard let text = try? reader.readStringBytes(), text.isEqual(to: "majority") else { throw Self.badConcern }
+            return .majority
+        default: throw Self.badConcern
+        }
     }
 
     @inline(never)
     private func noteWriteConcern() throws(DocumentError) {
-        guard let raw = fields.raw(.writeConcern) else { return }
-        var reader = MessagePackReader(raw)
-        let need: WriteConcern
-        switch reader.nextKind {
-        case .int:
-            guard let count = try? reader.readInt64(), count <= Int64(ReplicationGate.nodeCountMax) else { throw Self.badConcern }
-            if count <= 1 { return }
-            need = .nodes(Int(count))
-        case .string:
-            guard let text = try? reader.readStringBytes(), text.isEqual(to: "majority") else { throw Self.badConcern }
-            need = .majority
-        default: throw Self.badConcern
-        }
+        let need = try writeConcern()
+        if need == .nodes(1) { return }
         guard node.replication != nil else {
             if need == .majority { return }
             throw DocumentError(.badRequest, "'w' asks for more nodes than this one", details: [.init("field", "w")])
@@ -225,11 +242,12 @@ extension Executor {
     func takeConcern(at lsn: LSN, requestID: UInt32?) -> AnswerConcern? {
         guard let pending = concern else { return nil }
         concern = nil
-        let timeout = pending.timeoutMilliseconds.map { MonotonicClock.nanoseconds() &+ UInt64($0) &* 1_000_000 }
+        let now = MonotonicClock.nanoseconds()
+        let timeout = pending.timeoutMilliseconds.map { now &+ UInt64($0) &* 1_000_000 }
         let answer = AnswerConcern(
             need: pending.need, lsn: pending.isWrite ? lsn : max(lsn, pending.lsn), leadership: pending.leadership,
-            deadline: [timeout, pending.latest].compactMap(\.self).min(),
-            requestID: requestID, isWrite: pending.isWrite, epoch: engine.epoch, heldAt: MonotonicClock.nanoseconds())
+            deadline: timeout.map { min($0, pending.latest ?? .max) } ?? pending.latest,
+            requestID: requestID, isWrite: pending.isWrite, epoch: engine.epoch, heldAt: now)
         return gate.judge(answer, now: 0) == .met ? nil : answer
     }
 }

@@ -35,6 +35,7 @@ struct StatusReport {
                 .init("uptime_seconds", .double(node.uptimeSeconds)),
                 .init("data_dir", .string(node.configuration.dataDirectory)),
                 .init("durability", .string(node.configuration.durability == .disk ? "disk" : "os")),
+                .init("default_write_concern", .string(DefaultWriteConcern.fixed(node.defaultWriteConcern).text)),
                 .init("databases", .int(Int64(catalog.databaseNames.count))),
                 .init(
                     "collections", .int(Int64(catalog.databaseNames.reduce(0) { $0 + (catalog.collections(of: $1)?.count ?? 0) }))

@@ -158,13 +158,12 @@ package final class Executor {
     }
 
     private func fail(_ error: DocumentError, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {
-        concern = nil
         fail(error, session, requestID: call.requestID, into: output)
-        // A refusal shows a state that may not be durable yet, such as an existing key or another revision: it waits for the log.
-        switch error.code {
-        case .duplicate, .conflict: return .answered(hold: engine.appliedLSN, commitCount: 0)
-        default: return .answered(hold: 0, commitCount: 0)
-        }
+        // These errors show a state that may still be rolled back, such as an existing key or another
+        // revision, and a client that retries takes them as proof of its write: they wait like that write.
+        if error.code == .duplicate || error.code == .conflict { return .answered(hold: engine.appliedLSN, commitCount: 0) }
+        concern = nil
+        return .answered(hold: 0, commitCount: 0)
     }
 
     /// Drops cached views of the engine, so that an idle thread keeps no memory of it alive.

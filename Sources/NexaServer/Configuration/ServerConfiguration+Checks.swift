@@ -1,5 +1,7 @@
 /// What settings require of each other.
 
+import NexaReplication
+
 extension ServerConfiguration {
     /// Checks what no single setting can see.
     package func validate() throws(ConfigurationError) {
@@ -39,6 +41,10 @@ extension ServerConfiguration {
         }
         guard failoverTimeout.milliseconds >= 1_000 else {
             throw ConfigurationError("failover-timeout must be at least 1s, two heartbeats; failover = off turns elections off")
+        }
+        if case .fixed(.nodes(2...)) = defaultWriteConcern, !replicates {
+            throw ConfigurationError(
+                "default-write-concern is \(defaultWriteConcern.text), but this node is not part of a cluster")
         }
         try validateCoordination()
         guard !members.isEmpty else {

@@ -134,6 +134,12 @@ package struct ServerConfiguration: Equatable, Sendable {
         .number("commit-quorum", "members that must have a record before it is committed, 0: a majority", \.commitQuorum, 0...16))
     package var commitQuorum: Int = 0
     @Configured(
+        .value(
+            "default-write-concern",
+            "w of writes that name none: majority, 1 to 16 nodes, or auto (majority where failover is automatic, else 1)",
+            \.defaultWriteConcern, parse: { DefaultWriteConcern(parsing: $0) }, show: { $0.text }))
+    package var defaultWriteConcern: DefaultWriteConcern = .auto
+    @Configured(
         .choice("failover", "when the leader is gone: auto (stand for leadership), no-candidate (only vote), or off", \.failover))
     package var failover: Failover = .auto
     @Configured(.limit("failover-timeout", "silence after which a leader is missed", \.failoverTimeout))

@@ -73,6 +73,8 @@ class Crew:
                 body = {"collection": COLLECTION, "key": key, "updates": {"v": operation.value}}
                 if operation.is_majority and not self.is_lying:
                     body |= {"w": "majority", "wtimeout_ms": 1000}
+                else:
+                    body["w"] = 1
             else:
                 message, body = wire.READ, {"collection": COLLECTION, "key": key, "wait_ms": 800}
                 if kind == "strict":

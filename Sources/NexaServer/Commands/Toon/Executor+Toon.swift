@@ -103,7 +103,7 @@ extension Executor {
         }
         let replaces = Self.value(of: "replace", in: payload)?.boolValue ?? false
         try checkWriteConcern()
-        let durability = try fields.durability(default: node.configuration.durability)
+        let durability = self.durability(try fields.durability(default: node.configuration.durability))
         let documents = try ToonImport(text, byteCountMax: node.limits.frameByteCountMax)
         let (collection, keys, lsn) = try write(documents, replaces: replaces, durability, session)
         let mark = begin(.success, call, lsn: lsn, output)
