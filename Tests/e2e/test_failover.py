@@ -13,7 +13,7 @@ import pytest
 from rig import wire
 from rig.cluster import Cluster, admin
 from rig.faults import fill_up
-from rig.node import tool
+from rig.node import Node, tool
 from rig.sessions import Crew
 
 
@@ -150,11 +150,13 @@ def test_one_that_alone_loses_sight_of_the_leader_changes_nothing(proxied, rng):
     assert epoch(leader) == before
 
 
-def test_a_leader_that_lost_the_majority_takes_no_writes(cluster):
+@pytest.mark.parametrize("end", [Node.kill, Node.stop])
+def test_a_leader_that_lost_the_majority_takes_no_writes(cluster, end):
     c = cluster()
     for follower in others(c, c[0]):
-        follower.kill()
+        end(follower)
     c.wait(lambda: c[0].replication().get("role") != "leader", "a leader that steps down")
+    assert c[0].http("/leader")[0] == 503
     with c[0].wire() as link:
         assert link.ask(wire.CREATE, {"collection": "a", "data": {}}).value["code"] == "NOT_LEADER"
         assert link.ask(wire.COUNT, {"collection": "a"}).type == wire.SUCCESS, "reads go on"
@@ -176,7 +178,7 @@ def test_what_a_deposed_leader_had_alone_is_kept_in_a_file(proxied):
     old = c[0]
     c.proxy.hold(*c.ways(old))
     with old.wire() as link:
-        assert link.ask(wire.CREATE, {"collection": "alone", "data": {"_id": "x"}}).type == wire.SUCCESS
+        assert link.ask(wire.CREATE, {"collection": "alone", "data": {"_id": "x"}, "w": 1}).type == wire.SUCCESS
     c.wait(lambda: (found := c.leader()) is not None and found is not old, "another leader")
     new = c.wait_leader()
     c.proxy.free()
