@@ -28,7 +28,7 @@ struct DivergedTail {
         }
     }
 
-    /// Keeps the records behind the place where the log and the checkpoint's history part; a path of nil when there are none.
+    /// Writes the records after the common point to a rollback file and returns its path; nil if there are none.
     func keep(against checkpoint: CheckpointManifest) throws(StorageError) -> String? {
         do throws(StorageError) {
             var history = state.epochs
@@ -37,9 +37,10 @@ struct DivergedTail {
                     history.append(EpochStart(epoch: record.header.epoch, firstLSN: record.header.lsn))
                 }
             }
-            let common =
-                storeUUID == checkpoint.storeUUID
-                ? history.commonPoint(end: log.end.lsn, other: checkpoint.epochs, otherEnd: checkpoint.point.lsn) : 0
+            // The store uuids say nothing here: a follower that has streamed from LSN 1 has its own.
+            let common: LSN =
+                try SnapshotCommonPoint.read(layout, fileSystem: fileSystem)
+                ?? history.commonPoint(end: log.end.lsn, other: checkpoint.epochs, otherEnd: checkpoint.point.lsn)
             guard log.end.lsn > common, let first = log.segments.first else { return nil }
             return try copy(from: max(common + 1, first.firstLSN), of: log)
         } catch {

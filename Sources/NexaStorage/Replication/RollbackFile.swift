@@ -11,7 +11,10 @@ import CSupport
 ///      56  8  bytes of records    64  8  chain in front of the first record      72  8  chain behind the last one
 ///      80  8  created, nanoseconds since 1970
 ///      88  4  incompatible flags (unknown: refuse)        92  4  compatible flags (unknown: ignore)
-///      96 24  zero               120  8  XXH3-64 of bytes 0..<120
+///      96  8  bytes of the trailer    104  8  XXH3-64 of the trailer
+///     112  8  zero               120  8  XXH3-64 of bytes 0..<120
+///
+/// The trailer follows the records and holds `CollectionEntries`; incompatible flag 1 announces it.
 ///
 /// Each record carries its hash, and the chain is made of these hashes: the header is the checksum of the whole file.
 package struct RollbackFile: Equatable, Sendable {
@@ -19,6 +22,7 @@ package struct RollbackFile: Equatable, Sendable {
     static let magic: UInt64 = 0x0A0D_4C4C_4F52_584E
     static let version: UInt16 = 1
     package static let suffix = ".nxr"
+    private static let trailerFlag: UInt32 = 1
 
     package var storeUUID: StoreUUID
     package var firstLSN: LSN
@@ -28,6 +32,8 @@ package struct RollbackFile: Equatable, Sendable {
     package var previousChain: UInt64
     package var chain: UInt64
     package var createdNanoseconds: UInt64
+    fileprivate var trailerByteCount: UInt64 = 0
+    fileprivate var trailerHash: UInt64 = 0
 
     package var recordCount: UInt64 { lastLSN - firstLSN + 1 }
     package var name: String { "\(epoch)-\(firstLSN)-\(lastLSN)\(Self.suffix)" }
@@ -45,8 +51,9 @@ package struct RollbackFile: Equatable, Sendable {
             ByteOrder.storeBE(storeUUID.low, to: start, at: 24)
             for (offset, value) in [
                 (32, firstLSN), (40, lastLSN), (48, epoch), (56, recordsByteCount), (64, previousChain), (72, chain),
-                (80, createdNanoseconds),
+                (80, createdNanoseconds), (96, trailerByteCount), (104, trailerHash),
             ] { ByteOrder.storeLE(value, to: start, at: offset) }
+            ByteOrder.storeLE(trailerByteCount > 0 ? Self.trailerFlag : 0, to: start, at: 88)
             ByteOrder.storeLE(nexa_xxh3(start, 120, 0), to: start, at: 120)
         }
         return bytes
@@ -58,7 +65,7 @@ package struct RollbackFile: Equatable, Sendable {
             ByteOrder.loadLE(start, at: 120) == nexa_xxh3(start, 120, 0)
         else { return nil }
         guard ByteOrder.loadLE(start, at: 10, as: UInt16.self) <= Self.version,
-            ByteOrder.loadLE(start, at: 88, as: UInt32.self) == 0
+            ByteOrder.loadLE(start, at: 88, as: UInt32.self) & ~Self.trailerFlag == 0
         else { throw .unsupportedFormat(file: path, reason: "it was written by a newer version") }
         storeUUID = StoreUUID(high: ByteOrder.loadBE(start, at: 16), low: ByteOrder.loadBE(start, at: 24))
         firstLSN = ByteOrder.loadLE(start, at: 32)
@@ -68,6 +75,8 @@ package struct RollbackFile: Equatable, Sendable {
         previousChain = ByteOrder.loadLE(start, at: 64)
         chain = ByteOrder.loadLE(start, at: 72)
         createdNanoseconds = ByteOrder.loadLE(start, at: 80)
+        trailerByteCount = ByteOrder.loadLE(start, at: 96)
+        trailerHash = ByteOrder.loadLE(start, at: 104)
         guard firstLSN > 0, lastLSN >= firstLSN else { return nil }
     }
 
@@ -85,10 +94,12 @@ package struct RollbackFile: Equatable, Sendable {
         createdNanoseconds = wallClockNanoseconds()
     }
 
-    /// Paths of the rollback files of a store, sorted by name.
+    /// Paths of the rollback files of a store, oldest first: by the numbers in their names.
     package static func paths(in layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) -> [String] {
         guard fileSystem.exists(layout.rollbackDirectory) else { return [] }
+        func numbers(_ name: String) -> [UInt64] { name.dropLast(suffix.count).split(separator: "-").map { UInt64($0) ?? 0 } }
         return try fileSystem.list(layout.rollbackDirectory).filter { $0.hasSuffix(suffix) }
+            .sorted { numbers($0).lexicographicallyPrecedes(numbers($1)) }
             .map { Path.join(layout.rollbackDirectory, $0) }
     }
 
@@ -101,13 +112,34 @@ package struct RollbackFile: Equatable, Sendable {
         let file = try fileSystem.open(path, .read)
         defer { file.close() }
         let header = try readHeader(of: file)
-        let byteCount = try file.byteCount()
-        guard byteCount >= UInt64(headerByteCount), byteCount - UInt64(headerByteCount) == header.recordsByteCount else {
-            throw damage(path, 0, "its length is not the one that its header says")
-        }
+        _ = try header.readTrailer(of: file)
         let reader = RollbackReader(file: file, header: header)
         try reader.run(visit)
         return header
+    }
+
+    /// The collections of the store at the time of the rollback; nil if the file has no trailer.
+    package static func collections(_ path: String, fileSystem: any FileSystem) throws(StorageError) -> CollectionEntries? {
+        let file: any File = try fileSystem.open(path, .read)
+        defer { file.close() }
+        return try readHeader(of: file).readTrailer(of: file)
+    }
+
+    /// Also checks the length of the file.
+    private func readTrailer(of file: any File) throws(StorageError) -> CollectionEntries? {
+        let byteCount: UInt64 = try file.byteCount()
+        let bodyByteCount: UInt64 = byteCount - min(byteCount, UInt64(Self.headerByteCount))
+        guard bodyByteCount >= recordsByteCount, bodyByteCount - recordsByteCount == trailerByteCount else {
+            throw Self.damage(file.path, 0, "its length is not the one that its header says")
+        }
+        guard trailerByteCount > 0 else { return nil }
+        let offset: UInt64 = byteCount - trailerByteCount
+        let bytes: UnsafeMutableRawBufferPointer = .allocate(byteCount: Int(trailerByteCount), alignment: 8)
+        defer { bytes.deallocate() }
+        guard try file.read(into: bytes, at: offset) == bytes.count, nexa_xxh3(bytes.baseAddress, bytes.count, 0) == trailerHash,
+            let entries = CollectionEntries(decoding: UnsafeRawBufferPointer(bytes))
+        else { throw Self.damage(file.path, offset, "its trailer is damaged") }
+        return entries
     }
 
     private static func readHeader(of file: any File) throws(StorageError) -> RollbackFile {
@@ -220,8 +252,15 @@ final class RollbackWriter {
     /// The bytes of records so far.
     var byteCount: UInt64 { offset + UInt64(buffer.count) - UInt64(RollbackFile.headerByteCount) }
 
-    /// Answers the file's path.
+    /// Appends the trailer, which is read from the store, and returns the file's path.
     func finish(_ header: RollbackFile) throws(StorageError) -> String {
+        var header: RollbackFile = header
+        let trailer: [UInt8] = CollectionEntries.read(layout, fileSystem: fileSystem).encoded()
+        if !trailer.isEmpty {
+            header.trailerByteCount = UInt64(trailer.count)
+            header.trailerHash = trailer.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
+            buffer += trailer
+        }
         try write()
         try header.encoded().withUnsafeBytes { bytes in
             Result { () throws(StorageError) in try file.write(bytes, at: 0) }

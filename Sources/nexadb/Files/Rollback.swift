@@ -52,45 +52,8 @@ struct RollbackList: ParsableCommand {
     }
 }
 
-/// `nexadb rollback export DIR`.
-struct RollbackExport: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "export", abstract: "Print every operation that was cut off, one JSON object a line.",
-        discussion: """
-            Operations come in the order in which they were written, with the LSN and epoch of their batch. A document's key is shown as \
-            collection id and key, as in `nexadb dump`.
-
-            EXAMPLES
-              nexadb rollback export ./data > cut.jsonl
-              nexadb rollback export ./data --file 2-101-150.nxr
-            """)
-
-    @Argument(help: "The data directory of the node.") var directory: String
-    @Option(help: "Only this file.") var file: String?
-
-    func run() throws {
-        try RollbackFiles(directory: directory, only: file).visit { _, read throws(StorageError) in
-            _ = try read { record, payload in
-                let header = record.header
-                let place: [MessagePackValue.Entry] = [
-                    .init("lsn", .int(Int64(clamping: header.lsn))), .init("epoch", .int(Int64(clamping: header.epoch))),
-                ]
-                guard header.type != .epochStart else {
-                    return Console.say(JSONText.write(.map(place + [.init("op", .string("epoch_start"))])))
-                }
-                var operations = BatchCursor(payload)
-                while let operation = try? operations.next() {
-                    let fields = EntryText.entry(
-                        kind: operation.kind, key: operation.key, value: operation.value, lsn: nil)
-                    Console.say(JSONText.write(.map(place + fields)))
-                }
-            }
-        }
-    }
-}
-
 /// The rollback files of a data directory. After a damaged file it continues with the next one.
-private struct RollbackFiles {
+struct RollbackFiles {
     typealias Visit = (ReplicatedRecord, UnsafeRawBufferPointer) -> Void
     let directory: String
     var only: String?
@@ -105,6 +68,10 @@ private struct RollbackFiles {
             paths = try RollbackFile.paths(in: StoreLayout(directory: directory), fileSystem: fileSystem)
         } catch {
             Console.complain(error.description)
+            throw ToolExit.usage
+        }
+        guard fileSystem.exists(directory) else {
+            Console.complain("there is no directory \(directory)")
             throw ToolExit.usage
         }
         let wanted = paths.filter { only == nil || Path.name(of: $0) == only }
