@@ -8,6 +8,10 @@ import NexaTLS
 package final class BlockingSocket {
     private var descriptor: Int32
     package let endpoint: Endpoint
+    /// Called after each `silenceInterval` of a wait; if it returns true, the wait times out at once.
+    var shouldStopWaiting: (() -> Bool)?
+
+    private static let silenceInterval: Duration = .seconds(1)
 
     private init(descriptor: Int32, endpoint: Endpoint) {
         self.descriptor = descriptor
@@ -118,7 +122,8 @@ package final class BlockingSocket {
 
     private func wait(for events: Int32, until deadline: ContinuousClock.Instant, interrupt: Int32? = nil) -> Waited {
         while true {
-            let left = deadline - ContinuousClock.now
+            let remaining: Duration = deadline - ContinuousClock.now
+            let left: Duration = shouldStopWaiting == nil ? remaining : min(remaining, Self.silenceInterval)
             let milliseconds = left.components.seconds * 1000 + left.components.attoseconds / 1_000_000_000_000_000
             // poll(2) ignores negative descriptors.
             var entries = (
@@ -131,6 +136,7 @@ package final class BlockingSocket {
             if entries.1.revents != 0 { return .interrupted }
             if ready > 0 { return .ready }
             if ready == 0 && milliseconds <= 0 { return .late }
+            if ready == 0 && left < remaining && shouldStopWaiting?() == true { return .late }
         }
     }
 }

@@ -39,12 +39,14 @@ package final class ClientConnection {
         package var tls: ClientTLS?
         /// The time limit for connecting, and for each answer.
         package var timeout: Duration = .seconds(30)
+        /// A shorter time limit for connecting and CONNECT alone.
+        package var connectTimeout: Duration?
 
         package init() {}
     }
 
     private let socket: BlockingSocket
-    private let timeout: Duration
+    private var timeout: Duration
     /// Cancels a request while its answer is awaited: with CANCEL if the feature "request_id" was negotiated, else by closing
     /// the connection.
     package var interruption: Interruption?
@@ -74,15 +76,22 @@ package final class ClientConnection {
 
     package var endpoint: Endpoint { socket.endpoint }
 
+    /// Called after each second in which the node neither responds nor reads; true makes the call time out.
+    package var shouldStopWaiting: (() -> Bool)? {
+        get { socket.shouldStopWaiting }
+        set { socket.shouldStopWaiting = newValue }
+    }
+
     /// Connects and sends CONNECT.
     package static func open(_ endpoint: Endpoint, _ options: Options = Options()) throws(ClientError) -> ClientConnection {
+        let connectTimeout: Duration = min(options.timeout, options.connectTimeout ?? options.timeout)
         let socket =
             if let tls = options.tls {
-                try BlockingSocket.connect(to: endpoint, tls: tls, timeout: options.timeout)
+                try BlockingSocket.connect(to: endpoint, tls: tls, timeout: connectTimeout)
             } else {
-                try BlockingSocket.connect(to: endpoint, timeout: options.timeout)
+                try BlockingSocket.connect(to: endpoint, timeout: connectTimeout)
             }
-        let connection = ClientConnection(socket: socket, timeout: options.timeout)
+        let connection = ClientConnection(socket: socket, timeout: connectTimeout)
         var hello: [MessagePackValue.Entry] = [
             .init("client", .string(options.clientName)), .init("version", "1"),
             .init("dialect", .string(options.dialect)),
@@ -93,6 +102,7 @@ package final class ClientConnection {
         if let purpose = options.purpose { hello.append(.init("purpose", .string(purpose))) }
         connection.serverInfo = try connection.request(.connect, .map(hello)).payload
         if connection.serverInfo["features"]?.arrayValue?.contains("request_id") == true { connection.newestID = 0 }
+        connection.timeout = options.timeout
         return connection
     }
 

@@ -41,6 +41,9 @@ package enum ClientError: Error, Sendable, CustomStringConvertible {
         }
     }
 
+    /// The code of an ERROR response; nil for other failures.
+    package var code: String? { if case .refused(let refusal) = self { refusal.code } else { nil } }
+
     /// The text of a system error number.
     package static func text(of errorNumber: Int32) -> String { String(cString: strerror(errorNumber)) }
 }

@@ -23,11 +23,10 @@ final class ImportSender {
     private let importID: ImportID
     private let exchange: ImportExchange
     private let request: BatchRequest
-    private let options: ClientConnection.Options
-    /// The node that the user named, and the members of its cluster.
-    private let homes: [Endpoint]
-    private var turn = 0
+    private let topology: Topology
+    /// The node of the last connection, and the failure that ended it.
     private var endpoint: Endpoint
+    private var lastFailure: ClientError?
     private var connection: ClientConnection?
     private var documentByteCountMax = 0
     private var sent: [Sent] = []
@@ -42,15 +41,13 @@ final class ImportSender {
     private var retryNanoseconds = retryNanosecondsMin
 
     init(
-        _ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, homes: [Endpoint],
-        leader: Endpoint,
-        _ options: ClientConnection.Options
+        _ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, _ topology: Topology,
+        leader: Endpoint
     ) {
         self.plan = plan
         self.importID = importID
         self.exchange = exchange
-        self.options = options
-        self.homes = homes
+        self.topology = topology
         endpoint = leader
         request = BatchRequest(plan, columns: columns, importID: importID)
     }
@@ -139,11 +136,20 @@ final class ImportSender {
 
     private func connected() throws(TransferError) -> ClientConnection {
         if let connection { return connection }
-        let opened = try client { () throws(ClientError) in try ClientConnection.open(endpoint, options) }
+        let opened = try client { () throws(ClientError) in try connect() }
+        opened.shouldStopWaiting = topology.failoverCheck(for: opened)
+        endpoint = opened.endpoint
         let frameByteCountMax = opened.serverInfo["max_frame"]?.intValue ?? 16 << 20
         documentByteCountMax = max(0, Int(frameByteCountMax) - Self.frameReserve)
         connection = opened
         return opened
+    }
+
+    private func connect() throws(ClientError) -> ClientConnection {
+        guard topology.isClustered else { return try topology.connect() }
+        guard let lastFailure else { return try topology.probe(endpoint) }
+        guard let leader = try topology.findLeader(suspecting: endpoint) else { throw lastFailure }
+        return leader
     }
 
     // MARK: Answers
@@ -252,8 +258,11 @@ final class ImportSender {
     /// Closes the connection. Batches without an answer are sent again, unless that cannot help or the failures have lasted too
     /// long.
     private func recover(from error: ClientError, _ batch: RecordBatch?) throws(TransferError) {
+        // A new connection logs in if the node has begun to require it. A refused CONNECT is final.
+        let canLogIn: Bool = error.code == "UNAUTHENTICATED" && connection != nil && topology.hasCredentials
+        let verdict: SendFailure = canLogIn ? .again : SendFailure(error)
         connection = nil
-        let verdict = SendFailure(error)
+        lastFailure = error
         if sent.count > Self.answerCount(error) { exchange.noteWriting() }
         var unanswered: [RecordBatch] = []
         for each in sent.map(\.batch) + (batch.map { [$0] } ?? []) where unanswered.last !== each { unanswered.append(each) }
@@ -262,11 +271,8 @@ final class ImportSender {
         repeats = unanswered + repeats
         switch verdict {
         case .final: throw .client(error)
-        case .elsewhere(let leader): endpoint = leader
-        // The leader may have failed: every other member learns of the next leader after some time.
-        case .again:
-            endpoint = homes[turn % homes.count]
-            turn += 1
+        case .elsewhere(let leader): topology.add(leader)
+        case .again: break
         }
         let began = troubleBegan ?? .now
         troubleBegan = began

@@ -48,7 +48,8 @@ package final class Importer {
 
     private let plan: ImportPlan
     private let endpoint: Endpoint
-    private let options: ClientConnection.Options
+    /// The node that the user named, and the members of its cluster.
+    package let topology: Topology
     private let isDryRun: Bool
 
     private let source: BatchSource
@@ -80,7 +81,7 @@ package final class Importer {
         options.dialect = "envelope"
         options.features = ["op_id"]
         self.endpoint = endpoint
-        self.options = options
+        topology = Topology([endpoint], options)
         self.isDryRun = isDryRun
         source = try BatchSource(plan.input, limits: plan.limits)
         var plan = plan
@@ -123,12 +124,12 @@ package final class Importer {
 
     /// Imports until the end of the input, a failure, or `tick` answers false. `tick` is called ten times a second.
     package func run(_ tick: (ImportProgress) -> Bool) throws(TransferError) -> ImportSummary {
-        var (leader, homes) = (endpoint, [endpoint])
+        var leader: Endpoint = endpoint
         if !isDryRun {
-            (leader, homes) = try greet()
+            leader = try greet()
             try record(sending: max(state.mayBeSent, state.position.batch + Self.leaseBatchCount))
         }
-        let threads = startSenders(leader, homes)
+        let threads = startSenders(leader)
         var failure: TransferError?
         var reachedEnd = false
         do throws(TransferError) { reachedEnd = try read(tick) } catch { failure = error }
@@ -162,21 +163,19 @@ package final class Importer {
     }
 
     /// Checks the connection to the node once, so that a wrong address fails at once and not after a minute of retries. Drops
-    /// the collection if requested. Answers the leader, if it is known, and the members of the cluster.
-    private func greet() throws(TransferError) -> (leader: Endpoint, homes: [Endpoint]) {
+    /// the collection if requested. Returns the leader if it is known, otherwise the node.
+    private func greet() throws(TransferError) -> Endpoint {
         do throws(ClientError) {
-            let connection = try ClientConnection.open(endpoint, options)
-            let leader = connection.serverInfo["leader"]?.stringValue.flatMap { Endpoint(parsing: $0) } ?? endpoint
-            if plan.dropsCollection && resumed == nil {
-                try drop(leader == endpoint ? connection : ClientConnection.open(leader, options))
-            }
-            return (leader, [endpoint] + (try connection.members()).filter { $0 != endpoint })
+            let connection: FailoverConnection = try FailoverConnection(topology)
+            if plan.dropsCollection && resumed == nil { try drop(connection) }
+            let node: ClientConnection = try connection.usable()
+            return node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
         } catch {
             throw .client(error)
         }
     }
 
-    private func drop(_ connection: ClientConnection) throws(ClientError) {
+    private func drop(_ connection: FailoverConnection) throws(ClientError) {
         let target: MessagePackValue = ["database": .string(plan.database), "collection": .string(plan.collection)]
         do throws(ClientError) {
             _ = try connection.request(.dropCollection, target)
@@ -186,16 +185,16 @@ package final class Importer {
         }
     }
 
-    private func startSenders(_ leader: Endpoint, _ homes: [Endpoint]) -> [NexaThread] {
+    private func startSenders(_ leader: Endpoint) -> [NexaThread] {
         let columns = source.columns
         let id = state.id
         return (0..<plan.connections).map { _ in
             exchange.enter()
-            return NexaThread(name: "import") { [plan, exchange, options, isDryRun] in
+            return NexaThread(name: "import") { [plan, exchange, topology, isDryRun] in
                 if isDryRun {
                     DryRun(plan, columns: columns, importID: id, exchange).run()
                 } else {
-                    ImportSender(plan, columns: columns, importID: id, exchange, homes: homes, leader: leader, options).run()
+                    ImportSender(plan, columns: columns, importID: id, exchange, topology, leader: leader).run()
                 }
             }
         }

@@ -35,7 +35,7 @@ struct Demo: ParsableCommand {
                 node.stop()
             })
             let target = ShellTarget(node.endpoint)
-            let connection = try ShellConnection(target)
+            let connection = try target.open()
             try fill(connection.usable())
             Console.note(
                 """

@@ -10,6 +10,9 @@ struct Watch: ParsableCommand {
             The fields are those of CHANGE_EVENT in docs/protocol.md, with `resume_token` as base64. With the token of the last line that \
             was dealt with, --resume goes on behind it, on any node of the cluster. Ends with Ctrl-C, or after --count events.
 
+            In a cluster it resumes on the leader when its node fails, with no event lost or repeated. It waits for a leader for up to \
+            --timeout.
+
             EXAMPLES
               nexadb watch
               nexadb watch orders --operations insert,update
@@ -25,40 +28,31 @@ struct Watch: ParsableCommand {
     @Option(help: ArgumentHelp("Go on behind this resume_token.", valueName: "token")) var resume: String?
     @Option(name: .shortAndLong, help: "End after so many events.") var count: Int?
 
-    /// The interval at which the node sends a message if there are no changes. It is well below the time limit for a response.
-    private static let heartbeatMilliseconds: Int64 = 5_000
-
     func validate() throws {
         if let count, count < 1 { throw ValidationError("--count is at least 1") }
         if resume != nil, token == nil { throw ValidationError("--resume is a resume_token in base64") }
-        if node.timeout < 6 { throw ValidationError("--timeout is at least 6 seconds: a quiet node speaks every 5") }
+        if node.timeout < 6 { throw ValidationError("--timeout is at least 6 seconds") }
     }
 
     func run() throws {
         try ToolExit.guarded {
-            let connection = try ClientConnection.open(node.endpoint(), node.clientOptions(name: "nexadb-watch"))
-            _ = try connection.request(.subscribeChanges, request)
-            var left = count ?? .max
-            while left > 0 {
-                let event = try connection.receiveEvent().payload
-                if event["operationType"]?.stringValue == "heartbeat" { continue }
-                Console.say(JSONText.write(Self.printable(event)))
-                left -= 1
-            }
+            let topology: Topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
+            let stream: ResumingChangeStream = try ResumingChangeStream(
+                topology, fields: fields, resumeAfter: token, notify: Console.note)
+            for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()))) }
         }
     }
 
     private var token: [UInt8]? { resume.flatMap { text in Array(text.utf8).withUnsafeBytes { Base64.decode($0) } } }
 
-    private var request: MessagePackValue {
-        var fields: [MessagePackValue.Entry] = [.init("heartbeat_ms", .int(Self.heartbeatMilliseconds))]
+    private var fields: [MessagePackValue.Entry] {
+        var fields: [MessagePackValue.Entry] = []
         if let collection { fields.append(.init("collection", .string(collection))) }
         if let database { fields.append(.init("database", .string(database))) }
         if let operations {
             fields.append(.init("operations", .array(operations.split(separator: ",").map { .string(String($0)) })))
         }
-        if let token { fields.append(.init("resume_after", .binary(token))) }
-        return .map(fields)
+        return fields
     }
 
     /// The event with its token in the text form that `--resume` accepts.

@@ -50,7 +50,7 @@ struct Shell: ParsableCommand {
             var target = try ShellTarget(address: address, node)
             target.options = target.options.askingForPassword()
             for warning in target.warnings { Console.note("note: " + warning) }
-            let connection = try ShellConnection(target)
+            let connection = try target.open()
             var session = ShellSession(
                 connection, results: Results(mode: mode ?? (Console.isOutputTerminal ? .json : .jsonl)),
                 database: database ?? target.database ?? "default", reads: target.reads,

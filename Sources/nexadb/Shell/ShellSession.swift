@@ -8,7 +8,7 @@ import NexaWire
 /// Documents are written to standard output as they arrive, and all messages to standard error, so that the output can be
 /// piped. A failed command throws; `execute` prints the error and throws an exit code.
 struct ShellSession {
-    let connection: ShellConnection
+    let connection: FailoverConnection
     let results: Results
     var database: String
     var reads: ReadOptions
@@ -45,7 +45,8 @@ struct ShellSession {
     }
 
     init(
-        _ connection: ShellConnection, results: Results, database: String, reads: ReadOptions = ReadOptions(), findLimit: Int64?
+        _ connection: FailoverConnection, results: Results, database: String, reads: ReadOptions = ReadOptions(),
+        findLimit: Int64?
     ) {
         self.connection = connection
         self.results = results

@@ -76,17 +76,11 @@ struct ShellTarget {
         options.features = Self.features
     }
 
-    /// Connects to the first node that responds: first the given nodes, then `others`.
-    func connect(or others: [Endpoint] = []) throws(ClientError) -> ClientConnection {
-        var failure: ClientError?
-        for endpoint in endpoints + others.filter({ !endpoints.contains($0) }) {
-            do throws(ClientError) {
-                return try ClientConnection.open(endpoint, options)
-            } catch {
-                guard case .cannotConnect = error else { throw error }
-                failure = error
-            }
-        }
-        throw failure!
+    /// Connects to the first node that responds.
+    func connect() throws(ClientError) -> ClientConnection { try Topology.connect(toFirstOf: endpoints, options) }
+
+    /// The connection for statements, which follows the leader of a cluster.
+    func open() throws(ClientError) -> FailoverConnection {
+        try FailoverConnection(Topology(endpoints, options), notify: Console.note)
     }
 }

@@ -68,7 +68,8 @@ struct Import: ParsableCommand {
     @Option(help: "Documents of a batch.") var batchSize = 500
     @Option(help: "Bytes of the input that end a batch.") var batchBytes = 1 << 20
     @Option(help: "disk or os; the node's setting when not given.") var durability: Durability?
-    @Option(help: "Nodes that must have a batch before the next: a number or majority.") var writeConcern: String?
+    @Option(help: "Nodes that must have a batch before the next: a number or majority; the node's setting when not given.")
+    var writeConcern: String?
 
     @Flag(help: "Report every few seconds, also where stderr is no terminal.") var progress = false
     @Flag(help: "No progress at a terminal either.") var quiet = false
@@ -103,23 +104,21 @@ struct Import: ParsableCommand {
                 return !signals.isRaised
             }
         }
-        let indexing = Result { if case .complete = summary.end, !dryRun { try makeIndexes(line, importer.vectorRows) } }
+        let indexing = Result { if case .complete = summary.end, !dryRun { try makeIndexes(line, importer) } }
         line.clear()
         try finish(summary)
         try indexing.get()
     }
 
     /// Creates the indexes after the import: this way they are built in one pass and do not slow down the writes.
-    private func makeIndexes(_ line: ProgressLine, _ rows: VectorRows?) throws {
+    private func makeIndexes(_ line: ProgressLine, _ importer: Importer) throws {
+        let rows: VectorRows? = importer.vectorRows
         let field = vectors.field ?? "vector"
         let all = index + vectors.vectorIndex.map { $0.index(dimensions: $0.field == field ? rows?.dimensions : nil) }
         guard !all.isEmpty else { return }
         try ToolExit.guarded {
-            let options = try node.clientOptions(name: "nexadb-import")
-            var connection = try ClientConnection.open(node.endpoint(), options)
-            if let leader = connection.serverInfo["leader"]?.stringValue.flatMap({ Endpoint(parsing: $0) }) {
-                connection = try ClientConnection.open(leader, options)
-            }
+            let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
+            let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology.endpoints, options))
             for index in all { try index.build(database, collection, over: connection, line) }
         }
     }

@@ -32,7 +32,7 @@ struct ImportIndex: ExpressibleByArgument {
 
     /// Waits until the index is built, and shows the progress in `line`.
     func build(
-        _ database: String, _ collection: String, over connection: ClientConnection, _ line: ProgressLine
+        _ database: String, _ collection: String, over connection: FailoverConnection, _ line: ProgressLine
     ) throws(ClientError) {
         let begin = ContinuousClock.now
         var request: [MessagePackValue.Entry] = [

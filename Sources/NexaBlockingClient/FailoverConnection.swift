@@ -1,0 +1,142 @@
+import Glibc
+import NexaWire
+
+/// A connection for one request at a time that is opened again after a failure.
+///
+/// In a cluster it stays with the first node until a write is refused or the node fails. Then it
+/// retries on the leader for up to the time limit of a request. Writes carry an `op_id`, so they
+/// are executed once. Confined to one thread.
+package final class FailoverConnection {
+    private let topology: Topology
+    private let notify: (String) -> Void
+    private var current: ClientConnection
+    private var interruption: Interruption?
+    /// 16 random bytes, which together with `writeCount` identify each write.
+    private let name: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
+    private var writeCount: UInt64 = 0
+
+    private static let retryPauseMicroseconds: UInt32 = 50_000
+
+    /// - Parameter notify: Receives a line for the user when the connection waits for a leader or moves to one.
+    package init(_ topology: Topology, notify: @escaping (String) -> Void = { _ in }) throws(ClientError) {
+        self.topology = topology
+        self.notify = notify
+        current = try topology.connect()
+    }
+
+    /// The connection, opened again if it is known to be closed.
+    package func usable() throws(ClientError) -> ClientConnection {
+        if current.isBroken { move(to: try topology.connect()) }
+        return current
+    }
+
+    /// From now on, Ctrl-C cancels requests.
+    package func heed(_ interruption: Interruption) {
+        self.interruption = interruption
+        current.interruption = interruption
+    }
+
+    private func move(to connection: ClientConnection) {
+        current = connection
+        current.interruption = interruption
+    }
+
+    // MARK: Requests
+
+    /// Sends a request whose response is one frame.
+    package func request(_ type: MessageType, _ payload: MessagePackValue = .map([])) throws(ClientError) -> Reply {
+        let payload: MessagePackValue = addingOperationID(type, payload)
+        return try retrying(
+            isIdempotent: !type.isWrite || payload["op_id"] != nil, concernDeadline: Self.concernDeadline(payload)
+        ) { connection throws(ClientError) in try connection.request(type, payload) }
+    }
+
+    /// Sends a QUERY or a similar search. Returns the number of documents that were passed to `body`.
+    package func query(
+        _ payload: MessagePackValue, type: MessageType = .query, _ body: (MessagePackValue) -> Void
+    ) throws(ClientError) -> Int {
+        var count: Int = 0
+        return try retrying(isIdempotent: true, hasOutput: count > 0) { connection throws(ClientError) in
+            try connection.query(payload, type: type) { document in
+                count += 1
+                body(document)
+            }
+        }
+    }
+
+    private func addingOperationID(_ type: MessageType, _ payload: MessagePackValue) -> MessagePackValue {
+        guard topology.isClustered, type.takes(.opID), case .map(let entries) = payload, payload["op_id"] == nil,
+            current.serverInfo["features"]?.arrayValue?.contains("op_id") == true
+        else { return payload }
+        writeCount += 1
+        return .map(entries + [.init("op_id", .binary(name + withUnsafeBytes(of: writeCount.bigEndian) { Array($0) }))])
+    }
+
+    /// After the user's own `wtimeout_ms`, WRITE_CONCERN_TIMEOUT is the requested result and is not retried.
+    private static func concernDeadline(_ payload: MessagePackValue) -> ContinuousClock.Instant? {
+        guard let milliseconds = payload["wtimeout_ms"]?.intValue, milliseconds > 0 else { return nil }
+        // The node's timer may fire slightly before this clock has advanced as far.
+        return .now + .milliseconds(min(milliseconds, 86_400_000)) * 0.9
+    }
+
+    // MARK: Retries
+
+    /// - Parameter hasOutput: Whether a part of the result was delivered, so that the request cannot start again.
+    private func retrying<R>(
+        isIdempotent: Bool, concernDeadline: ContinuousClock.Instant? = nil, hasOutput: @autoclosure () -> Bool = false,
+        _ body: (ClientConnection) throws(ClientError) -> R
+    ) throws(ClientError) -> R {
+        var deadline: ContinuousClock.Instant?
+        var mayLogIn: Bool = topology.hasCredentials
+        // Reported in preference to a later refusal, which would suggest that nothing was written.
+        var unknownOutcome: ClientError?
+        while true {
+            let failure: ClientError
+            do throws(ClientError) {
+                let connection: ClientConnection = try usable()
+                connection.shouldStopWaiting = isIdempotent ? topology.failoverCheck(for: connection) : nil
+                return try body(connection)
+            } catch {
+                failure = error
+            }
+            guard !current.isCancelled, !hasOutput() else { throw failure }
+            if failure.code == "UNAUTHENTICATED", mayLogIn, !current.isBroken {
+                mayLogIn = false
+                move(to: try ClientConnection.open(current.endpoint, topology.options))
+                continue
+            }
+            guard topology.isClustered else { throw failure }
+            switch (failure, failure.code) {
+            case (_, "NOT_LEADER"), (_, "SHUTTING_DOWN"), (.cannotConnect, _): break
+            case (.disconnected, _), (.timedOut, _), (_, "WRITE_CONCERN_TIMEOUT"):
+                guard isIdempotent else { throw failure }
+                if failure.code != nil, let concernDeadline, .now >= concernDeadline { throw failure }
+                unknownOutcome = failure
+            case (_, "STALE_READ"):
+                // Retried only if the node has lost its leadership; otherwise the user asked for this error.
+                guard current.isLeader, topology.findLeader(otherThan: current.endpoint, nodeID: current.nodeID) != nil else {
+                    throw failure
+                }
+            default: throw failure
+            }
+            if deadline != nil { usleep(Self.retryPauseMicroseconds) }
+            let end: ContinuousClock.Instant = deadline ?? .now + topology.options.timeout
+            deadline = end
+            guard try moveToLeader(until: end) else { throw unknownOutcome ?? failure }
+        }
+    }
+
+    /// False if there is no leader before the deadline, or if the user presses Ctrl-C.
+    private func moveToLeader(until deadline: ContinuousClock.Instant) throws(ClientError) -> Bool {
+        var hasNotified: Bool = false
+        let leader: ClientConnection? = try topology.waitForLeader(until: deadline, suspecting: current.endpoint) {
+            if !hasNotified { notify("no node leads: waiting for the next leader") }
+            hasNotified = true
+            return interruption?.take() != true
+        }
+        guard let leader else { return false }
+        if hasNotified || leader.endpoint != current.endpoint { notify("the leader is \(leader.endpoint)") }
+        move(to: leader)
+        return true
+    }
+}

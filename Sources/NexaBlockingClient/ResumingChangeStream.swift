@@ -1,0 +1,99 @@
+import Glibc
+import NexaWire
+
+/// A change stream that resumes on the leader when its node dies, freezes or is cut off from the cluster.
+///
+/// Invariant: `token` is the position after the last event received. Only committed writes become
+/// events and a token is valid on every node, so no event is lost or repeated. Confined to one thread.
+package final class ResumingChangeStream {
+    private static let heartbeatMilliseconds: Int64 = 500
+    /// A node that is cut off keeps sending heartbeats; only its staleness shows that events are missing.
+    private static let stalenessSecondsMax: Double = 3
+    private static let retryPauseMicroseconds: UInt32 = 50_000
+    private static let transientCodes: Set<String> = [
+        "SUBSCRIPTION_LOST", "SHUTTING_DOWN", "STALE_READ", "NOT_LEADER", "TIMEOUT", "OVERLOADED",
+    ]
+
+    private let topology: Topology
+    private let fields: [MessagePackValue.Entry]
+    private let notify: (String) -> Void
+    private var connection: ClientConnection
+    private var isSubscribed: Bool = false
+    private var token: MessagePackValue?
+    /// The end of the retries; nil while the stream is healthy.
+    private var deadline: ContinuousClock.Instant?
+
+    /// - Parameter fields: The filter of SUBSCRIBE_CHANGES.
+    package init(
+        _ topology: Topology, fields: [MessagePackValue.Entry], resumeAfter token: [UInt8]?, notify: @escaping (String) -> Void
+    ) throws(ClientError) {
+        self.topology = topology
+        self.fields = fields + [.init("heartbeat_ms", .int(Self.heartbeatMilliseconds))]
+        self.token = token.map { .binary($0) }
+        self.notify = notify
+        connection = try topology.connect()
+    }
+
+    /// Waits for the next change event.
+    package func next() throws(ClientError) -> MessagePackValue {
+        while true {
+            do throws(ClientError) {
+                if !isSubscribed { try subscribe() }
+                if let event = try receive() { return event }
+            } catch {
+                try reconnect(after: error)
+            }
+        }
+    }
+
+    private func subscribe() throws(ClientError) {
+        connection.shouldStopWaiting = topology.failoverCheck(for: connection)
+        let position: [MessagePackValue.Entry] = token.map { [.init("resume_after", $0)] } ?? []
+        let response: MessagePackValue = try connection.request(.subscribeChanges, .map(fields + position)).payload
+        if token == nil { token = response["resume_token"] }
+        isSubscribed = true
+    }
+
+    /// Nil for a heartbeat, and for the response to the STATUS that each heartbeat triggers.
+    private func receive() throws(ClientError) -> MessagePackValue? {
+        let frame: Reply = try connection.receiveEvent()
+        deadline = nil
+        guard frame.type == .changeEvent else {
+            let staleness: Double = frame.payload["replication"]?["staleness_seconds"]?.doubleValue ?? .infinity
+            if staleness > Self.stalenessSecondsMax,
+                let leader = topology.findLeader(otherThan: connection.endpoint, nodeID: connection.nodeID)
+            {
+                move(to: leader)
+            }
+            return nil
+        }
+        token = frame.payload["resume_token"] ?? token
+        guard frame.payload["operationType"] == "heartbeat" else { return frame.payload }
+        if connection.isClustered { try connection.sendUnanswered(.status, .map([])) }
+        return nil
+    }
+
+    private func reconnect(after failure: ClientError) throws(ClientError) {
+        var needsLogIn: Bool = false
+        switch failure {
+        case .protocolViolation: throw failure
+        case .cannotConnect, .disconnected, .timedOut: break
+        case .refused(let refusal):
+            needsLogIn = refusal.code == "UNAUTHENTICATED" || refusal.payload["reason"] == "forbidden"
+            guard needsLogIn ? topology.hasCredentials : Self.transientCodes.contains(refusal.code) else { throw failure }
+        }
+        guard needsLogIn || topology.isClustered else { throw failure }
+        if deadline != nil { usleep(Self.retryPauseMicroseconds) }
+        let end: ContinuousClock.Instant = deadline ?? .now + topology.options.timeout
+        deadline = end
+        if needsLogIn, .now < end { return move(to: try ClientConnection.open(connection.endpoint, topology.options)) }
+        guard let leader = try topology.waitForLeader(until: end, suspecting: connection.endpoint) else { throw failure }
+        move(to: leader)
+    }
+
+    private func move(to node: ClientConnection) {
+        notify("resuming on \(node.endpoint)")
+        connection = node
+        isSubscribed = false
+    }
+}
