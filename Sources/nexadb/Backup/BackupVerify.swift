@@ -10,7 +10,7 @@ struct BackupVerify: ParsableCommand {
             Each file is read once, however many backups need it: size, digest, and of tables all checksums, the order of all entries, index \
             and filter, as nexadb check does. Then each backup is looked at as the store that it would become. Nothing is changed.
 
-            EXIT CODES  0 everything is whole, 1 damage was found, 3 no such backup.
+            EXIT CODES  0 everything is whole, 1 damage was found, 3 no such backup, or none at all.
             """)
 
     @Argument(help: ArgumentHelp("Directory of the backups.", valueName: "directory")) var directory: DirectoryPath
@@ -26,18 +26,23 @@ struct BackupVerify: ParsableCommand {
             return try BackupVerification.run(
                 directory.repository(), names, progress: { line.show($0, of: $1) }, isInterrupted: { signals.isRaised })
         }
+        let isEmpty: Bool = report.backupCount == 0 && report.damage.isEmpty
         if json {
             Console.say(
                 JSONText.write([
-                    "ok": .bool(report.damage.isEmpty), "backups": .int(Int64(report.backupCount)),
+                    "ok": .bool(report.damage.isEmpty && !isEmpty), "backups": .int(Int64(report.backupCount)),
                     "files": .int(Int64(report.objectCount)), "bytes": .uint(report.byteCount),
                     "damage": .array(report.damage.map { .string($0) }),
                 ]))
-        } else {
+        } else if !isEmpty {
             for line in report.damage { Console.say("DAMAGE " + line) }
             let read = "\(report.backupCount) backups, \(report.objectCount) files, \(Console.bytes(report.byteCount)) read"
             Console.say(
                 report.damage.isEmpty ? "ok: \(read), every byte is whole" : "\(report.damage.count) places are damaged; \(read)")
+        }
+        if isEmpty {
+            Console.complain("\(directory.path) holds no backup")
+            throw ToolExit.notFound
         }
         if !report.damage.isEmpty { throw ToolExit.failed }
     }
