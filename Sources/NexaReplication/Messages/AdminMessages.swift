@@ -16,6 +16,8 @@ package struct NodeStatus: Equatable, Sendable {
         /// How long ago the durable position was the leader's end; 0 when it is.
         package var lag: Microseconds
         package var isVoter: Bool
+        /// Whether it starts elections. Not part of NODE_STATUS.
+        package var isCandidate: Bool = true
 
         package init(
             node: NodeID, name: String, state: String, written: LSN, durable: LSN, applied: LSN, lagByteCount: UInt64,
@@ -55,6 +57,14 @@ package struct NodeStatus: Equatable, Sendable {
     package var peers: [Peer]
     package var slots: [ReplicationSlot.Status]
     package var members: [Member] = []
+    // The fields below are for STATUS and metrics; NODE_STATUS does not carry them.
+    /// On a leader: the members and slot owners that have no connection to it, in the state
+    /// "relayed" (they follow a follower) or "disconnected".
+    package var unconnectedPeers: [Peer] = []
+    /// A follower receives the log from its upstream.
+    package var isStreaming: Bool = false
+    /// The node started with an empty disk and does not count for quorums until it has caught up.
+    package var isNewcomer: Bool = false
 
     package init(
         node: NodeID, name: String, role: String, clusterID: ClusterID, promised: Epoch, history: EpochHistory, end: LSN,

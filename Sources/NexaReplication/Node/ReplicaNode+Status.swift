@@ -62,13 +62,15 @@ extension ReplicaNode {
     /// The node as tools see it.
     package func status() -> NodeStatus {
         let end = marks.last.byteCount
-        let peers = downstreams.map { downstream in
+        let peers = downstreams.map { downstream -> NodeStatus.Peer in
             let lag = end - min(end, marks.byteCount(at: downstream.durable))
-            return NodeStatus.Peer(
+            var peer: NodeStatus.Peer = NodeStatus.Peer(
                 node: downstream.node, name: downstream.name, state: downstream.stateName, written: downstream.written,
                 durable: downstream.durable, applied: downstream.applied, lagByteCount: downstream.durable >= log.end ? 0 : lag,
                 lag: marks.passed(downstream.durable).map { now - min(now, $0) } ?? 0,
                 isVoter: configuration.isVoter(downstream.node))
+            peer.isCandidate = downstream.isCandidate
+            return peer
         }
         var status = NodeStatus(
             node: setup.id, name: setup.name, role: role.rawValue, clusterID: clusterID, promised: promise.epoch,
@@ -78,7 +80,41 @@ extension ReplicaNode {
             peers: peers,
             slots: slots.statuses(endByteCount: end, options: setup.options, now: now))
         status.members = configuration.members
+        status.isStreaming = role == .follower && following.phase == .streaming
+        status.isNewcomer = promise.standing == .newcomer
+        if role == .leader { status.unconnectedPeers = unconnectedPeers(slots: status.slots) }
         return status
+    }
+
+    /// The lag of a disconnected peer is that of its slot: the log retained for it, and the time since it left.
+    private func unconnectedPeers(slots: [ReplicationSlot.Status]) -> [NodeStatus.Peer] {
+        let members: [String] = configuration.members.map(\.name)
+        let names: [String] = members + slots.filter { !$0.isActive && !members.contains($0.name) }.map(\.name)
+        let end: UInt64 = marks.last.byteCount
+        return names.sorted().compactMap { name -> NodeStatus.Peer? in
+            let node: NodeID = NodeID(name: name)
+            guard node != setup.id, !downstreams.contains(where: { $0.node == node }) else { return nil }
+            guard let durable = durable(on: node) else {
+                let slot: ReplicationSlot.Status? = slots.first { $0.name == name }
+                return NodeStatus.Peer(
+                    node: node, name: name, state: "disconnected", written: 0, durable: 0, applied: 0,
+                    lagByteCount: slot?.retainedByteCount ?? 0, lag: slot?.away ?? 0, isVoter: configuration.isVoter(node))
+            }
+            return NodeStatus.Peer(
+                node: node, name: name, state: "relayed", written: durable, durable: durable, applied: 0,
+                lagByteCount: durable >= log.end ? 0 : end - min(end, marks.byteCount(at: durable)),
+                lag: marks.passed(durable).map { now - min(now, $0) } ?? 0, isVoter: configuration.isVoter(node))
+        }
+    }
+
+    /// The last LSN that this log shares with the upstream that has ordered a snapshot; nil if none has.
+    package var snapshotCommonLSN: LSN? {
+        guard let welcome = following.welcome, welcome.decision == .snapshot else { return nil }
+        // The logs differ at an unknown LSN, so every record may be the only copy.
+        if welcome.reason == HelloDecision.SnapshotReason.chain.rawValue { return 0 }
+        // The leader has every record of its own epoch, also those beyond the durable end in the welcome.
+        if log.history.lastEpoch == welcome.epoch { return log.end }
+        return log.history.commonPoint(end: log.end, other: welcome.history, otherEnd: welcome.end)
     }
 }
 

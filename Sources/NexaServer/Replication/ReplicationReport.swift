@@ -10,9 +10,11 @@ struct ReplicationReport {
     let configuration: ServerConfiguration
     let flowStage: Int
     private let coordination: CoordinationHealth?
+    private let node: NodeContext
 
     init?(_ node: NodeContext) {
         guard let service = node.replication, let status = node.gate.status else { return nil }
+        self.node = node
         self.status = status
         counters = service.counters
         configuration = node.configuration
@@ -22,6 +24,11 @@ struct ReplicationReport {
 
     private var isFollower: Bool { status.role != NodeRole.leader.rawValue }
 
+    /// Every peer has its samples, connected or not: an alert cannot fire on a series that has disappeared.
+    private var allPeers: [NodeStatus.Peer] { status.peers + status.unconnectedPeers }
+
+    private func isConnected(_ peer: NodeStatus.Peer) -> Bool { peer.state != "disconnected" }
+
     /// A leader leads the epoch that it promised itself, from before the first record of that epoch is in its log.
     private var epoch: Epoch { isFollower ? status.history.lastEpoch : max(status.promised, status.history.lastEpoch) }
 
@@ -29,6 +36,10 @@ struct ReplicationReport {
         .map([
             .init("name", .string(status.name)),
             .init("role", .string(status.role)),
+            .init("cluster_id", .string(Hex.string(status.clusterID.high) + Hex.string(status.clusterID.low))),
+            .init("ailment", node.ailment().map { .string($0) } ?? .null),
+            .init("streaming", .bool(status.isStreaming)),
+            .init("catching_up", .bool(status.isNewcomer)),
             .init("epoch", .uint(epoch)),
             .init("promised_epoch", .uint(status.promised)),
             .init("leader", status.leaderAddress.map { .string($0) } ?? .null),
@@ -44,7 +55,10 @@ struct ReplicationReport {
                 "members",
                 .array(
                     status.members.map {
-                        .map([.init("name", .string($0.name)), .init("address", .string($0.address))])
+                        .map([
+                            .init("name", .string($0.name)), .init("address", .string($0.address)),
+                            .init("voter", .bool($0.isVoter)),
+                        ])
                     })),
             .init("coordination", coordination.map { .string($0.text) } ?? .null),
             .init("flow_control", .string(["open", "slow", "refuse"][flowStage])),
@@ -53,6 +67,7 @@ struct ReplicationReport {
             .init("received_bytes", .uint(counters.receivedByteCount)),
             .init("received_wire_bytes", .uint(counters.receivedWireByteCount)),
             .init("followers", .array(status.peers.map(follower))),
+            .init("unconnected_followers", .array(status.unconnectedPeers.map(follower))),
         ])
     }
 
@@ -63,6 +78,7 @@ struct ReplicationReport {
             .init("lag_bytes", .uint(peer.lagByteCount)),
             .init("lag_records", .uint(status.end - min(status.end, peer.durable))),
             .init("lag_seconds", .double(seconds(peer.lag))), .init("voter", .bool(peer.isVoter)),
+            .init("candidate", .bool(peer.isCandidate)),
         ])
     }
 
@@ -80,17 +96,19 @@ struct ReplicationReport {
         peers("durable", "Last record that a follower has on disk.", &text) { $0.durable }
         peers("applied", "Last record that a follower's readers can see.", &text) { $0.applied }
         text.family("nexadb_repl_lag_bytes", "gauge", "Bytes of the log that a follower does not have on disk.")
-        for peer in status.peers {
+        for peer in allPeers {
             text.sample("nexadb_repl_lag_bytes", "peer=\"\(peer.name)\",stage=\"durable\"", peer.lagByteCount)
         }
         text.family("nexadb_repl_lag_seconds", "gauge", "Age of the oldest record that a follower does not have on disk.")
-        for peer in status.peers {
+        for peer in allPeers {
             text.sample("nexadb_repl_lag_seconds", "peer=\"\(peer.name)\",stage=\"durable\"", seconds(peer.lag))
         }
-        text.family("nexadb_repl_connected", "gauge", "1 while a follower is connected.")
-        for peer in status.peers { text.sample("nexadb_repl_connected", "peer=\"\(peer.name)\"", 1) }
+        text.family("nexadb_repl_connected", "gauge", "1 while a follower is connected, directly or through another one.")
+        for peer in allPeers { text.sample("nexadb_repl_connected", "peer=\"\(peer.name)\"", isConnected(peer) ? 1 : 0) }
         text.family("nexadb_repl_sync_member", "gauge", "1 when a follower counts for the commit point.")
-        for peer in status.peers { text.sample("nexadb_repl_sync_member", "peer=\"\(peer.name)\"", peer.isVoter ? 1 : 0) }
+        for peer in allPeers {
+            text.sample("nexadb_repl_sync_member", "peer=\"\(peer.name)\"", peer.isVoter && isConnected(peer) ? 1 : 0)
+        }
         if isFollower, let staleness = status.staleness {
             text.gauge("nexadb_repl_staleness_seconds", "Upper bound of how stale reads here are.", seconds(staleness))
         }
@@ -147,6 +165,6 @@ struct ReplicationReport {
 
     private func peers(_ stage: String, _ help: String, _ text: inout PrometheusText, _ lsn: (NodeStatus.Peer) -> LSN) {
         text.family("nexadb_repl_peer_\(stage)_lsn", "gauge", help)
-        for peer in status.peers { text.sample("nexadb_repl_peer_\(stage)_lsn", "peer=\"\(peer.name)\"", lsn(peer)) }
+        for peer in allPeers { text.sample("nexadb_repl_peer_\(stage)_lsn", "peer=\"\(peer.name)\"", lsn(peer)) }
     }
 }

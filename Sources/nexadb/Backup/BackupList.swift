@@ -22,7 +22,7 @@ struct BackupList: ParsableCommand {
         if json {
             Console.say(JSONText.write(.array(rows.map { .map($0.value) })))
         } else {
-            for line in ClusterRow.columns([BackupRow.titles] + rows.map(\.cells)) { Console.say(line) }
+            for line in Console.columns([BackupRow.titles] + rows.map(\.cells)) { Console.say(line) }
         }
         for line in damage { Console.complain(line) }
         if !damage.isEmpty { throw ToolExit.failed }

@@ -18,7 +18,7 @@ struct ClusterAdd: ParsableCommand {
             EXIT CODES  0 it is a member, 1 it cannot be, 5 not in time, or no answer.
             """)
 
-    @Argument(help: "HOST:PORT of the leader.") var node: NodeAddress
+    @Argument(help: "HOST:PORT of any node of the cluster.") var node: NodeAddress
     @Option(help: "Name of the new member.") var name: String
     @Option(help: "HOST:PORT at which the other nodes and clients reach it.") var address: NodeAddress
     @Option(help: "Seconds to wait until it has caught up.") var timeout: Double = 60
@@ -38,7 +38,7 @@ struct ClusterRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove", abstract: "Take a member out of the cluster: nobody waits for it any more.",
         discussion: """
-            The node goes on as a follower until you stop it. The leader cannot be removed: hand over first, with `nexadb switchover`.
+            The node goes on as a follower until you stop it. A leader first transfers leadership to another member.
 
             EXAMPLES
               nexadb cluster remove db1:6970 --name n4
@@ -46,7 +46,7 @@ struct ClusterRemove: ParsableCommand {
             EXIT CODES  0 it is no member any more, 1 it cannot be removed, 5 not in time, or no answer.
             """)
 
-    @Argument(help: "HOST:PORT of the leader.") var node: NodeAddress
+    @Argument(help: "HOST:PORT of any node of the cluster.") var node: NodeAddress
     @Option(help: "Name of the member.") var name: String
     @Option(help: "Seconds to wait.") var timeout: Double = 60
 
@@ -56,7 +56,7 @@ struct ClusterRemove: ParsableCommand {
     }
 }
 
-/// Sends CHANGE_MEMBERS, and repeats it as long as the leader responds that it can be repeated.
+/// Sends CHANGE_MEMBERS to the leader, and repeats it as long as the leader responds that it can be repeated.
 private struct MemberRequest {
     let node: NodeAddress
     let action: String
@@ -64,29 +64,60 @@ private struct MemberRequest {
     let address: String
     let timeout: Double
 
+    /// The end of the reason with which a leader refuses to remove itself, after it has ruled out all others.
+    private static let leaderRefusal: String = "hand the leadership over first"
+    private static let transferSeconds: Double = 5
+
     func run() throws {
         try ToolExit.guarded {
             let deadline = ContinuousClock.now + .seconds(timeout)
-            var told = ""
+            let topology: Topology = Topology([node.endpoint], try NodeAddress.clientOptions(timeout: 10))
+            var connection: ClientConnection = try topology.connect()
+            var reported: String = ""
             while true {
-                let answer = try node.administer(timeout: max(10, timeout)).request(
-                    .changeMembers,
-                    .map([.init("action", .string(action)), .init("name", .string(name)), .init("address", .string(address))])
-                ).payload
-                if answer["ok"] == .bool(true) { return }
-                let reason = answer["reason"]?.stringValue ?? "the node gives no reason"
-                guard answer["again"] == .bool(true) else {
-                    Console.complain(reason)
-                    throw ToolExit.failed
-                }
-                guard ContinuousClock.now < deadline else {
+                guard let reason = try attempt(connection) else { return }
+                if reason != reported { Console.note(reason) }
+                reported = reason
+                if connection.isLeader { usleep(200_000) }
+                guard let leader = try topology.waitForLeader(until: deadline) else {
                     Console.complain("not within \(Console.fixed(timeout, 0)) s: \(reason)")
                     throw ToolExit.unavailable
                 }
-                if reason != told { Console.note(reason) }
-                told = reason
-                usleep(200_000)
+                if leader.endpoint != connection.endpoint { Console.note("the leader is \(leader.endpoint)") }
+                connection = leader
             }
         }
+    }
+
+    /// Returns nil when the change is done, otherwise the reason to try again.
+    private func attempt(_ connection: ClientConnection) throws -> String? {
+        guard connection.isLeader || !connection.isClustered else { return "\(connection.endpoint) is not the leader" }
+        let leader: NodeAddress = NodeAddress(connection.endpoint)
+        let response: MessagePackValue = try leader.administer(timeout: max(10, timeout)).request(
+            .changeMembers, ["action": .string(action), "name": .string(name), "address": .string(address)]
+        ).payload
+        if response["ok"] == .bool(true) { return nil }
+        let reason: String = response["reason"]?.stringValue ?? "the node gives no reason"
+        if response["again"] == .bool(true) { return reason }
+        guard reason.hasSuffix(Self.leaderRefusal) else {
+            Console.complain(reason)
+            throw ToolExit.failed
+        }
+        guard let successor = Self.successor(in: try connection.request(.status).payload) else {
+            Console.complain("\(name) is the leader, and no member that could take over follows it")
+            throw ToolExit.failed
+        }
+        try LeadershipTransfer(node: leader, to: successor, timeout: Self.transferSeconds).run()
+        return "\(name) has transferred leadership to \(successor)"
+    }
+
+    /// The streaming voter with the longest log, preferring those that may be elected.
+    private static func successor(in status: MessagePackValue) -> String? {
+        func rank(_ peer: MessagePackValue) -> (Int, UInt64) {
+            (peer["candidate"] == .bool(false) ? 0 : 1, peer["durable_lsn"]?.number ?? 0)
+        }
+        let followers: [MessagePackValue] = status["replication"]?["followers"]?.arrayValue ?? []
+        let voters: [MessagePackValue] = followers.filter { $0["voter"] == .bool(true) && $0["state"] == "streaming" }
+        return voters.max { rank($0) < rank($1) }?["name"]?.stringValue
     }
 }

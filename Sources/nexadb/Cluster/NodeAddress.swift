@@ -6,6 +6,8 @@ import NexaBlockingClient
 struct NodeAddress: ExpressibleByArgument {
     var endpoint: Endpoint
 
+    init(_ endpoint: Endpoint) { self.endpoint = endpoint }
+
     init?(argument: String) {
         guard let endpoint = Endpoint(parsing: argument) else { return nil }
         self.endpoint = endpoint
@@ -23,10 +25,14 @@ struct NodeAddress: ExpressibleByArgument {
 
     /// Opens a client connection.
     func connect(timeout: Double) throws(ClientError) -> ClientConnection {
+        try ClientConnection.open(endpoint, Self.clientOptions(timeout: timeout))
+    }
+
+    static func clientOptions(timeout: Double) throws(ClientError) -> ClientConnection.Options {
         var options = ClientConnection.Options()
         options.clientName = "nexadb-cluster"
         try LogInOptions.applyEnvironment(to: &options)
         options.timeout = .seconds(timeout)
-        return try ClientConnection.open(endpoint, options)
+        return options
     }
 }

@@ -22,6 +22,15 @@ struct Switch: ParsableCommand {
     @Option(help: "Name of the follower that is to lead.") var to: String
     @Option(help: "Seconds that writes may be held.") var timeout: Double = 5
 
+    func run() throws { try LeadershipTransfer(node: node, to: to, timeout: timeout).run() }
+}
+
+/// Sends SWITCHOVER to the leader and prints the progress.
+struct LeadershipTransfer {
+    let node: NodeAddress
+    let to: String
+    let timeout: Double
+
     func run() throws {
         try ToolExit.guarded {
             let connection = try node.administer(timeout: timeout + 15)

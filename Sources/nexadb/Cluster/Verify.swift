@@ -67,7 +67,7 @@ struct ClusterVerify: ParsableCommand {
                         return "DIFFERS (\(Console.grouped(hash.entryCount)))"
                     })
         }
-        for line in ClusterRow.columns(cells) { Console.say(line) }
+        for line in Console.columns(cells) { Console.say(line) }
         for name in comparison.otherLogs { Console.say("the log of \(name) is another one at LSN \(lsn)") }
         if comparison.isEqual {
             Console.say("equal: \(names.joined(separator: ", ")) at LSN \(lsn), \(comparison.rows.count) collections")

@@ -94,6 +94,15 @@ enum Console {
         return fixed(value, 1) + " TiB"
     }
 
+    /// Pads all columns except the last to the width of their widest cell.
+    static func columns(_ rows: [[String]]) -> [String] {
+        let rows = rows.map { $0.map { TerminalText.visible($0) } }
+        let widths = (rows.first ?? []).indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
+        return rows.map { row in
+            row.enumerated().map { $0.offset + 1 == row.count ? $0.element : left($0.element, widths[$0.offset] + 2) }.joined()
+        }
+    }
+
     /// Pads on the left.
     static func right(_ text: String, _ width: Int) -> String {
         String(repeating: " ", count: max(0, width - text.count)) + text

@@ -1,0 +1,74 @@
+"""The commands for clusters: what they report about unhealthy members, and member changes through any node."""
+import json
+import re
+import shutil
+
+from rig.cluster import admin
+from rig.node import tool
+
+
+def status(*nodes) -> tuple[int, dict[str, tuple[str, str]]]:
+    """The exit code, and VOTER and HEALTH by name."""
+    done = tool("cluster", "status", *(node.address for node in nodes))
+    header, *rows = done.stdout.splitlines()
+    voter, health = header.index("VOTER"), header.index("HEALTH")
+    return done.returncode, {row.split()[0]: (row[voter:health].strip(), row[health:]) for row in rows}
+
+
+HEALTHY = (0, dict.fromkeys(["n1", "n2", "n3"], ("yes", "ok")))
+
+
+def test_a_dead_member_shows_in_status_lag_and_metrics(cluster):
+    c = cluster(3, "--failover", "off")
+    c.wait(lambda: status(c[1]) == HEALTHY, "a healthy cluster")
+    assert admin(c[0], "cluster", "lag").returncode == 0
+    assert c[0].metric('nexadb_repl_connected{peer="n3"}') == 1
+
+    c[2].kill()
+    c.wait(lambda: c[0].metric('nexadb_repl_connected{peer="n3"}') == 0, "a sample of 0")
+    assert c[0].metric('nexadb_repl_sync_member{peer="n3"}') == c[0].metric('nexadb_repl_peer_durable_lsn{peer="n3"}') == 0
+    lag = admin(c[0], "cluster", "lag")
+    assert lag.returncode == 1 and re.search(r"^n3 +disconnected", lag.stdout, re.M), lag
+    code, rows = status(c[1])
+    assert code == 1 and rows["n3"][0] == "yes" and rows["n3"][1].startswith("down: ") and rows["n2"] == ("yes", "ok"), rows
+    assert status(c[0], c[1])[0] == 0, "with several addresses only those are checked"
+
+    c[0].kill()
+    c.wait(lambda: status(c[1])[1]["n2"] == ("yes", "not following"), "a follower without a leader")
+
+
+def test_status_names_a_member_that_has_founded_another_cluster(cluster):
+    c = cluster(3)
+    c.wait(lambda: status(c[0]) == HEALTHY, "a healthy cluster")
+    c[2].kill()
+    shutil.rmtree(c[2].data)
+    members = c[2].options.index("--members")
+    del c[2].options[members:members + 2]
+    c[2].follows = None
+    c[2].start()
+    c.wait(c[2].takes_writes, "a second cluster")
+    for seeds in ([c[1]], c.nodes):
+        code, rows = status(*seeds)
+        assert code == 1 and rows["n3"][1] == "belongs to another cluster", rows
+
+
+def test_the_leader_is_removed_through_a_follower(cluster):
+    c = cluster(3)
+    c.wait(lambda: status(c[0]) == HEALTHY, "a healthy cluster")
+    removed = tool("cluster", "remove", c[1].address, "--name", "n1")
+    assert removed.returncode == 0, removed.stderr
+    leader = c.wait_leader()
+    assert leader is not c[0]
+    c.wait(lambda: status(c[0]) == (0, {**HEALTHY[1], "n1": ("no", "ok")}), "a follower without a vote")
+    follower = next(node for node in c.nodes[1:] if node is not leader)
+    added = tool("cluster", "add", follower.address, "--name", "n1", "--address", c[0].address)
+    assert added.returncode == 0 and f"the leader is {leader.address}" in added.stderr, added.stderr
+    c.wait(lambda: status(c[0]) == HEALTHY, "three voters")
+
+
+def test_verify_fails_for_a_repository_without_backups(node, tmp_path):
+    repository = str(tmp_path / "backups")
+    assert tool("backup", "create", repository, "--port", str(node.port), "--name", "only").returncode == 0
+    (tmp_path / "backups/backups/only.json").unlink()
+    empty = tool("backup", "verify", repository, "--json")
+    assert empty.returncode == 3 and "holds no backup" in empty.stderr and json.loads(empty.stdout)["ok"] is False, empty
