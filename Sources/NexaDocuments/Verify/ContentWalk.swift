@@ -7,6 +7,7 @@
 
 import CSupport
 import NexaStorage
+import NexaWire
 
 /// A walk over everything that a snapshot shows. Confined to one thread at a time.
 package final class ContentWalk {
@@ -17,6 +18,8 @@ package final class ContentWalk {
         package var database: String
         package var name: String
         package var hash: ContentHash
+        /// For an index, the text that people see instead of `name`, which nodes of all versions compare.
+        package var label: String?
     }
 
     package let lsn: LSN
@@ -26,6 +29,7 @@ package final class ContentWalk {
     private let snapshot: Snapshot
     private let entries: EngineIterator
     private var spaces: [UInt32: KeySpace] = [KeySpace.catalogID: .catalog]
+    private var labels: [UInt32: String] = [:]
     private var current: (id: UInt32, hash: ContentHash)?
     private var hasBegun = false
 
@@ -65,9 +69,24 @@ package final class ContentWalk {
             current = (id, ContentHash())
         }
         if id == KeySpace.catalogID, let made = CatalogRecord.keySpace(madeBy: key, value) { spaces[made.id] = made.space }
+        if id == KeySpace.catalogID { labelIndex(key, value) }
         current!.hash.add(key: key, value: value)
         entryCount += 1
         byteCount += UInt64(key.count + value.count)
+    }
+
+    /// Collections precede indexes in the catalog's key order, so their names are known here.
+    private func labelIndex(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+        guard let kind = CatalogRecord.kind(of: key), kind == .index || kind == .vectorIndex,
+            let id = CatalogRecord.id(CatalogRecord.rest(of: key)), let entry = try? MessagePackValue(decoding: value),
+            let name = entry["name"]?.stringValue, let ownerID = entry["collection"]?.intValue,
+            case .collection(let owner)? = spaces[UInt32(truncatingIfNeeded: ownerID)]
+        else { return }
+        let label: String = "\(owner.database).\(owner.collection) index \(name)"
+        labels[id] = label
+        for (training, field, suffix) in [("current", "id", ""), ("next", "id", " (next)"), ("next", "staging", " (staging)")] {
+            if let id = entry[training]?[field]?.intValue { labels[UInt32(truncatingIfNeeded: id)] = label + suffix }
+        }
     }
 
     private func finish(into parts: inout [Part]) {
@@ -80,6 +99,6 @@ package final class ContentWalk {
             // The catalog has no name for it. Nodes with the same content have the same hash here, too.
             case .index, nil: ("", "key space \(id)")
             }
-        parts.append(Part(id: id, database: database, name: name, hash: hash))
+        parts.append(Part(id: id, database: database, name: name, hash: hash, label: labels[id]))
     }
 }

@@ -41,8 +41,11 @@ package struct VerifyReply: Hashable, Sendable {
         package var database: String
         package var name: String
         package var hash: ContentHash
+        /// The name of an index and its collection, for people.
+        package var label: String?
 
-        package init(id: UInt64, database: String, name: String, hash: ContentHash) {
+        package init(id: UInt64, database: String, name: String, hash: ContentHash, label: String? = nil) {
+            self.label = label
             self.id = id
             self.database = database
             self.name = name
@@ -112,7 +115,7 @@ extension VerifyReply.Collection {
     var value: MessagePackValue {
         .fields([
             ("id", .number(id)), ("database", .string(database)), ("name", .string(name)), ("entries", .number(hash.entryCount)),
-            ("sum", .number(hash.sum)), ("xor", .number(hash.exclusiveOr)),
+            ("sum", .number(hash.sum)), ("xor", .number(hash.exclusiveOr)), ("label", label.map { .string($0) }),
         ])
     }
 
@@ -120,6 +123,7 @@ extension VerifyReply.Collection {
         id = try fields.uint("id")
         database = try fields.text("database")
         name = try fields.text("name")
+        label = try fields.optionalText("label", byteCountMax: 4096)
         hash = ContentHash()
         hash.entryCount = try fields.uint("entries")
         hash.sum = try fields.uint("sum")

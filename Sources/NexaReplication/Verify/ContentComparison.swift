@@ -10,11 +10,13 @@ package struct ContentComparison: Sendable {
         package var epoch: Epoch = 0
         package var chain: UInt64?
         package private(set) var collections: [Identity: ContentHash] = [:]
+        fileprivate var labels: [UInt64: String] = [:]
 
         package init(node: String) { self.node = node }
 
         package mutating func add(_ page: [VerifyReply.Collection]) {
             for part in page { collections[Identity(id: part.id, database: part.database, name: part.name)] = part.hash }
+            for part in page { labels[part.id] = part.label }
         }
     }
 
@@ -46,6 +48,11 @@ package struct ContentComparison: Sendable {
         self.reports = reports
         let identities = Set(reports.flatMap(\.collections.keys)).sorted()
         rows = identities.map { identity in Row(identity: identity, hashes: reports.map { $0.collections[identity] }) }
+    }
+
+    /// The name of a collection or index for people. Nodes of older versions send no labels.
+    package func label(_ row: Row) -> String {
+        reports.compactMap { $0.collections[row.identity] == nil ? nil : $0.labels[row.identity.id] }.first ?? row.identity.text
     }
 
     package var differences: [Row] { rows.filter { !$0.isEqual } }

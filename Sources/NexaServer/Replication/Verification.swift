@@ -127,7 +127,8 @@ extension ReplicationShell {
                 VerifyReply(
                     .collections, lsn: verification.lsn,
                     collections: page.map {
-                        VerifyReply.Collection(id: UInt64($0.id), database: $0.database, name: $0.name, hash: $0.hash)
+                        VerifyReply.Collection(
+                            id: UInt64($0.id), database: $0.database, name: $0.name, hash: $0.hash, label: $0.label)
                     }), verification)
         }
         let now = Self.now()

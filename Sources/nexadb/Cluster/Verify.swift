@@ -60,7 +60,7 @@ struct ClusterVerify: ParsableCommand {
         let shown = all || comparison.rows.count <= Self.rowCountMax ? comparison.rows : comparison.differences
         for row in shown {
             cells.append(
-                [row.identity.text, row.hashes[0].map { Console.grouped($0.entryCount) } ?? "-"]
+                [comparison.label(row), row.hashes[0].map { Console.grouped($0.entryCount) } ?? "-"]
                     + row.hashes.map { hash in
                         guard let hash else { return "missing" }
                         if hash == row.hashes[0] { return String(hash.sum, radix: 16) }
@@ -72,7 +72,7 @@ struct ClusterVerify: ParsableCommand {
         if comparison.isEqual {
             Console.say("equal: \(names.joined(separator: ", ")) at LSN \(lsn), \(comparison.rows.count) collections")
         } else {
-            let texts = comparison.differences.map(\.identity.text)
+            let texts = comparison.differences.map(comparison.label)
             Console.say("NOT EQUAL at LSN \(lsn): \(texts.isEmpty ? "the logs" : texts.joined(separator: ", "))")
         }
     }
@@ -88,7 +88,7 @@ struct ClusterVerify: ParsableCommand {
                     comparison.rows.map { row in
                         .map([
                             .init("database", .string(row.identity.database)), .init("name", .string(row.identity.name)),
-                            .init("equal", .bool(row.isEqual)),
+                            .init("label", .string(comparison.label(row))), .init("equal", .bool(row.isEqual)),
                             .init("entries", .array(row.hashes.map { $0.map { .uint($0.entryCount) } ?? .null })),
                             .init("hashes", .array(row.hashes.map { $0.map { .string($0.description) } ?? .null })),
                         ])
