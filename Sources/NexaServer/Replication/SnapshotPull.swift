@@ -16,11 +16,14 @@ import Synchronization
 final class SnapshotPull: Sendable {
     let session: SessionID
     let manifest: SnapshotManifest
+    /// The records after it go to a rollback file when the snapshot replaces the store.
+    private let commonLSN: LSN?
     /// Touched on the snapshot thread only.
     nonisolated(unsafe) var installer: SnapshotInstaller?
     let presentByteCount = Atomic<UInt64>(0)
 
-    init(session: SessionID, manifest: SnapshotManifest) {
+    init(session: SessionID, manifest: SnapshotManifest, commonLSN: LSN?) {
+        self.commonLSN = commonLSN
         self.session = session
         self.manifest = manifest
     }
@@ -39,6 +42,7 @@ final class SnapshotPull: Sendable {
         do {
             let installer = try SnapshotInstaller.begin(
                 directory: directory, fileSystem: fileSystem, manifest: manifest.checkpoint, engine: engine)
+            if let commonLSN { try SnapshotCommonPoint.write(commonLSN, directory: directory, fileSystem: fileSystem) }
             self.installer = installer
             return next(SnapshotGet.outstandingMax)
         } catch {
@@ -97,7 +101,7 @@ extension ReplicationShell {
         logger.notice(
             "taking a snapshot",
             metadata: ["files": "\(manifest.files.count)", "bytes": "\(bytes)", "lsn": "\(manifest.position.lsn)"])
-        let pull = SnapshotPull(session: connection.session, manifest: manifest)
+        let pull = SnapshotPull(session: connection.session, manifest: manifest, commonLSN: node.snapshotCommonLSN)
         self.pull = pull
         counters.snapshot(total: bytes)
         let (engine, directory, fileSystem) = (engine, directory, fileSystem)
