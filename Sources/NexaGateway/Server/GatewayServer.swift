@@ -47,6 +47,7 @@ package final class GatewayServer: NodeGateway {
         let listener: NIOAsyncChannel<GatewayChannel.Connection, Never>
         do {
             listener = try await ServerBootstrap(group: node.eventLoops)
+                .keepingAlive()
                 .serverChannelOption(.backlog, value: 1_024)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .serverChannelInitializer { channel in
@@ -73,7 +74,8 @@ package final class GatewayServer: NodeGateway {
                 }
             }
         }
-        return GatewayServer(gateway, listener.channel, running, host: host, port: listener.channel.localAddress?.port ?? port)
+        let bound: SocketAddress? = listener.channel.localAddress
+        return GatewayServer(gateway, listener.channel, running, host: bound?.ipAddress ?? host, port: bound?.port ?? port)
     }
 
     package func close(deadline: UInt64) async {

@@ -43,9 +43,9 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         // Accepted sockets inherit the options.
-        for (level, option) in [(SOL_SOCKET, SO_REUSEADDR), (SOL_SOCKET, SO_KEEPALIVE), (Int32(IPPROTO_TCP), TCP_NODELAY)] {
-            var isOn: Int32 = 1
-            setsockopt(descriptor, level, option, &isOn, socklen_t(MemoryLayout<Int32>.size))
+        for option in KeepAlive.options + [(SOL_SOCKET, SO_REUSEADDR, 1), (Int32(IPPROTO_TCP), TCP_NODELAY, 1)] {
+            var value: Int32 = option.value
+            setsockopt(descriptor, option.level, option.name, &value, socklen_t(MemoryLayout<Int32>.size))
         }
         let status = address.withSockAddr { address, length in bind(descriptor, address, socklen_t(length)) }
         guard status == 0, Glibc.listen(descriptor, queueLength) == 0 else {

@@ -15,10 +15,12 @@ enum Listener: Sendable {
     case sockets(SocketListener)
     case channel(any Channel)
 
-    var port: Int? {
+    var port: Int? { address?.port }
+
+    var address: SocketAddress? {
         switch self {
-        case .sockets(let listener): listener.address.port
-        case .channel(let channel): channel.localAddress?.port
+        case .sockets(let listener): listener.address
+        case .channel(let channel): channel.localAddress
         }
     }
 
@@ -55,6 +57,7 @@ enum Listener: Sendable {
     ) async throws -> any Channel {
         let loopOf = Dictionary(uniqueKeysWithValues: loops.map { (ObjectIdentifier($0.eventLoop), $0) })
         let bootstrap = ServerBootstrap(group: group)
+            .keepingAlive()
             .serverChannelOption(.backlog, value: 1_024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
@@ -63,7 +66,6 @@ enum Listener: Sendable {
                 }
             }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelOption(.maxMessagesPerRead, value: 1)
             .childChannelOption(.allowRemoteHalfClosure, value: true)
             // The handler asks for each read itself: that is its back-pressure.
