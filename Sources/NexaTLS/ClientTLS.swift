@@ -1,27 +1,46 @@
-/// The client's side of TLS: only version 1.3; the server's certificate has to be signed by a trusted authority and valid for
-/// its name.
+/// The client's side of TLS: the server's certificate has to be signed by a trusted authority and
+/// valid for its name.
+///
+/// Sendable: the context is behind a lock and only replaced as a whole. Copies share it.
 
+import NIOConcurrencyHelpers
 import NIOCore
 
 package struct ClientTLS: Sendable {
-    private let context: TLSContext
+    private struct State: Sendable {
+        let load: @Sendable () throws(TLSFailure) -> TLSContext
+        var context: TLSContext
+    }
+
+    private let state: NIOLockedValueBox<State>
     private let checksName: Bool
 
     /// - Parameters:
     ///   - authority: PEM file with the authorities that sign servers' certificates; nil: those that this system trusts.
     ///   - identity: certificate and key of this client, for servers that require them.
     ///   - isInsecure: accepts any certificate. For tests on one machine.
+    ///   - allowsTLS12: for servers other than NexaDB. Otherwise only TLS 1.3 is offered.
     package init(
-        authority: String?, identity: (certificate: String, key: String)? = nil, isInsecure: Bool = false
+        authority: String?, identity: (certificate: String, key: String)? = nil, isInsecure: Bool = false,
+        allowsTLS12: Bool = false
     ) throws(TLSFailure) {
-        let trust = authority.map { TLSContext.Trust.authorities(PEMFile(path: $0, setting: "TLS authority")) } ?? .system
-        // A file that is named is checked, also if it is not used.
-        if isInsecure, case .authorities(let file) = trust { try file.forEachCertificate { _, _ in } }
-        context = try TLSContext(
-            identity: identity.map {
-                (PEMFile(path: $0.certificate, setting: "TLS certificate"), PEMFile(path: $0.key, setting: "TLS key"))
-            }, trust: isInsecure ? .unchecked : trust)
+        let load = { @Sendable () throws(TLSFailure) -> TLSContext in
+            let trust = authority.map { TLSContext.Trust.authorities(PEMFile(path: $0, setting: "TLS authority")) } ?? .system
+            // A file that is named is checked, also if it is not used.
+            if isInsecure, case .authorities(let file) = trust { try file.forEachCertificate { _, _ in } }
+            return try TLSContext(
+                identity: identity.map {
+                    (PEMFile(path: $0.certificate, setting: "TLS certificate"), PEMFile(path: $0.key, setting: "TLS key"))
+                }, trust: isInsecure ? .unchecked : trust, allowsTLS12: allowsTLS12)
+        }
+        state = NIOLockedValueBox(State(load: load, context: try load()))
         checksName = !isInsecure
+    }
+
+    /// Reads the files again, for later connections. If they are not valid, it throws and changes nothing.
+    package func reload() throws(TLSFailure) {
+        let fresh: TLSContext = try state.withLockedValue { $0 }.load()
+        state.withLockedValue { $0.context = fresh }
     }
 
     /// Adds the first handler of a connection to `host`, which is a name or an address.
@@ -29,7 +48,7 @@ package struct ClientTLS: Sendable {
         // TLS sends only names to the server, not addresses, and without the dot at the end of an absolute name.
         let isAddress = host.contains(":") || (try? SocketAddress(ipAddress: host, port: 0)) != nil
         let name = isAddress ? nil : String(host.dropLast(host.last == "." ? 1 : 0))
-        let session = try TLSSession(context, isServer: false, serverName: checksName ? name : nil)
+        let session = try TLSSession(state.withLockedValue { $0.context }, isServer: false, serverName: checksName ? name : nil)
         try channel.pipeline.syncOperations.addHandler(TLSHandler(session, peer: checksName ? .host(name: name) : .anyone))
     }
 }

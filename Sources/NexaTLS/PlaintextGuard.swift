@@ -1,5 +1,6 @@
-/// Checks the first byte of a connection to a TLS port. A client that does not use TLS gets an answer that it can read, and its
-/// connection is closed. Without this check, it would get a TLS error that it cannot read.
+/// Checks the first byte of a connection to a TLS port. Where the port allows plaintext, a client
+/// that does not use TLS is served without the TLS handler. Elsewhere it gets a response that it can
+/// read, instead of a TLS alert, and its connection is closed.
 
 import NIOCore
 
@@ -7,25 +8,37 @@ package final class PlaintextGuard: ChannelInboundHandler, RemovableChannelHandl
     package typealias InboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
+    /// The user event for a connection that continues without TLS.
+    package struct PlaintextAccepted {}
+
     /// Every TLS connection begins with a handshake record.
     private static let handshakeRecord: UInt8 = 22
 
     private let refusal: [UInt8]
     private let onPlaintext: () -> Void
     private var isRefused = false
+    /// Takes TLS out of the pipeline; nil where the port requires TLS.
+    var removeTLS: (() -> Void)?
 
     /// - Parameters:
     ///   - refusal: the bytes that are sent to a client that does not use TLS.
-    ///   - onPlaintext: called on the event loop when there is such a client.
+    ///   - onPlaintext: called on the event loop when such a client is refused.
     package init(refusal: [UInt8], onPlaintext: @escaping () -> Void) {
         self.refusal = refusal
         self.onPlaintext = onPlaintext
     }
 
+    package func handlerRemoved(context: ChannelHandlerContext) { removeTLS = nil }
+
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard !isRefused else { return }
         let bytes = unwrapInboundIn(data)
-        if bytes.getInteger(at: bytes.readerIndex, as: UInt8.self) == Self.handshakeRecord {
+        let isTLS: Bool = bytes.getInteger(at: bytes.readerIndex, as: UInt8.self) == Self.handshakeRecord
+        if isTLS || removeTLS != nil {
+            if !isTLS {
+                removeTLS?()
+                context.fireUserInboundEventTriggered(PlaintextAccepted())
+            }
             context.fireChannelRead(data)
             context.pipeline.syncOperations.removeHandler(self, promise: nil)
             return

@@ -22,13 +22,23 @@ package final class ServerTLS: Sendable {
         }
     }
 
+    /// Whether clients without TLS are served too.
+    package let allowsPlaintext: Bool
     private let files: Files
+    private let plaintextCount: NIOLockedValueBox<(open: Int, accepted: Int)> = NIOLockedValueBox((0, 0))
     private let context: NIOLockedValueBox<TLSContext>
 
-    package init(_ files: Files) throws(TLSFailure) {
+    package init(_ files: Files, allowsPlaintext: Bool = false) throws(TLSFailure) {
+        self.allowsPlaintext = allowsPlaintext
         self.files = files
         context = NIOLockedValueBox(try Self.load(files))
     }
+
+    /// Of the certificate in the chain that expires first.
+    package var validity: CertificateValidity? { context.withLockedValue { $0.validity } }
+
+    /// The connections that were served without TLS.
+    package var plaintextConnections: (open: Int, accepted: Int) { plaintextCount.withLockedValue { $0 } }
 
     /// Reads the files again, for later connections. If they are not valid, it throws and changes nothing.
     package func reload() throws(TLSFailure) {
@@ -39,7 +49,14 @@ package final class ServerTLS: Sendable {
     /// Adds the first handlers of an accepted connection: the check for plaintext, then TLS.
     package func addHandlers(to channel: any Channel, plaintext: PlaintextGuard) throws {
         let session = try TLSSession(context.withLockedValue { $0 }, isServer: true)
-        try channel.pipeline.syncOperations.addHandlers([plaintext, TLSHandler(session, peer: .anyone)])
+        let handler: TLSHandler = TLSHandler(session, peer: .anyone)
+        try channel.pipeline.syncOperations.addHandlers([plaintext, handler])
+        guard allowsPlaintext else { return }
+        plaintext.removeTLS = { [plaintextCount] in
+            channel.pipeline.syncOperations.removeHandler(handler, promise: nil)
+            plaintextCount.withLockedValue { $0 = ($0.open + 1, $0.accepted + 1) }
+            channel.closeFuture.whenComplete { _ in plaintextCount.withLockedValue { $0.open -= 1 } }
+        }
     }
 
     private static func load(_ files: Files) throws(TLSFailure) -> TLSContext {

@@ -7,7 +7,7 @@
 
 import NIOCore
 
-final class TLSHandler: ChannelDuplexHandler {
+final class TLSHandler: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
     typealias OutboundIn = ByteBuffer
@@ -19,7 +19,8 @@ final class TLSHandler: ChannelDuplexHandler {
     /// What the peer's certificate has to name, besides its valid signature.
     enum Peer {
         case anyone
-        /// The address of the socket, or this name if there is one.
+        /// This name; without one, the address of the socket. The address that a name resolved to
+        /// never counts, because DNS is not trusted (RFC 9525).
         case host(name: String?)
     }
 
@@ -98,8 +99,12 @@ final class TLSHandler: ChannelDuplexHandler {
     }
 
     private func refusal(of address: String?) -> TLSFailure? {
-        guard case .host(let name) = peer, !session.certifies(name: name, address: address) else { return nil }
-        return TLSFailure("certificate verify failed: the certificate is not for \(name ?? address ?? "this host")")
+        guard case .host(let name) = peer else { return nil }
+        let host: String = name ?? address ?? "this host"
+        if name == nil ? session.certifies(address: host) : session.certifies(name: host) { return nil }
+        return TLSFailure(
+            "certificate verify failed: the certificate is not for \(host) "
+                + "(its subjectAltName lacks \(name == nil ? "IP" : "DNS"):\(host))")
     }
 
     private func closeInput(_ context: ChannelHandlerContext) {

@@ -45,6 +45,7 @@ final class ChannelConnection: ChannelInboundHandler, RemovableChannelHandler {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event is PlaintextGuard.PlaintextAccepted { awaitsHandshake = false }
         if awaitsHandshake, isHandshakeCompleted(event) {
             awaitsHandshake = false
             loop.metrics.add(to: .handshakes)

@@ -1,4 +1,5 @@
-/// The settings from which connections are made: TLS 1.3 only, the own certificate, and the check of the peer's certificate.
+/// The settings from which connections are made: the protocol versions, the own certificate, and
+/// the check of the peer's certificate.
 ///
 /// Sendable: it does not change after `init`, and OpenSSL lets threads share such a context.
 
@@ -16,18 +17,21 @@ final class TLSContext: @unchecked Sendable {
 
     /// An `SSL_CTX`.
     let pointer: OpaquePointer
+    /// Of the certificate in the own chain that expires first; nil without an identity.
+    private(set) var validity: CertificateValidity?
 
     /// Where Debian, Red Hat, SUSE and others keep the authorities that they trust.
     private static let systemBundles = [
         "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
     ]
 
-    init(identity: (certificate: PEMFile, key: PEMFile)?, trust: Trust) throws(TLSFailure) {
+    init(identity: (certificate: PEMFile, key: PEMFile)?, trust: Trust, allowsTLS12: Bool = false) throws(TLSFailure) {
         // Otherwise `exit` frees OpenSSL's tables while event loops still use them.
         OPENSSL_init_ssl(UInt64(OPENSSL_INIT_NO_ATEXIT), nil)
         guard let pointer = SSL_CTX_new(TLS_method()) else { throw Self.notSetUp }
         self.pointer = pointer
         guard nexa_ssl_set_min_version(pointer, TLS1_3_VERSION) == 1 else { throw Self.notSetUp }
+        if allowsTLS12 { try allowTLS12() }
         nexa_ssl_set_modes(pointer)
         // TLS 1.3 has no weak ciphers, so the level decides only about certificates. Above 0 it refuses signatures with SHA-1,
         // with which released nodes run; `isAcceptable` refuses the weaker ones.
@@ -43,12 +47,24 @@ final class TLSContext: @unchecked Sendable {
 
     private static var notSetUp: TLSFailure { TLSFailure("TLS cannot be set up: \(ErrorQueue.takeReason())") }
 
+    /// Only with forward secrecy and AEAD, as in TLS 1.3, and without renegotiation, in which the
+    /// peer could present a certificate whose name was not checked.
+    private func allowTLS12() throws(TLSFailure) {
+        // `SSL_OP_NO_RENEGOTIATION`, a macro that Swift does not import.
+        let noRenegotiation: UInt64 = 1 << 30
+        SSL_CTX_set_options(pointer, noRenegotiation)
+        guard nexa_ssl_set_min_version(pointer, TLS1_2_VERSION) == 1,
+            SSL_CTX_set_cipher_list(pointer, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1
+        else { throw Self.notSetUp }
+    }
+
     private func use(_ chain: PEMFile, key: PEMFile) throws(TLSFailure) {
         try chain.forEachCertificate { certificate, index throws(TLSFailure) in
             let isTaken =
                 index == 0
                 ? SSL_CTX_use_certificate(pointer, certificate) == 1 : nexa_ssl_add_chain_certificate(pointer, certificate) == 1
             guard isTaken else { throw TLSFailure("\(chain.setting): \(chain.path) is refused: \(ErrorQueue.takeReason())") }
+            if let own = CertificateValidity(certificate), own.notAfter < validity?.notAfter ?? .max { validity = own }
         }
         try key.withPrivateKey { privateKey throws(TLSFailure) in
             guard SSL_CTX_use_PrivateKey(pointer, privateKey) == 1, SSL_CTX_check_private_key(pointer) == 1 else {
@@ -65,6 +81,8 @@ final class TLSContext: @unchecked Sendable {
             try file.forEachCertificate { certificate, _ throws(TLSFailure) in
                 guard X509_STORE_add_cert(SSL_CTX_get_cert_store(pointer), certificate) == 1 else { throw Self.notSetUp }
             }
+            // Every certificate of the file is a trust anchor, also one that is not self-signed.
+            X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
         }
         SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT) { isValid, check in
             isValid == 1 && TLSContext.isAcceptable(check) ? 1 : 0

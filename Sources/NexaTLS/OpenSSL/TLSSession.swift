@@ -75,16 +75,21 @@ final class TLSSession {
 
     func takeOutput() -> ByteBuffer { exchange(&transport.output, with: ByteBuffer()) }
 
-    /// Whether the peer's certificate names this host, or this IP address.
-    func certifies(name: String?, address: String?) -> Bool {
+    /// Whether a DNS name among the subject alternative names of the peer's certificate matches.
+    /// As in RFC 9525, the common name is ignored and a wildcard is a whole label.
+    func certifies(name: String) -> Bool {
         guard let certificate = SSL_get0_peer_certificate(pointer) else { return false }
-        if let name {
-            if X509_check_host(certificate, name, 0, 0, nil) == 1 { return true }
-            // OpenSSL refuses wildcards with fewer than two labels behind them, such as `*.nexadb` for the pods of a service.
-            let wildcard = "*" + name.drop { $0 != "." }
-            if X509_check_host(certificate, wildcard, 0, UInt32(X509_CHECK_FLAG_NO_WILDCARDS), nil) == 1 { return true }
+        func matches(_ name: String, _ flag: Int32) -> Bool {
+            X509_check_host(certificate, name, 0, UInt32(flag | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT), nil) == 1
         }
-        return address.map { X509_check_ip_asc(certificate, $0, 0) == 1 } ?? false
+        // OpenSSL refuses wildcards with fewer than two labels behind them, such as `*.nexadb` for the pods of a service.
+        let wildcard: String = "*" + name.drop { $0 != "." }
+        return matches(name, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS) || matches(wildcard, X509_CHECK_FLAG_NO_WILDCARDS)
+    }
+
+    /// Whether the subject alternative names of the peer's certificate include this IP address.
+    func certifies(address: String) -> Bool {
+        SSL_get0_peer_certificate(pointer).map { X509_check_ip_asc($0, address, 0) == 1 } ?? false
     }
 
     /// Throws unless a call has only run out of input.

@@ -44,17 +44,28 @@ package struct EtcdRequest: Sendable {
 package struct EtcdAnswer: Sendable {
     package let status: Int
     package let body: MessagePackValue
+    /// The first line of a body in plain text, which is how etcd's HTTP server explains a refusal.
+    private let text: String
 
     package init(status: Int, body: [UInt8]) {
         self.status = status
         let parsed = body.withUnsafeBytes { try? JSONParser.parse($0) }
         self.body = parsed.flatMap { try? MessagePackValue(decoding: $0) } ?? .null
+        let line: ArraySlice<UInt8> = body.prefix(200).prefix { (0x20...0x7E).contains($0) }
+        text = line.first == UInt8(ascii: "<") ? "" : String(decoding: line, as: UTF8.self)
     }
 
     /// Why the request was refused; nil when it was not.
     package var refusal: String? {
         if status == 200, body.mapValue != nil { return nil }
-        return body["error"]?.stringValue ?? body["message"]?.stringValue ?? "HTTP status \(status), which is no answer of etcd"
+        if let message = body["error"]?.stringValue ?? body["message"]?.stringValue { return message }
+        guard status != 200, !text.isEmpty else { return "HTTP status \(status), which is no answer of etcd" }
+        return "HTTP status \(status): \(text)\(remedy.map { " (\($0))" } ?? "")"
+    }
+
+    private var remedy: String? {
+        if status == 404 { return "etcd's JSON gateway is needed: set enable-grpc-gateway to true in its configuration" }
+        return text.contains("CommonName") ? "set coordination-tls-cert to a certificate without a common name" : nil
     }
 
     /// The token has ended, or users were changed since.
