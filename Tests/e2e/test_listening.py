@@ -63,6 +63,35 @@ def test_a_node_to_follow_that_cannot_be_reached_is_told_once(make_node, host, s
     assert len(told) == 1 and address in told[0] and said in told[0], node.output()
 
 
+def test_the_start_line_names_the_bound_addresses(make_node):
+    node = make_node("node", "--host", "localhost", "--admin-host", "localhost", "--http-port", "0")
+    node.spawn()
+    listening_port(node, r"(?:127\.0\.0\.1|\[::1\])")
+    assert "localhost" not in node.output() and "loopback" not in node.output()
+
+
+def test_a_name_that_resolves_to_loopback_is_warned_of(make_node, tmp_path):
+    hosts = tmp_path / "hosts"
+    hosts.write_text("127.0.1.1 db1\n")
+    wrapper = ["unshare", "--mount", "sh", "-c", f'mount --bind {hosts} /etc/hosts && exec "$@"', "-"]
+    if subprocess.run([*wrapper, "true"], capture_output=True).returncode:
+        pytest.skip("no mount namespace for another /etc/hosts")
+    node = make_node("node", "--host", "db1", "--insecure", wrapper=wrapper)
+    node.spawn()
+    listening_port(node, r"127\.0\.1\.1")
+    assert "db1 resolves to the loopback address 127.0.1.1" in node.output()
+
+
+@pytest.mark.parametrize("network", ["epoll", "nio"])
+def test_keep_alive_probes_within_a_minute(make_node, network):
+    node = make_node("node", "--network", network, "--http-port", "0").start()
+    for port in (node.port, node.http_port):
+        with socket.create_connection(("127.0.0.1", port), timeout=15) as link, open("/proc/net/tcp") as table:
+            ends = [f"0100007F:{port:04X}", f"0100007F:{link.getsockname()[1]:04X}"]
+            kind, ticks = next(row.split()[5] for row in table if row.split()[1:3] == ends).split(":")
+            assert kind == "02" and int(ticks, 16) <= 60 * os.sysconf("SC_CLK_TCK")
+
+
 # IPv6
 
 

@@ -1,4 +1,8 @@
 """Which certificates the node loads, and which the tools accept from a node."""
+import re
+import ssl
+import subprocess
+
 import pytest
 from test_tls import options
 
@@ -17,9 +21,9 @@ def ping(node, authority, host="127.0.0.1"):
 
 
 @pytest.mark.parametrize("names, accepted", [
-    ("DNS:localhost", ["localhost"]), ("DNS:LocalHost", ["localhost"]), ("IP:127.0.0.1", ["localhost", "127.0.0.1"]),
+    ("DNS:localhost", ["localhost"]), ("DNS:LocalHost", ["localhost"]), ("IP:127.0.0.1", ["127.0.0.1"]),
     ("DNS:db.example.org,IP:127.0.0.2", []), ("DNS:127.0.0.1", []), ("DNS:*", ["localhost"]), ("DNS:*.localhost", [])])
-def test_a_certificate_has_to_name_the_host_or_its_address(make_node, authority, names, accepted):
+def test_a_certificate_has_to_name_the_host_as_it_was_given(make_node, authority, names, accepted):
     node = make_node("node", *options(authority.sign("named", names))).start()
     for host in ("localhost", "127.0.0.1"):
         done = ping(node, authority, host)
@@ -30,6 +34,38 @@ def test_a_certificate_has_to_name_the_host_or_its_address(make_node, authority,
 def test_an_expired_certificate_is_refused_as_expired(make_node, authority):
     done = ping(make_node("node", *options(authority.sign("old", days=-1))).start(), authority)
     assert done.returncode == 5 and "expired" in done.stderr, done.stderr
+
+
+def test_the_common_name_does_not_count(make_node, authority):
+    done = ping(make_node("node", *options(authority.sign("localhost", "IP:127.0.0.2"))).start(), authority, "localhost")
+    assert done.returncode == 5 and "subjectAltName lacks DNS:localhost" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("days", [-1, 2])
+def test_expiry_is_a_metric_and_a_warning(make_node, authority, days):
+    certificate, key = authority.sign("dated", days=days)
+    node = make_node("node", *options((certificate, key))).start()
+    end = subprocess.check_output(["openssl", "x509", "-in", certificate, "-noout", "-enddate"], text=True).strip().partition("=")[2]
+    assert f"\nnexadb_tls_certificate_expiry_timestamp_seconds {ssl.cert_time_to_seconds(end)}\n" in node.http("/metrics")[1]
+    assert re.findall(r"the certificate (has expired|expires)", node.output()) == (["has expired"] if days < 0 else [])
+
+
+def test_a_certificate_near_its_end_is_warned_of(make_node, authority, tmp_path):
+    certificate, key = authority.sign("ending")
+    # Of the commands of OpenSSL 3.0 only `ca` takes a start date.
+    (tmp_path / "index").touch()
+    (tmp_path / "ca.cnf").write_text(f"[ca]\ndefault_ca=own\n[own]\ndatabase={tmp_path}/index\nnew_certs_dir={tmp_path}\nrand_serial=yes\n"
+                                     "default_md=sha256\npolicy=any\n[any]\ncommonName=optional\n")
+    openssl("ca", "-batch", "-config", str(tmp_path / "ca.cnf"), "-cert", str(authority.ca), "-keyfile", str(authority.key),
+            "-in", str(certificate.with_suffix(".csr")), "-out", str(certificate), "-startdate", "20200101000000Z", "-days", "10")
+    assert re.search(r"the certificate expires in (9|10) days", make_node("node", *options((certificate, key))).start().output())
+
+
+def test_an_intermediate_certificate_can_be_the_authority(make_node, authority, tmp_path):
+    middle, sibling = Authority(tmp_path, "middle", parent=authority), Authority(tmp_path, "sibling", parent=authority)
+    node = make_node("node", *options(middle.sign("node"))).start()
+    assert ping(node, middle).returncode == 0
+    assert ping(node, sibling).returncode == 5
 
 
 def test_the_whole_chain_of_the_file_is_sent(make_node, authority, tmp_path):

@@ -17,6 +17,8 @@ package enum AuthenticationMode: String, CaseIterable, Sendable {
     case auto
     /// Always: before the first user is created no client can log in.
     case on
+    /// Clients may log in, and then have the rights of their role. The others may do everything.
+    case transitional
     /// Never.
     case off
 }
@@ -30,6 +32,8 @@ package final class Authenticator: Sendable {
     }
 
     package let mode: AuthenticationMode
+    /// How the members of the cluster log in to each other.
+    let members: MemberRegistry = MemberRegistry()
     private let catalog: Catalog
     private let logger: Logger
     private let threads: WorkPool<Void>
@@ -44,12 +48,15 @@ package final class Authenticator: Sendable {
         package var succeeded = 0
         package var failed = 0
         package var delayed = 0
+        /// Requests that only the transitional mode allowed.
+        package var anonymous: Int = 0
     }
 
     private struct Counts: ~Copyable, Sendable {
         let succeeded = Atomic<Int>(0)
         let failed = Atomic<Int>(0)
         let delayed = Atomic<Int>(0)
+        let anonymous: Atomic<Int> = Atomic(0)
     }
 
     package init(mode: AuthenticationMode, catalog: Catalog, logger: Logger, threadCount: Int) {
@@ -67,7 +74,7 @@ package final class Authenticator: Sendable {
     /// Whether a client has to log in now.
     package var isRequired: Bool {
         switch mode {
-        case .off: false
+        case .off, .transitional: false
         case .on: true
         case .auto: !catalog.view.users.isEmpty
         }
@@ -79,9 +86,14 @@ package final class Authenticator: Sendable {
         session.usersVersion = catalog.usersVersion
         let users = catalog.view.users
         session.principal = session.principal?.renewed(in: users)
-        let isOpen = mode == .off || (mode == .auto && users.isEmpty)
+        let isAnonymous: Bool = mode == .transitional && session.principal == nil
+        let isOpen = mode == .off || (mode == .auto && users.isEmpty) || isAnonymous
         session.isUnlimited = isOpen || session.principal?.user.role == .admin
+        // Keeps the session off the fast path, so that each of its requests is counted.
+        if isAnonymous { session.usersVersion = 0 }
     }
+
+    func countAnonymousRequest() { counts.anonymous.wrappingAdd(1, ordering: .relaxed) }
 
     /// Whether a replication connection may go on. `principal` is the user that it logged in as; nil: no log-in was required.
     func stillReplicates(_ principal: Principal?) -> Bool {
@@ -95,7 +107,7 @@ package final class Authenticator: Sendable {
     func checks(_ credentials: Credentials) -> Bool {
         if isRequired { return true }
         if case .password(let name, _) = credentials { return catalog.view.users[name] != nil }
-        return false
+        return mode == .transitional && !catalog.view.users.isEmpty
     }
 
     // MARK: Log-in
@@ -109,8 +121,9 @@ package final class Authenticator: Sendable {
 
     package func verify(_ credentials: Credentials, address: [UInt8]) -> Verdict {
         let user = credentials.claimedUser
+        let digest: [UInt8] = digest(of: credentials)
         let now = BootTime.nanoseconds()
-        switch tables.withLock({ throttle.admit(user: user, address: address, now: now) }) {
+        switch tables.withLock({ throttle.admit(user: user, address: address, digest: digest, now: now) }) {
         case .now: break
         case .wait(let until):
             counts.delayed.wrappingAdd(1, ordering: .relaxed)
@@ -126,13 +139,25 @@ package final class Authenticator: Sendable {
         let end = BootTime.nanoseconds()
         guard let principal else {
             counts.failed.wrappingAdd(1, ordering: .relaxed)
-            tables.withLock { throttle.failed(user: user, address: address, now: end) }
+            tables.withLock { throttle.failed(user: user, address: address, digest: digest, now: end) }
             logger.warning("log-in failed", metadata: ["user": "\(user.prefix(120))", "address": "\(Self.text(address))"])
             return .refused(DocumentError(.unauthenticated, "Invalid username or password"))
         }
         counts.succeeded.wrappingAdd(1, ordering: .relaxed)
         tables.withLock { throttle.succeeded(user: user, address: address, now: end) }
         return .accepted(principal)
+    }
+
+    /// Identifies credentials for the throttle. It covers the stored hash, so that credentials that
+    /// a change of the account has made valid are not delayed by their earlier failures.
+    private func digest(of credentials: Credentials) -> [UInt8] {
+        let byteCountMax: Int = PasswordHash.passwordByteCounts.upperBound + 1
+        switch credentials {
+        case .apiKey(let text): return memoryKey.token("", Array(text.utf8.prefix(byteCountMax))).digest
+        case .password(let name, let password):
+            let account: String = "\(catalog.view.users[name]?.passwordHash ?? "") \(name.prefix(byteCountMax))"
+            return memoryKey.token(account, Array(password.prefix(byteCountMax))).digest
+        }
     }
 
     private func find(_ credentials: Credentials) -> Principal? {
@@ -143,6 +168,7 @@ package final class Authenticator: Sendable {
         case .password(let name, let password):
             guard PasswordHash.passwordByteCounts.contains(password.count) else { return nil }
             let token = memoryKey.token(name, password)
+            if users[name] == nil, members.shares(user: name, password: password) { return .member(name) }
             guard let user = users[name], let hash = PasswordHash(parsing: user.passwordHash) else {
                 // Takes as long as for a user that exists, so that the time does not show whether there is one.
                 PasswordHash.spend(on: password)
@@ -160,7 +186,7 @@ package final class Authenticator: Sendable {
     package var figures: Figures {
         Figures(
             succeeded: counts.succeeded.load(ordering: .relaxed), failed: counts.failed.load(ordering: .relaxed),
-            delayed: counts.delayed.load(ordering: .relaxed))
+            delayed: counts.delayed.load(ordering: .relaxed), anonymous: counts.anonymous.load(ordering: .relaxed))
     }
 
     private static func text(_ address: [UInt8]) -> String {

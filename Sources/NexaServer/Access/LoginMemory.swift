@@ -16,7 +16,7 @@ struct LoginMemory: Sendable {
     private var entries: [String: Entry] = [:]
 
     /// What `remembers` compares.
-    struct Token: Sendable { fileprivate let digest: [UInt8] }
+    struct Token: Sendable { let digest: [UInt8] }
 
     /// The random key of this process.
     struct Key: Sendable {

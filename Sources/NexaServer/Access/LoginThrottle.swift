@@ -4,6 +4,9 @@
 /// this user has logged in from this address before, only their failures together count, so that neither somebody who guesses a user's
 /// password from elsewhere nor a neighbour behind the same proxy keeps the user out.
 ///
+/// Credentials that failed from an address before are no new guess. Their further failures count
+/// only for themselves, so that a node or program that retries a stale password delays nobody else.
+///
 ///     failures in a row    1...3   4        5        6        ...   11 and more
 ///     delay                none    100 ms   200 ms   400 ms   ...   10 s
 ///
@@ -29,6 +32,7 @@ package struct LoginThrottle: Sendable {
         case user(String)
         case address([UInt8])
         case pair(String, [UInt8])
+        case credentials(digest: [UInt8], address: [UInt8])
     }
 
     private struct Entry {
@@ -44,8 +48,9 @@ package struct LoginThrottle: Sendable {
     package init() {}
 
     /// Whether this attempt may be checked now. If it has to wait, the caller asks again at the time that is given.
-    package mutating func admit(user: String, address: [UInt8], now: UInt64) -> Verdict {
-        let keys = keys(user, address)
+    /// `digest` identifies the credentials.
+    package mutating func admit(user: String, address: [UInt8], digest: [UInt8]? = nil, now: UInt64) -> Verdict {
+        let keys = repeated(digest, address) ?? keys(user, address)
         var earliest = now
         for key in keys {
             guard let entry = failures[key] else { continue }
@@ -67,8 +72,9 @@ package struct LoginThrottle: Sendable {
         return wait <= Self.waitMax ? .wait(until: earliest) : .refuse(milliseconds: wait / 1_000_000)
     }
 
-    package mutating func failed(user: String, address: [UInt8], now: UInt64) {
-        for key in [Key.user(user), .address(address), .pair(user, address)] {
+    package mutating func failed(user: String, address: [UInt8], digest: [UInt8]? = nil, now: UInt64) {
+        let own: [Key] = digest.map { [.credentials(digest: $0, address: address)] } ?? []
+        for key in repeated(digest, address) ?? own + [.user(user), .address(address), .pair(user, address)] {
             var entry = failures[key] ?? Entry(lastUse: now)
             entry.failureCount += 1
             entry.nextAttempt = max(entry.nextAttempt, now &+ Self.delay(afterFailures: entry.failureCount))
@@ -93,6 +99,13 @@ package struct LoginThrottle: Sendable {
     }
 
     package var entryCount: Int { failures.count }
+
+    /// The only key of credentials that have failed before; nil for others.
+    private func repeated(_ digest: [UInt8]?, _ address: [UInt8]) -> [Key]? {
+        guard let digest else { return nil }
+        let key: Key = .credentials(digest: digest, address: address)
+        return failures[key] == nil ? nil : [key]
+    }
 
     private func keys(_ user: String, _ address: [UInt8]) -> [Key] {
         let pair = Key.pair(user, address)

@@ -15,8 +15,15 @@ package final class Principal: Sendable {
         self.usesKey = usesKey
     }
 
+    /// A member that presented this node's own replication credentials, for which there is no
+    /// account. Its empty hash matches no account, so the log-in ends when one is created.
+    static func member(_ name: String) -> Principal {
+        Principal(User(name: name, role: .replication, passwordHash: "", createdAt: 0), usesKey: false)
+    }
+
     /// The same log-in with the account as it is now; nil when it does not hold any more.
     func renewed(in users: UserTable) -> Principal? {
+        if user.passwordHash.isEmpty { return users[user.name] == nil ? self : nil }
         guard let now = users[user.name], now.createdAt == user.createdAt else { return nil }
         let isSame = usesKey ? now.apiKey?.hash == user.apiKey?.hash : now.passwordHash == user.passwordHash
         return isSame ? Principal(now, usesKey: usesKey) : nil

@@ -10,6 +10,9 @@ extension Executor {
     @inline(never)
     func admit(_ type: MessageType, _ session: inout Session) throws(DocumentError) {
         if session.usersVersion != catalog.usersVersion { node.authenticator.refresh(&session) }
+        if node.authenticator.mode == .transitional, session.principal == nil, type.need != .nothing, !mayBlock {
+            node.authenticator.countAnonymousRequest()
+        }
         if session.isUnlimited || type.need == .nothing || session.principal != nil { return }
         throw catalog.view.users.isEmpty ? noUsers : notAuthenticated
     }

@@ -21,6 +21,9 @@ extension Executor {
         if catalog.view.users[name] != nil {
             throw DocumentError(.conflict, "User '\(name)' already exists", details: [.init("username", .string(name))])
         }
+        // The catalog refuses a first user that is no admin.
+        let isFirst: Bool = catalog.view.users.isEmpty && role == .admin
+        try refuseLockout(.add(password: password, role: role, isFirst: isFirst), of: name)
         let key = APIKey()
         let user = User(
             name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text, apiKey: key.stored,
@@ -43,6 +46,7 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         let name = try UserRequest(payload).username()
         try checkWriteConcern()
+        try refuseLockout(.remove, of: name)
         let lsn = try catalog.removeUser(name, durability: node.configuration.durability)
         note("user deleted", name, session)
         return answer(["message": .string("User '\(name)' deleted successfully")], lsn, call, session, output)
@@ -68,6 +72,7 @@ extension Executor {
         }
         let password = try request.password("new_password")
         try checkWriteConcern()
+        try refuseLockout(.alter(password: password, role: nil), of: name)
         let hash = PasswordHash(of: password).text
         let now = WallClock.system.microseconds()
         let lsn = try catalog.changeUser(name, durability: node.configuration.durability) { user in
@@ -91,6 +96,7 @@ extension Executor {
         let password = try request.optionalPassword("new_password")
         let key = try request.flag("new_api_key") ? APIKey() : nil
         try checkWriteConcern()
+        try refuseLockout(.alter(password: password, role: role), of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
         let lsn = try catalog.changeUser(name, durability: node.configuration.durability) { user in
@@ -111,6 +117,13 @@ extension Executor {
         ]
         if let key { entries.append(.init("api_key", .string(key.text))) }
         return answer(.map(entries), lsn, call, session, output)
+    }
+
+    /// CONFLICT for a change after which one member of the cluster could not log in to another.
+    private func refuseLockout(_ change: Lockout.Change, of name: String) throws(DocumentError) {
+        if !change.isAddition, catalog.view.users[name] == nil { throw Catalog.noSuchUser(name) }
+        guard let reason = Lockout.reason(change, of: name, members: node.authenticator.members.known) else { return }
+        throw DocumentError(.conflict, reason, details: [.init("username", .string(name))])
     }
 
     /// All other sessions of the user have to log in again; its own, if this is one, goes on.

@@ -16,6 +16,13 @@ extension ServerConfiguration {
             throw ConfigurationError("tls-cert and tls-key are given together")
         }
         if tlsAuthority != nil && tlsCertificate == nil { throw ConfigurationError("tls-ca needs tls-cert and tls-key") }
+        if tlsMode == .allow && tlsCertificate == nil { throw ConfigurationError("tls-mode allow needs tls-cert and tls-key") }
+        guard (coordinationTLSCertificate == nil) == (coordinationTLSKey == nil) else {
+            throw ConfigurationError("coordination-tls-cert and coordination-tls-key are given together")
+        }
+        if coordinationTLSCertificate != nil && !coordinationTLS {
+            throw ConfigurationError("coordination-tls-cert needs coordination-tls")
+        }
         if replicationTLSAuthority != nil && !replicationTLS {
             throw ConfigurationError("replication-tls-ca needs replication-tls")
         }
@@ -30,6 +37,18 @@ extension ServerConfiguration {
             "refusing to listen on \(host): this node asks nobody to log in, so anybody who reaches it could read and change all data. "
                 + "Make a user (nexadb user add NAME --role admin --data-dir \(dataDirectory)), use --host 127.0.0.1, "
                 + "or say --insecure if the network is closed")
+    }
+
+    /// A warning if the port was bound to the loopback address `bound` although the settings
+    /// suggest that other machines connect to it.
+    package func loopbackWarning(bound: String) -> String? {
+        guard Self.isLoopback(bound) else { return nil }
+        let remedy: String = "other machines cannot connect; set host to an address that they reach, or to 0.0.0.0"
+        if !Self.isLoopback(host) { return "\(host) resolves to the loopback address \(bound) (see /etc/hosts): \(remedy)" }
+        guard let address = advertise ?? members.first(where: { $0.name == nodeName })?.address,
+            let advertised = ClusterMember.hostAndPort(address)?.host, !Self.isLoopback(advertised)
+        else { return nil }
+        return "this node is known as \(address) but listens on \(bound): \(remedy)"
     }
 
     private func validateCluster() throws(ConfigurationError) {

@@ -37,6 +37,9 @@ package enum HTTPPort: Equatable, Sendable {
 /// What serves plain TCP connections: the node's own loop, or SwiftNIO's, which serves TLS and HTTP anyway.
 package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 
+/// Whether a port with a certificate also serves clients that do not use TLS.
+package enum TLSMode: String, CaseIterable, Sendable { case require, allow }
+
 /// How much a node writes to its log.
 package enum LogThreshold: String, CaseIterable, Sendable { case trace, debug, info, notice, warning, error, critical }
 
@@ -80,7 +83,10 @@ package struct ServerConfiguration: Equatable, Sendable {
             "http-cors-origin", "origin of web pages that may use the gateway, * for all, off: none", \.httpCrossOrigin,
             isValid: { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }))
     package var httpCrossOrigin: String? = nil
-    @Configured(.choice("auth", "whether clients must log in: auto (once there is a user), on or off", \.authentication))
+    @Configured(
+        .choice(
+            "auth", "whether clients must log in: auto (once there is a user), on, transitional (they may) or off",
+            \.authentication))
     package var authentication: AuthenticationMode = .auto
     @Configured(
         .optionalText("tls-cert", "PEM file of the certificate: the port speaks TLS 1.3, off: it does not", \.tlsCertificate))
@@ -90,6 +96,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(
         .optionalText("tls-ca", "PEM file of who signs the certificates that clients must have, off: none", \.tlsAuthority))
     package var tlsAuthority: String? = nil
+    @Configured(.choice("tls-mode", "with tls-cert: require (only TLS is served) or allow (plaintext too)", \.tlsMode))
+    package var tlsMode: TLSMode = .require
     @Configured(.flag("insecure", "listen beyond loopback without authentication", \.insecure))
     package var insecure: Bool = false
 
@@ -167,6 +175,13 @@ package struct ServerConfiguration: Equatable, Sendable {
             "coordination-tls-ca", "PEM file of who signs its certificate, off: whom the system trusts",
             \.coordinationTLSAuthority))
     package var coordinationTLSAuthority: String? = nil
+    @Configured(
+        .optionalText(
+            "coordination-tls-cert", "PEM file of the certificate that this node presents there, off: that of tls-cert",
+            \.coordinationTLSCertificate))
+    package var coordinationTLSCertificate: String? = nil
+    @Configured(.optionalText("coordination-tls-key", "PEM file of that certificate's key", \.coordinationTLSKey))
+    package var coordinationTLSKey: String? = nil
     @Configured(
         .choice(
             "replication-compression", "records to followers as LZ4: auto (to other machines), on or off",

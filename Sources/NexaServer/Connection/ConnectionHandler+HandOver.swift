@@ -23,12 +23,20 @@ extension ConnectionHandler {
             machine.drain()
             return
         }
+        let authenticator = loop.node.authenticator
+        if let fields = try? MessagePackValue(decoding: hello), let peer = MemberAccess(connect: fields) {
+            authenticator.members.record(peer)
+            if fields["check"] == .bool(true) {
+                MemberCheck.respond(to: peer, loop.node, into: machine.answers.bytes)
+                machine.drain()
+                return
+            }
+        }
         guard let descriptor = outlet?.takeDescriptor() else {
             refuse(DocumentError(.internal, "The socket cannot be handed over"), requestID: nil)
             machine.drain()
             return
         }
-        let authenticator = loop.node.authenticator
         service.adopt(descriptor, hello: hello) { authenticator.stillReplicates(principal) }
         machine.drain()
     }

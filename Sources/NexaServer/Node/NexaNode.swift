@@ -1,6 +1,6 @@
 /// A running node: engine, store, pool, event loops, listeners. Starting goes from the disk up, stopping from the listener down.
 ///
-///     start: lock + recover ─► store ─► pool ─► loops ─► admin port ─► listen ─► gateway (HTTP)
+///     start: lock + recover ─► store ─► pool ─► member check ─► loops ─► admin port ─► listen ─► gateway (HTTP)
 ///     stop:  listener ─► connections and gateway finish (shutdown-timeout, then cut) ─► pool ─► engine (END record) ─► loops
 ///
 /// Control plane only: nothing here is on a request's path.
@@ -28,6 +28,8 @@ package final class NexaNode: Sendable {
 
     /// The port of the NEXA protocol.
     package var port: Int { listener.port ?? 0 }
+    /// The IP address to which that port is bound.
+    package var host: String { listener.address?.ipAddress ?? context.configuration.host }
     /// The admin port, if there is one.
     package var adminPort: Int? { admin?.port }
     /// The event loops, for a gateway that serves its clients on them.
@@ -57,7 +59,10 @@ package final class NexaNode: Sendable {
         counters: ReplicationCounters = ReplicationCounters()
     ) async throws -> NexaNode {
         try configuration.validate()
-        let tls = try configuration.tlsFiles.map { files throws(TLSFailure) in try ServerTLS(files) }
+        let tls = try configuration.tlsFiles.map { files throws(TLSFailure) in
+            try ServerTLS(files, allowsPlaintext: configuration.tlsMode == .allow)
+        }
+        tls?.warnOfExpiry(logger)
         let context = try openStore(configuration, tls, logger, fileSystem, counters)
         do {
             try configuration.checkExposure(asksForLogIn: context.authenticator.isRequired)
@@ -75,6 +80,8 @@ package final class NexaNode: Sendable {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let sockets = SocketLoops()
         do {
+            let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
+            if !configuration.isRestart { try await memberCheck?.refuseLockout() }
             if configuration.network == .epoll && tls == nil { try sockets.start(count: loopCount) }
             var ports: [LoopPort] = []
             func makeContexts(_ eventLoops: [any EventLoop]) async throws -> [NIOLoopBound<LoopContext>] {
@@ -105,6 +112,11 @@ package final class NexaNode: Sendable {
                 configuration, group: group, sockets: sockets.loops, context: context,
                 loops: sockets.loops.isEmpty ? loops : sockets.contexts)
             try await context.replication?.start(port: listener.port ?? configuration.port, ports: ports)
+            memberCheck?.announce()
+            if let warning = listener.address?.ipAddress.flatMap(configuration.loopbackWarning) { logger.warning("\(warning)") }
+            if let tls {
+                group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
+            }
             context.tidyCheckpoints(on: group.next(), pool)
             context.indexes.start()
             return NexaNode(
@@ -192,7 +204,10 @@ package final class NexaNode: Sendable {
         guard let tls = context.tls else { return }
         do throws(TLSFailure) {
             try tls.reload()
+            try context.replication?.tls?.reload()
+            try context.replication?.coordinationTLS?.reload()
             context.logger.notice("certificate read again")
+            tls.warnOfExpiry(context.logger)
         } catch {
             context.logger.error("the certificate stays as it is", metadata: ["reason": "\(error)"])
         }

@@ -1,5 +1,6 @@
 /// The one line that a node prints when it listens: what runs, where the data lies, how durable it is.
 
+import NIOCore
 import NexaStorage
 
 package struct StartLine {
@@ -7,8 +8,8 @@ package struct StartLine {
 
     package init(node: NexaNode, gateway: (any NodeGateway)? = nil) {
         let configuration = node.context.configuration
-        let host = Self.bracketed(configuration.host)
-        let admin = node.adminPort.map { ", metrics on http://\(Self.bracketed(configuration.adminHost)):\($0)/metrics" } ?? ""
+        let host = Self.bracketed(node.host)
+        let admin = node.adminPort.map { ", metrics on http://\(Self.bound(configuration.adminHost)):\($0)/metrics" } ?? ""
         let http = gateway?.address.map { ", HTTP on \($0)" } ?? ""
         let durability =
             configuration.durability == .disk
@@ -17,6 +18,12 @@ package struct StartLine {
             "nexadb \(node.context.identity.version) listening on \(host):\(node.port)\(admin)\(http), "
             + "data in \(configuration.dataDirectory), durability \(durability), memory \(configuration.memory.text)"
     }
+
+    /// The address to which a listener on `host` is bound.
+    private static func bound(_ host: String) -> String {
+        bracketed((try? SocketAddress.makeAddressResolvingHost(host, port: 0))?.ipAddress ?? host)
+    }
+
     /// A host as it stands before `:PORT`.
     package static func bracketed(_ host: String) -> String { host.contains(":") ? "[\(host)]" : host }
 }

@@ -25,6 +25,7 @@ package final class Witness: Sendable {
     ) async throws -> Witness {
         try configuration.checkExposure()
         let tls = try configuration.tlsFiles.map { files throws(TLSFailure) in try ServerTLS(files) }
+        tls?.warnOfExpiry(logger)
         let records = try open(configuration.directory, fileSystem)
         for damage in records.damages() { logger.error("a record cannot be read", metadata: ["error": "\(damage)"]) }
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)

@@ -44,9 +44,15 @@ struct CoordinationAccess: Sendable {
 
     private static func tls(_ configuration: ServerConfiguration) throws(StartError) -> ClientTLS? {
         guard configuration.coordinationTLS else { return nil }
-        let own = configuration.tlsFiles.map { (certificate: $0.certificate, key: $0.key) }
+        var own = configuration.tlsFiles.map { (certificate: $0.certificate, key: $0.key) }
+        if let certificate = configuration.coordinationTLSCertificate, let key = configuration.coordinationTLSKey {
+            own = (certificate, key)
+        }
         do throws(TLSFailure) {
-            return try ClientTLS(authority: configuration.coordinationTLSAuthority, identity: own)
+            // etcd 3.5.0 to 3.5.7 support nothing above TLS 1.2.
+            return try ClientTLS(
+                authority: configuration.coordinationTLSAuthority, identity: own,
+                allowsTLS12: configuration.coordination?.kind == .etcd)
         } catch {
             throw StartError("coordination-tls: \(error)")
         }

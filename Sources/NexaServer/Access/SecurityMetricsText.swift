@@ -1,0 +1,22 @@
+/// The metrics of certificates, and those that show when a transitional mode can end.
+
+import NexaTLS
+
+extension NodeContext {
+    func writeSecurity(_ text: inout PrometheusText) {
+        if let validity = tls?.validity {
+            text.gauge(
+                "nexadb_tls_certificate_expiry_timestamp_seconds",
+                "When the first certificate of tls-cert expires, in seconds since 1970.", validity.notAfter)
+        }
+        if let plaintext = tls?.plaintextConnections {
+            text.gauge(
+                "nexadb_tls_plaintext_connections", "Open connections without TLS, which tls-mode allow accepts.",
+                plaintext.open)
+            text.counter("nexadb_tls_plaintext_accepted_total", "Connections accepted without TLS.", UInt64(plaintext.accepted))
+        }
+        text.counter(
+            "nexadb_anonymous_requests_total", "Requests without a log-in that auth transitional accepted.",
+            UInt64(authenticator.figures.anonymous))
+    }
+}

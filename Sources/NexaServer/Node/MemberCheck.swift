@@ -1,0 +1,226 @@
+/// Checks whether this node's TLS and log-in settings work with those of the running members, in
+/// both directions. A rolling restart with settings that do not then ends at its first node, while
+/// the others still have a quorum.
+///
+///     CONNECT {purpose: "replication", check: true, name, auth, username, password}
+///     SUCCESS {auth, username, replication_tls, can_log_in}, and the connection is closed
+///
+/// A node of a release without the check responds as to any replication CONNECT. A member that does
+/// not respond in time counts for nothing.
+
+import Logging
+import NIOCore
+import NIOPosix
+import NexaDocuments
+import NexaReplication
+import NexaStorage
+import NexaTLS
+import NexaWire
+
+struct MemberCheck: Sendable {
+    private enum Verdict: Sendable {
+        case compatible
+        case unknown
+        /// With the cause and the remedy.
+        case conflict(String)
+    }
+
+    private static let timeout: TimeAmount = .seconds(2)
+
+    private let node: NodeContext
+    private let own: MemberAccess
+    private let members: [ClusterMember]
+    private let tls: ClientTLS?
+    private let eventLoop: any EventLoop
+
+    /// Nil on a node that does not replicate. Also begins the node's `MemberRegistry`.
+    init?(_ node: NodeContext, fileSystem: any FileSystem, eventLoop: any EventLoop) throws {
+        guard let replication = node.replication else { return nil }
+        let configuration: ServerConfiguration = node.configuration
+        let logIn: NodeLogIn? = try NodeLogIn(configuration)
+        own = MemberAccess(
+            name: configuration.nodeName ?? node.identity.id, authentication: configuration.authentication, user: logIn?.user,
+            password: logIn.map { Array($0.password.utf8) })
+        // `ReplicationService` reports a damaged file.
+        let changed: ClusterConfiguration? =
+            configuration.coordination == nil && configuration.commitQuorum == 0
+            ? try? MembersFile.load(directory: configuration.dataDirectory, fileSystem: fileSystem) : nil
+        members = changed?.members.map { ClusterMember(name: $0.name, address: $0.address) } ?? configuration.members
+        tls = replication.tls
+        self.node = node
+        self.eventLoop = eventLoop
+        node.authenticator.members.begin(as: own, names: members.map(\.name), gate: node.gate)
+    }
+
+    /// Throws if more members conflict with this node than work with it. One misconfigured member
+    /// thus cannot keep a node from joining the others. Returns as soon as the result is certain.
+    func refuseLockout() async throws(StartError) {
+        let others: [ClusterMember] = members.filter { $0.name != own.name }
+        let (verdicts, continuation) = AsyncStream<Verdict>.makeStream()
+        for member in others { check(member).whenSuccess { continuation.yield($0) } }
+        var conflicts: [String] = []
+        var compatibleCount: Int = 0
+        var pendingCount: Int = others.count
+        var iterator: AsyncStream<Verdict>.Iterator = verdicts.makeAsyncIterator()
+        while pendingCount > 0, conflicts.count + pendingCount > compatibleCount, let verdict = await iterator.next() {
+            pendingCount -= 1
+            if case .compatible = verdict { compatibleCount += 1 }
+            if case .conflict(let reason) = verdict { conflicts.append(reason) }
+        }
+        guard conflicts.count > compatibleCount else { return }
+        throw StartError(
+            "refusing to start, because this node would be cut off from the running members:\n"
+                + conflicts.sorted().map { "  \($0)\n" }.joined()
+                + "Follow the steps in docs/security.md, or stop all members before starting any with the new settings")
+    }
+
+    /// Checks again once the node listens, so that nodes that start together also learn each other's
+    /// settings, and logs each conflict. With TLS the node checks its own certificate this way.
+    func announce() {
+        for member in members where member.name != own.name || tls != nil {
+            check(member).whenSuccess { [logger = node.logger] verdict in
+                guard case .conflict(let reason) = verdict else { return }
+                logger.error("replication with a member cannot work", metadata: ["reason": "\(reason)"])
+            }
+        }
+    }
+
+    /// Writes the response to the check of `peer`, which has passed this node's log-in.
+    static func respond(to peer: MemberAccess, _ node: NodeContext, into output: OutputBytes) {
+        let own: MemberAccess? = node.authenticator.members.own
+        let role: Role? = own?.user.flatMap { node.store.catalog.view.users[$0]?.role }
+        let canLogIn: Bool = role.map { $0 == .replication || $0 == .admin } ?? (own?.hasCredentials(of: peer) == true)
+        let mark = output.beginFrame(.success)
+        MessagePackValue.map([
+            .init("auth", .string(node.configuration.authentication.rawValue)),
+            .init("username", own?.user.map { .string($0) } ?? .null),
+            .init("replication_tls", .bool(node.configuration.replicationTLS)), .init("can_log_in", .bool(canLogIn)),
+        ]).encode(into: output)
+        output.endFrame(mark)
+    }
+
+    // MARK: Verdicts
+
+    private func verdict(_ response: Result<CheckResponse, any Error>, from member: ClusterMember) -> Verdict {
+        let conflict: String?
+        switch response {
+        case .failure(let error):
+            guard let reason = TLSFailure.reason(of: error) else { return .unknown }
+            // That is how OpenSSL reports a response in plaintext.
+            conflict =
+                reason.contains("wrong version number")
+                ? "does not accept TLS: set replication-tls only when every member has tls-cert (with tls-mode allow)"
+                : "fails the TLS handshake: \(reason); check its tls-cert and tls-ca, and replication-tls-ca here"
+        case .success(let response) where response.isSuccess:
+            if response.fields["auth"] != nil {
+                node.authenticator.members.record(MemberAccess(name: member.name, fields: response.fields))
+            }
+            conflict = inboundConflict(response.fields)
+        case .success(let response):
+            let message: String = response.fields["error"]?.stringValue ?? ""
+            switch response.fields["code"]?.stringValue.flatMap(ErrorCode.init) {
+            case .unsupported where message.contains("TLS"): conflict = "requires TLS: set replication-tls here"
+            case .unauthenticated, .forbidden:
+                conflict =
+                    "refuses the log-in of this node (\(message)): set replication-user and replication-password-file "
+                    + "to an existing user with the role replication"
+            default: return .unknown
+            }
+        }
+        return conflict.map { .conflict("\(member.name) (\(member.address)) \($0)") } ?? .compatible
+    }
+
+    /// Why this node would refuse the connections of a member that accepts those of this node.
+    private func inboundConflict(_ fields: MessagePackValue) -> String? {
+        // The port of an earlier release accepts one transport, and its node dials with the same.
+        let dialsTLS: Bool = fields["replication_tls"]?.boolValue ?? (tls != nil)
+        if dialsTLS, node.tls == nil { return "connects with TLS: set tls-cert and tls-key here" }
+        if !dialsTLS, node.tls?.allowsPlaintext == false {
+            return "connects without TLS: set tls-mode allow here until every member has replication-tls"
+        }
+        guard node.authenticator.isRequired, fields["can_log_in"] == .bool(false) else { return nil }
+        return "has no replication-user that could log in here: set auth transitional here until every member has one"
+    }
+
+    // MARK: The request
+
+    /// The future never fails.
+    private func check(_ member: ClusterMember) -> EventLoopFuture<Verdict> {
+        guard let (host, port) = ClusterMember.hostAndPort(member.address) else { return eventLoop.makeSucceededFuture(.unknown) }
+        let response: EventLoopPromise<CheckResponse> = eventLoop.makePromise()
+        let timer: Scheduled<Void> = eventLoop.scheduleTask(in: Self.timeout) {}
+        // Also completes when the event loop shuts down.
+        timer.futureResult.whenComplete { _ in response.fail(ChannelError.connectTimeout(Self.timeout)) }
+        ClientBootstrap(group: eventLoop)
+            .connectTimeout(Self.timeout)
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try tls?.addHandler(to: channel, host: host)
+                    try channel.pipeline.syncOperations.addHandler(CheckHandler(request: request, response: response))
+                }
+            }
+            .connect(host: host, port: port)
+            .whenComplete { result in
+                switch result {
+                case .success(let channel): response.futureResult.whenComplete { _ in channel.close(promise: nil) }
+                case .failure(let error): response.fail(error)
+                }
+            }
+        return response.futureResult.map { verdict(.success($0), from: member) }.recover { verdict(.failure($0), from: member) }
+    }
+
+    private var request: ByteBuffer {
+        var fields: [MessagePackValue.Entry] = [
+            .init("client", "nexadb-node"), .init("dialect", "plain"), .init("purpose", "replication"),
+            .init("check", .bool(true)), .init("name", .string(own.name)),
+            .init("auth", .string(node.configuration.authentication.rawValue)),
+        ]
+        if let user = own.user, let password = own.password {
+            fields += [.init("username", .string(user)), .init("password", .string(String(decoding: password, as: UTF8.self)))]
+        }
+        let output: OutputBytes = OutputBytes(capacity: 256)
+        let mark = output.beginFrame(.connect)
+        MessagePackValue.map(fields).encode(into: output)
+        output.endFrame(mark)
+        return withExtendedLifetime(output) { ByteBuffer(bytes: output.bytes) }
+    }
+}
+
+private struct CheckResponse: Sendable {
+    let isSuccess: Bool
+    let fields: MessagePackValue
+}
+
+/// Sends one frame and reads one.
+private final class CheckHandler: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    private let request: ByteBuffer
+    private let response: EventLoopPromise<CheckResponse>
+    private let parser: FrameParser = FrameParser(payloadByteCountMax: 64 << 10, acceptedFlags: [])
+    private var input: ByteBuffer = ByteBuffer()
+
+    init(request: ByteBuffer, response: EventLoopPromise<CheckResponse>) {
+        self.request = request
+        self.response = response
+    }
+
+    func channelActive(context: ChannelHandlerContext) { context.writeAndFlush(wrapOutboundOut(request), promise: nil) }
+    func channelInactive(context: ChannelHandlerContext) { response.fail(ChannelError.eof) }
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { response.fail(error) }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        input.writeImmutableBuffer(unwrapInboundIn(data))
+        let result: Result<CheckResponse, any Error>? = input.withUnsafeReadableBytes { bytes in
+            switch parser.step(bytes) {
+            case .needMoreBytes: return nil
+            case .frame(let frame):
+                let fields: MessagePackValue = (try? MessagePackValue(decoding: frame.payload)) ?? .null
+                return .success(CheckResponse(isSuccess: frame.type == .success, fields: fields))
+            case .rejected, .failed: return .failure(ChannelError.eof)
+            }
+        }
+        if let result { response.completeWith(result) }
+    }
+}
