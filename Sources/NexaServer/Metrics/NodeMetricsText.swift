@@ -12,6 +12,7 @@ extension NodeContext {
         let counters = metricsSnapshot()
         writeRequests(counters, &text)
         writeConnections(counters, &text)
+        writeSecurity(&text)
         writeChanges(&text)
         writeEngine(engine.metrics(), &text)
         writeOperations(&text)
