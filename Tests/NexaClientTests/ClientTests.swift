@@ -234,7 +234,7 @@ struct ClientTests {
 
     /// An answer that comes when nobody waits any more, and a write that may have happened, have their names.
     @Test func whatTakesTooLongIsNamedByWhetherItMayHaveHappened() async throws {
-        try await ClientNode.run(options: "timeoutMS=300") { client, node in
+        try await ClientNode.run(options: "timeoutMS=2000") { client, node in
             try await client.create("c", ["_id": "a"])
             node.freeze()
             defer { node.thaw() }

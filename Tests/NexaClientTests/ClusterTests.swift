@@ -129,19 +129,9 @@ import Testing
         return acknowledged
     }
 
-    /// Inserts documents whose marks begin with `name` until one is acknowledged; answers its mark.
-    private static func insert(_ name: String, into collection: NexaCollection<Document>) async throws -> String {
-        var attempt = 0
-        while true {
-            let mark = "\(name), attempt \(attempt)"
-            do throws(NexaError) {
-                try await collection.insert(["mark": .string(mark)])
-                return mark
-            } catch {
-                // It went to a leader that had been deposed and did not know it, or that was lost in its turn on a busy machine.
-                guard error.kind == .writeConcern || error.kind == .unknownOutcome else { throw error }
-            }
-            attempt += 1
-        }
+    /// Inserts a document with this mark, and returns the mark.
+    private static func insert(_ mark: String, into collection: NexaCollection<Document>) async throws -> String {
+        try await collection.insert(["mark": .string(mark)])
+        return mark
     }
 }

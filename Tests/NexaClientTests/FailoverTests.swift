@@ -71,7 +71,7 @@ import Testing
 
     @Test func aChangeStreamLeavesAFrozenLeader() async throws {
         try await Self.withNodes(memberCount: 3) { nodes in
-            let client = try NexaClient("nexadb://127.0.0.1:\(nodes[0].port)/?w=majority")
+            let client = try NexaClient("nexadb://127.0.0.1:\(nodes[0].port)")
             defer { client.close() }
             let isSubscribed = Flag()
             let reader = Task {

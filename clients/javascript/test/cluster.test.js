@@ -152,16 +152,8 @@ describe('a cluster', () => {
       const acknowledged = [];
       let isOver = false;
       const write = async (mark) => {
-        for (let attempt = 0;; attempt++) {
-          try {
-            await db.create(how, { mark: `${mark}, attempt ${attempt}` });
-            acknowledged.push(`${mark}, attempt ${attempt}`);
-            return;
-          } catch (error) {
-            // On a busy machine the next leader may also be lost.
-            assert.equal(error.outcome, 'unknown', error);
-          }
-        }
+        await db.create(how, { mark });
+        acknowledged.push(mark);
       };
       const lanes = Array.from({ length: 4 }, async (_, lane) => {
         for (let i = 0; !isOver; i++) await write(`${lane}-${i}`);

@@ -11,7 +11,7 @@ from faces import FLAVOURS, client
 from rig import cluster as rig_cluster
 from rig.node import Node, tool
 
-from nexadb import AsyncNexaClient, NexaClient, NexaError, ServerSelectionError, TimeoutError, UnknownOutcomeError, WriteConcernError
+from nexadb import AsyncNexaClient, NexaClient, NexaError
 
 RESTARTS = int(os.environ.get("NEXA_CLIENT_RESTARTS", "20"))
 
@@ -148,10 +148,8 @@ def test_the_election_of_a_leader_loses_no_majority_write_and_does_none_twice(ma
         load.wait(50, within=60)
     if how == "frozen":
         old.thaw()
-    unknown = (UnknownOutcomeError, WriteConcernError, TimeoutError, ServerSelectionError)
-    reported = [error for error in load.failures if not isinstance(error, unknown)]
-    assert not reported, reported[:3]
-    with NexaClient(f"nexadb://{cluster.wait_leader().address}/") as db:
+    assert not load.failures, load.failures[:3]
+    with NexaClient("nexadb://" + ",".join(node.address for node in cluster.nodes if node is not old)) as db:
         load.judge(db.find("made"))
 
 

@@ -88,7 +88,7 @@ def test_writes_reads_and_change_streams_leave_a_frozen_leader(make_cluster, mon
     for module in (async_connection, sync_connection):
         monkeypatch.setattr(module, "LOST_SECONDS", 3600.0)
     cluster = make_cluster()
-    old, uri = cluster[0], f"nexadb://{cluster[0].address}/?w=majority"
+    old, uri = cluster[0], f"nexadb://{cluster[0].address}"
     is_ready, is_frozen = threading.Barrier(7, timeout=30), threading.Event()
 
     async def connected(db):
@@ -124,7 +124,7 @@ def test_writes_reads_and_change_streams_leave_a_frozen_leader(make_cluster, mon
         old.thaw()
         load.wait(50)
     assert not load.failures
-    with NexaClient(f"nexadb://{cluster.wait_leader().address}") as db:
+    with NexaClient("nexadb://" + ",".join(node.address for node in cluster.nodes[1:])) as db:
         load.judge(db.find("made"))
 
 

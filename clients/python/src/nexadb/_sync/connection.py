@@ -326,7 +326,7 @@ class Connection:
             except OSError as error:
                 if is_foreign(error):
                     raise
-                problem = ConnectionError(f"{text_of(self.server.address)}: {error}")
+                problem = error if isinstance(error, NexaError) else ConnectionError(f"{text_of(self.server.address)}: {error}")
         # The waiter gets the error in the same way as all others.
         self._end(problem)
         return request_id, reads
