@@ -22,7 +22,7 @@ services:
     build:
       context: ..
       dockerfile: cluster/container/Containerfile
-    # The first node founds the cluster. If its volume is ever lost, give it `--follow n2:6970` before it starts again.
+    # The first node founds the cluster. After the loss of its volume it rejoins the others.
     command: ["--admin-host", "0.0.0.0", "--node-name", "n1", "--advertise", "n1:6970", "--members", *members]
     volumes: ["n1:/var/lib/nexadb"]
   n2:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a cluster does when its leader dies, in half a minute: the three nodes of `cluster/local`, writes that a majority acknowledges, `kill -9` for the
+"""What a cluster does when its leader dies, in half a minute: the three nodes of `cluster/local`, writes with the default write concern, `kill -9` for the
 leader, and a line a second with who leads and how many writes were acknowledged. In the end each acknowledged write is looked for.
 
     make failover        (or .venv-e2e/bin/python cluster/failover.py; CLUSTER_DATA and CLUSTER_PORT as for `cluster/local`)
@@ -21,7 +21,7 @@ LOCAL = ROOT / "cluster/local"
 DATA = Path(os.environ.get("CLUSTER_DATA", ROOT / "cluster-data")).absolute()
 PORT = int(os.environ.get("CLUSTER_PORT", "6970"))
 PORTS = {f"n{number + 1}": PORT + 10 * number for number in range(3)}
-ADDRESS = "nexadb://" + ",".join(f"127.0.0.1:{port}" for port in PORTS.values()) + "/?w=majority&timeoutMS=20000"
+ADDRESS = "nexadb://" + ",".join(f"127.0.0.1:{port}" for port in PORTS.values()) + "/?timeoutMS=20000"
 WRITERS, KILLED_AFTER, SECONDS = 8, 5, 20
 
 

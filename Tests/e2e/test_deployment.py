@@ -109,8 +109,10 @@ def test_haproxy_finds_the_leader_for_writes_and_followers_for_reads(local):
     # The old leader's check may still be the one of a moment ago.
     eventually(lambda: cluster.run("status").stdout.splitlines()[-1].endswith("-> n3"), "the new leader alone behind the port for writes")
 
-    # With no follower left, reads go to the leader.
+    # With no follower left, reads go to the leader. They are removed first, or it would lose its quorum.
     for name in ("n1", "n2"):
+        removed = tool("cluster", "remove", f"127.0.0.1:{cluster.port + 20}", "--name", name)
+        assert removed.returncode == 0, removed.stderr
         os.kill(cluster.pid(name), 9)
     eventually(lambda: cluster.role_behind(reads) == "leader", "the leader behind the port for reads")
 
@@ -298,17 +300,55 @@ def test_the_manifests_fit_together(manifests):
     assert places == proxy_places() | {"DNS", "NAMESPACE"}
 
 
-@pytest.mark.parametrize("pod, others_lead, follows", [
-    ("nexadb-0", False, "off"), ("nexadb-0", True, "nexadb-1.nexadb:6970"), ("nexadb-1", False, "nexadb-0.nexadb:6970")])
-def test_a_pod_becomes_the_node_of_its_name(manifests, tmp_path, pod, others_lead, follows):
+def pod_command(manifests: dict) -> list[str]:
     container = manifests["StatefulSet", "nexadb"]["spec"]["template"]["spec"]["containers"][0]
-    stand_in = tmp_path / "nexadb"
-    stand_in.write_text(f'#!/bin/sh\n[ "$1" = cluster ] && exit {0 if others_lead else 1}\nexec {BINARY.resolve()} "$@"\n')
-    stand_in.chmod(0o755)
-    ran = subprocess.run([*container["command"], *container["args"]], capture_output=True, text=True, timeout=30,
-                         env=environment({"PATH": f"{tmp_path}:{os.environ['PATH']}", "NODE": pod, "MORE": "--print-config"}))
+    return [*container["command"], *container["args"]]
+
+
+def pod_variables(directory: Path, pod: str, flags: list[str]) -> dict[str, str]:
+    (directory / "nexadb").symlink_to(BINARY.resolve())
+    return {"PATH": f"{directory}:{os.environ['PATH']}", "NODE": pod, "MORE": " ".join(flags)}
+
+
+@pytest.mark.parametrize("pod, follows", [("nexadb-0", "off"), ("nexadb-1", "nexadb-0.nexadb:6970")])
+def test_a_pod_becomes_the_node_of_its_name(manifests, tmp_path, pod, follows):
+    ran = subprocess.run(pod_command(manifests), capture_output=True, text=True, timeout=30,
+                         env=environment(pod_variables(tmp_path, pod, ["--print-config"])))
     assert ran.returncode == 0, ran.stderr
     settings = {name.strip(): value.strip() for name, value in (line.split("=", 1) for line in ran.stdout.splitlines())}
     assert settings["follow"] == follows
     assert f"{settings['node-name']}={settings['advertise']}" in settings["members"].split(",")
     assert settings["node-name"] == pod and settings["host"] == settings["admin-host"] == "0.0.0.0"
+
+
+def test_the_first_pod_with_a_new_volume_rejoins_while_a_peer_is_down(manifests, cluster, tmp_path):
+    nodes = cluster(3)
+    first, third = nodes[0], nodes[2]
+    with first.wire() as link:
+        assert link.ask(wire.CREATE, {"collection": "kept", "data": {"_id": "a"}, "w": 3}).type == wire.SUCCESS
+    nodes.switchover()
+    first.kill()
+    third.kill()
+    shutil.rmtree(first.data)
+    # The manifest's script starts it. Later flags win, so these move it to the test's addresses.
+    flags = [*first.command()[2:], "--advertise", first.address, "--admin-host", "127.0.0.1", "--log-format", "text"]
+    first.wrapper, first.env = pod_command(manifests), pod_variables(tmp_path, "nexadb-0", flags)
+    first.start()
+    third.start()
+
+    def has_document() -> bool:
+        try:
+            with first.wire() as link:
+                return link.ask(wire.READ, {"collection": "kept", "key": "a"}).type == wire.SUCCESS
+        except (OSError, wire.Closed):
+            return False
+    nodes.wait(has_document, "the cluster's document on the first pod", 60)
+
+
+def test_no_example_binds_a_host_name():
+    """Debian and Ubuntu resolve a machine's own name to 127.0.1.1, which no other machine reaches."""
+    files = [ROOT / "README.md", *(ROOT / "docs").glob("*.md"), *(CLUSTER / "systemd").iterdir(), *(CLUSTER / "kubernetes").iterdir()]
+    bound = re.compile(r"(?:nexadb (?:serve|witness) [^`\n]*?--host |^host = )([\w.:]+)", re.MULTILINE)
+    hosts = {(path.name, host) for path in files for host in bound.findall(path.read_text())}
+    assert ("operations.md", "0.0.0.0") in hosts
+    assert not {(name, host) for name, host in hosts if re.fullmatch(r"[a-z][\w.]*", host) and host != "localhost"}

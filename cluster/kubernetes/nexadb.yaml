@@ -3,6 +3,9 @@
 # Pod nexadb-0 founds the cluster and leads at first; afterwards any pod may lead. Whoever leads, programs reach it as service
 # nexadb-leader and followers as nexadb-read: see haproxy.yaml. Pods name each other, and tell clients who leads (NOT_LEADER), as
 # nexadb-N.nexadb:6970.
+#
+# With an empty volume nexadb-0 asks the other members first. It joins their cluster if they have
+# one, and founds a cluster only when a majority of the members belongs to none.
 apiVersion: v1
 kind: Service
 metadata:
@@ -28,7 +31,8 @@ spec:
   replicas: 3
   # All at once: the first leader takes writes when a second member answers it.
   podManagementPolicy: Parallel
-  # A person restarts followers first, switches over, then restarts the old leader: docs/operations.md.
+  # Delete the followers' pods first and the leader's last, which transfers leadership only once:
+  # docs/operations.md.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: nexadb}
@@ -64,14 +68,7 @@ spec:
           args:
             - |
               follow=nexadb-0.nexadb:6970
-              if [ "$NODE" = nexadb-0 ]; then
-                  # It founds the cluster, unless its disk is new and the others have a leader already.
-                  follow=off
-                  if [ ! -e /var/lib/nexadb/coordination ] \
-                      && nexadb cluster status nexadb-1.nexadb nexadb-2.nexadb --timeout 2 >/dev/null 2>&1; then
-                      follow=nexadb-1.nexadb:6970
-                  fi
-              fi
+              if [ "$NODE" = nexadb-0 ]; then follow=off; fi
               exec nexadb serve --data-dir /var/lib/nexadb --host 0.0.0.0 --insecure --admin-host 0.0.0.0 \
                   --node-name "$NODE" --advertise "$NODE.nexadb:6970" --follow "$follow" --memory 1GiB --log-format json \
                   --members nexadb-0=nexadb-0.nexadb:6970,nexadb-1=nexadb-1.nexadb:6970,nexadb-2=nexadb-2.nexadb:6970 $MORE
