@@ -15,6 +15,8 @@ package enum OpenMode: Sendable {
 /// after its `syncDirectory`. A new file needs both. All calls are safe from any thread.
 package protocol FileSystem: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(StorageError) -> any File
+    /// Opens a file whose reads bypass the page cache, where the file system supports that.
+    func openDirect(_ path: String) throws(StorageError) -> any ReadableFile
     /// Replaces `to` atomically if it exists.
     func rename(_ from: String, to: String) throws(StorageError)
     func remove(_ path: String) throws(StorageError)
@@ -39,11 +41,18 @@ package protocol FileSystem: AnyObject, Sendable {
     func freeByteCount(_ directory: String) -> UInt64
 }
 
-/// An open file. Reads and writes name their offset, so one file can be shared by many threads.
-package protocol File: AnyObject, Sendable {
-    var path: String { get }
+/// The reading half of an open file.
+package protocol ReadableFile: AnyObject, Sendable {
     /// Fills the buffer from `offset` and answers how many bytes it got: short only at the end of the file.
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int
+    func byteCount() throws(StorageError) -> UInt64
+    /// Closes the file; later calls throw `closed`. Unsynced bytes stay unsynced.
+    func close()
+}
+
+/// An open file. Reads and writes name their offset, so one file can be shared by many threads.
+package protocol File: ReadableFile {
+    var path: String { get }
     /// Fills the buffer from `offset` without waiting for a disk. False: not all of it is in memory, or that is not known.
     func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool
     /// Writes all bytes or throws; after an error any part of them may be there.
@@ -60,9 +69,6 @@ package protocol File: AnyObject, Sendable {
     /// Writes zeros to a part that reads as zeros already. Later writes there then change no metadata, and their `sync` is
     /// cheaper.
     func writeZeros(_ range: Range<UInt64>) throws(StorageError)
-    func byteCount() throws(StorageError) -> UInt64
-    /// Closes the file; later calls throw `closed`. Unsynced bytes stay unsynced.
-    func close()
 }
 
 extension File {
@@ -76,6 +82,7 @@ package protocol FileLock: AnyObject, Sendable {
 }
 
 extension FileSystem {
+    package func openDirect(_ path: String) throws(StorageError) -> any ReadableFile { try open(path, .read) }
     package func removeLarge(_ path: String) throws(StorageError) { try remove(path) }
 
     /// The whole of a file that is known to be small.

@@ -17,6 +17,11 @@ package final class PosixFileSystem: FileSystem {
         return PosixFile(descriptor: descriptor, path: path)
     }
 
+    package func openDirect(_ path: String) throws(StorageError) -> any ReadableFile {
+        if let file = DirectFile(path) { return file }
+        return try open(path, .read)
+    }
+
     package func rename(_ from: String, to: String) throws(StorageError) {
         try check(Glibc.rename(from, to), "rename", from)
     }

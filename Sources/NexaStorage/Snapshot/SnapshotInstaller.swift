@@ -262,11 +262,14 @@ extension SnapshotInstaller {
         requested = received
     }
 
-    /// Tables of the own store that are the same to the last byte.
+    /// Tables of the own store that are the same to the last byte. Their checksums are verified: a damaged one is fetched.
     private func link(_ engine: Engine) throws(StorageError) {
         let view = engine.views.load().view
         let own = Set(view.version.allTables.map { CheckpointManifest.File(table: $0.file) })
         for (index, file) in manifest.files.enumerated() where !isWhole[index] && own.contains(file) {
+            guard let number = file.tableNumber, !engine.damagedTables.contains(where: { $0.number == number }),
+                engine.scrub(table: number, isDirect: true) == nil, engine.tableNumbers.contains(number)
+            else { continue }
             if fileSystem.exists(partPath(index)) { try fileSystem.remove(partPath(index)) }
             try fileSystem.link(engine.layout.path(ofFile: file.name), to: path(index))
             linkedByteCount += file.byteCount

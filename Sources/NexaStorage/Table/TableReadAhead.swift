@@ -52,8 +52,7 @@ struct TableReadAhead: ~Copyable {
             buffer.deallocate()
             buffer = .allocate(byteCount: byteCount, alignment: 4096)
         }
-        try TableReader.readFully(
-            table.file, table.path, into: UnsafeMutableRawBufferPointer(rebasing: buffer[..<byteCount]), at: first.offset)
+        try table.readDataBlocks(into: UnsafeMutableRawBufferPointer(rebasing: buffer[..<byteCount]), at: first.offset)
         context = table.footer.fileContext
         start = first.offset
         filled = byteCount

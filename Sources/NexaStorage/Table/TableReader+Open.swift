@@ -6,10 +6,17 @@ extension TableReader {
     package static func open(
         path: String, fileSystem: any FileSystem, cache: BlockCache, expecting: TableInfo? = nil
     ) throws(StorageError) -> TableReader {
+        try open(path: path, fileSystem: fileSystem, cache: cache, expecting: expecting, damaged: nil)
+    }
+
+    /// The same for a table of a store, which records damaged data blocks in `damaged`.
+    static func open(
+        path: String, fileSystem: any FileSystem, cache: BlockCache, expecting: TableInfo?, damaged: DamagedTables?
+    ) throws(StorageError) -> TableReader {
         let file = try fileSystem.open(path, .read)
         do throws(StorageError) {
             let opening = try TableOpening(path: path, file: file, expecting: expecting)
-            return TableReader(opening, metadata: try opening.metadata(), cache: cache)
+            return TableReader(opening, file: file, metadata: try opening.metadata(), cache: cache, damaged: damaged)
         } catch {
             file.close()
             throw error
@@ -20,13 +27,13 @@ extension TableReader {
 /// One opening of a table: the footer first, then everything behind the data blocks in one piece.
 struct TableOpening {
     let path: String
-    let file: any File
+    let file: any ReadableFile
     let fileByteCount: UInt64
     let footer: TableFooter
     /// From the end of the data blocks to the footer.
     private let tail: [UInt8]
 
-    init(path: String, file: any File, expecting: TableInfo?) throws(StorageError) {
+    init(path: String, file: any ReadableFile, expecting: TableInfo?) throws(StorageError) {
         self.path = path
         self.file = file
         let size = try file.byteCount()
@@ -55,7 +62,9 @@ struct TableOpening {
         tail = try TableOpening.read(file, path, footer.dataEnd, Int(footerOffset - footer.dataEnd))
     }
 
-    private static func read(_ file: any File, _ path: String, _ offset: UInt64, _ count: Int) throws(StorageError) -> [UInt8] {
+    private static func read(
+        _ file: any ReadableFile, _ path: String, _ offset: UInt64, _ count: Int
+    ) throws(StorageError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         try bytes.withUnsafeMutableBytes { buffer in
             Result { () throws(StorageError) in try TableReader.readFully(file, path, into: buffer, at: offset) }

@@ -35,10 +35,13 @@ package final class TableReader: Sendable {
     let index: TableIndex?
     /// Nil: written without one.
     let filter: TableFilter?
+    /// Nil: the table belongs to no open store.
+    private let damaged: DamagedTables?
 
-    init(_ opening: TableOpening, metadata: TableOpening.Metadata, cache: BlockCache) {
+    init(_ opening: TableOpening, file: any File, metadata: TableOpening.Metadata, cache: BlockCache, damaged: DamagedTables?) {
         path = opening.path
-        file = opening.file
+        self.file = file
+        self.damaged = damaged
         footer = opening.footer
         info = metadata.info
         index = metadata.index
@@ -122,7 +125,7 @@ package final class TableReader: Sendable {
         let handle = index.handle(ordinal)
         let stored = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(handle.byteCount), alignment: 16)
         defer { stored.deallocate() }
-        try TableReader.readFully(file, path, into: stored, at: handle.offset)
+        try readDataBlocks(into: stored, at: handle.offset)
         return try decodeDataBlock(UnsafeRawBufferPointer(stored), at: handle.offset)
     }
 
@@ -140,22 +143,42 @@ package final class TableReader: Sendable {
         LoadedBlock
     > {
         guard let loaded = LoadedBlock.decode(stored, type: .data, context: footer.fileContext, offset: offset) else {
-            throw TableReader.damage(path, offset, "the data block does not match its checksum or its format")
+            throw recorded(TableReader.damage(path, offset, "the data block does not match its checksum or its format"), offset)
         }
         return loaded
     }
 
+    /// Fills `buffer` with the stored data blocks from `offset` on.
+    func readDataBlocks(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) {
+        do throws(StorageError) {
+            try TableReader.readFully(file, path, into: buffer, at: offset)
+        } catch {
+            throw recorded(error, offset)
+        }
+    }
+
+    /// Records the error of the data block at `offset` for the store, and returns it.
+    private func recorded(_ error: StorageError, _ offset: UInt64) -> StorageError {
+        guard let damaged, let index, let ordinal = (0..<index.count).last(where: { index.offset($0) <= offset }) else {
+            return error
+        }
+        let keys = index.keyBounds(ofBlock: ordinal, smallestKey: info.smallest)
+        damaged.note(error, table: footer.fileNumber, from: keys.lower, through: keys.upper)
+        return error
+    }
+
     static func readFully(
-        _ file: any File, _ path: String, into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
+        _ file: any ReadableFile, _ path: String, into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(StorageError) {
         let count = try file.read(into: buffer, at: offset)
         guard count == buffer.count else { throw damage(path, offset + UInt64(count), "the file ends too early") }
     }
 
     static func damage(_ path: String, _ offset: UInt64, _ reason: String) -> StorageError {
-        .corruption(
-            Corruption(
-                file: path, offset: offset, reason: reason,
-                remedy: "`nexadb check` lists all damage; restore the file from a backup, or resync this node from another one"))
+        .corruption(Corruption(file: path, offset: offset, reason: reason, remedy: remedy))
     }
+
+    static let remedy =
+        "`nexadb check` lists all damage. A running member of a cluster repairs itself, as with `nexadb resync HOST:PORT`; "
+        + "for a single node, restore a backup"
 }

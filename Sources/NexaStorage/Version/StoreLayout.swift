@@ -7,6 +7,7 @@
 //     DIR/checkpoints/<name>/       what is copied to others now (Snapshot/Checkpoint.swift)
 //     DIR/incoming/                 what is copied from another now (Snapshot/SnapshotInstaller.swift)
 //     DIR/rollback/*.nxr            what was cut off the log, for people (Replication/RollbackFile.swift)
+//     DIR/damaged-tables            tables to verify at the next start (NexaServer)
 //     DIR/RESTORING                 a backup is being copied into DIR: until this is gone DIR is no store (NexaBackup)
 
 /// Paths of one store.

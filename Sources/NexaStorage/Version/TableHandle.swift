@@ -107,6 +107,7 @@ final class TableStore: Sendable {
     let fileSystem: any FileSystem
     let cache: BlockCache
     let options: TableOptions
+    let damaged = DamagedTables()
     private let nextNumber: Atomic<UInt64>
     private let lock = NexaLock()
     nonisolated(unsafe) private var discarded: [(number: UInt64, reader: TableReader?)] = []
@@ -126,8 +127,14 @@ final class TableStore: Sendable {
     func takeFileNumber() -> UInt64 { nextNumber.add(1, ordering: .acquiringAndReleasing).oldValue }
 
     func openTable(_ file: TableFile) throws(StorageError) -> TableReader {
-        try TableReader.open(
-            path: layout.tablePath(file.number), fileSystem: fileSystem, cache: cache, expecting: TableInfo(file))
+        do throws(StorageError) {
+            return try TableReader.open(
+                path: layout.tablePath(file.number), fileSystem: fileSystem, cache: cache, expecting: TableInfo(file),
+                damaged: damaged)
+        } catch {
+            damaged.note(error, table: file.number, from: file.smallestKey, through: file.largestKey)
+            throw error
+        }
     }
 
     /// Remembers a file to remove, and its reader if it was open; called wherever the last reference to its handle is released,
