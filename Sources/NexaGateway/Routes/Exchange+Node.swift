@@ -14,7 +14,9 @@ extension Exchange {
         let staleness = node.stalenessMilliseconds()
         var reason: String?
         if !node.isReady() {
-            reason = node.isDraining ? "The node is stopping" : "Nothing was heard of the leader yet"
+            reason =
+                node.isDraining
+                ? "The node is stopping" : node.isDamaged() ? "A table is damaged" : "Nothing was heard of the leader yet"
         } else if let limit, let staleness, staleness > limit {
             reason = "This node may be \(staleness) ms behind"
         }

@@ -46,5 +46,10 @@ package struct SafetyRules: OptionSet, Sendable {
     /// A leader compares the voters in the coordination record with its own.
     package static let comparesRecordVoters = SafetyRules(rawValue: 1 << 15)
 
+    /// A snapshot replaces a store only if it is at least as new as the store's log.
+    package static let installsNoOlderSnapshot = SafetyRules(rawValue: 1 << 20)
+    /// A node with a damaged table transfers leadership and is no candidate.
+    package static let yieldsWhenDamaged = SafetyRules(rawValue: 1 << 21)
+
     package static let all = SafetyRules(rawValue: .max)
 }

@@ -13,6 +13,10 @@ package enum ReplicationFeature {
     package static let members = "members"
     /// The follower shows no record before the leader's disk has it, so it may get records that the leader is still syncing.
     package static let unsynced = "unsynced"
+    /// The follower asks for a snapshot to repair its store, and takes the stream if the upstream cannot grant that now.
+    package static let repair = "repair"
+    /// The sender of the welcome has a damaged table and serves no snapshot.
+    package static let damaged = "damaged"
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

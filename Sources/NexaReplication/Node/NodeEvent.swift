@@ -82,6 +82,8 @@ package enum NodeEvent: Sendable {
     case chainRead(ChainQuestion, lsn: LSN, chain: UInt64?)
     /// The log cannot be written any more. Nothing is acknowledged from here on.
     case logFailed(reason: String)
+    /// A table of the store was found damaged, or the store no longer uses any damaged table.
+    case damage(isPresent: Bool)
 
     // MARK: Connections
     /// `connectUpstream` has worked.
@@ -114,6 +116,8 @@ package enum NodeEvent: Sendable {
     case promote(PromotionForce)
     case switchover(target: NodeID, timeout: Microseconds)
     case slotAdmin(SlotAdmin)
+    /// The store is to be replaced by a snapshot, as if it were damaged.
+    case resync
     case coordination(CoordinationEvent)
     case changeMembers(MemberChange)
     /// `persistMembers` is done: they survive a power cut.

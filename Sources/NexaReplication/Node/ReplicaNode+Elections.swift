@@ -81,10 +81,13 @@ extension ReplicaNode {
     /// has called on it (`calledAt`) and no leader was heard since.
     var electionDueAt: Microseconds {
         let timeout = setup.options.electionTimeout
-        if let calledAt = following.calledAt { return setup.options.failover == .auto ? calledAt : calledAt + timeout }
+        if let calledAt = following.calledAt { return isCandidate ? calledAt : calledAt + timeout }
         guard setup.options.failover == .auto else { return .max }
         let dice = (setup.id.rawValue ^ (following.inquiryCount &* 0x9E37_79B9_7F4A_7C15)) &* 0xBF58_476D_1CE4_E5B9
-        let handicap = timeout * UInt64(ReplicationOptions.priorityMax - setup.options.priority) / 50
+        // A damaged node lets every healthy one go first, but campaigns in the end: a damaged leader is better than none.
+        let yields = avoidsLeadership && following.gaveWayTo.isEmpty
+        let rank = ReplicationOptions.priorityMax - setup.options.priority + (yields ? 150 : 0)
+        let handicap = timeout * UInt64(rank) / 50
         let due = following.leaderHeardAt + leaderPatience + (dice >> 33) % max(1, timeout)
         return min(due, following.refusedAt ?? due) + handicap
     }

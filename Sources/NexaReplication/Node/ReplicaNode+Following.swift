@@ -8,6 +8,7 @@ extension ReplicaNode {
 
     /// Dials the upstream if there is one, nothing else is under way, and it is time.
     mutating func connect(into effects: inout [NodeEffect]) {
+        if following.phase == .idle { steerUpstream() }
         guard role == .follower, following.phase == .idle, pendingPromise == nil, now >= following.retryAt,
             let address = following.address
         else { return }
@@ -57,17 +58,18 @@ extension ReplicaNode {
         guard let chain = log.chain else { return stop(.protocolError, "the own chain is unknown", into: &effects) }
         following.phase = .greeting
         following.lastHeard = now
-        let hello = Hello(
+        var hello = Hello(
             clusterID: clusterID, node: setup.id, name: setup.name, address: setup.address, formatMin: setup.formatMin,
             formatMax: setup.formatMax, promised: promise.epoch, history: log.history, last: log.endPosition, chain: chain,
             durable: log.durable, committed: min(log.committed, log.end), slot: setup.name,
             want: following.wantsSnapshot ? .snapshot : .stream,
             features: setup.features + [ReplicationFeature.members]
                 + (mayBeAheadOfLeader ? [ReplicationFeature.unsynced] : [])
-                + (setup.options.failover == .auto ? [] : [ReplicationFeature.noCandidate]),
+                + (isCandidate ? [] : [ReplicationFeature.noCandidate]),
             via: [setup.id] + downstreamNodes,
             depth: 1 + (downstreams.map(\.depth).max() ?? 0),
             windowByteCount: setup.options.windowByteCount)
+        addRepair(to: &hello)
         effects.append(.send(session, .hello(hello)))
     }
 
@@ -161,6 +163,7 @@ extension ReplicaNode {
         following.epoch = welcome.epoch
         following.via = [welcome.node] + welcome.via
         leader = LeaderHint(node: welcome.leader, address: welcome.leaderAddress, epoch: welcome.epoch)
+        noteForRepair(welcome, into: &effects)
         switch welcome.decision {
         case .wait:
             dropUpstream(.quiet, into: &effects)
@@ -348,6 +351,7 @@ extension ReplicaNode {
             return stop(.silent, "nothing was heard for \(setup.options.deadAfter / 1000) ms", into: &effects)
         }
         lookForMember(into: &effects)
+        stepRepair(into: &effects)
         compareRecord(into: &effects)
         if now - following.lastAck >= setup.options.heartbeatInterval {
             if following.isChangingLog { sendKeepAlive(into: &effects) } else { sendAck(into: &effects) }

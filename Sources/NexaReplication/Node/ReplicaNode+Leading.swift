@@ -68,6 +68,7 @@ extension ReplicaNode {
             presence: VoterPresence(configuration: configuration, own: setup.id, since: now, isForced: isForced),
             voters: VoterChange(present: voters, isSettled: record?.isSettled ?? true, missed: missed))
         if isStandIn { leading!.handsOverAt = now + setup.options.electionTimeout }
+        if avoidsLeadership { leading!.handsOverAt = now }
         leader = LeaderHint(node: setup.id, address: setup.address, epoch: epoch)
         following.address = nil
         setRole(.leader, into: &effects)

@@ -70,12 +70,14 @@ extension ReplicaNode {
         log.oldestLSN = end + 1
         marks.restart(at: end, byteCount: marks.last.byteCount, now: now)
         following.wantsSnapshot = false
+        noteRepaired(into: &effects)
         goOn(into: &effects)
     }
 
     mutating func noteInstallFailed(_ reason: String, into effects: inout [NodeEffect]) {
         guard following.phase == .installing else { return }
         following.phase = .idle
+        noteTransferFailed()
         effects.append(.note(.upstreamLost(reason: reason)))
         if let session = following.session { effects.append(.close(session, .quiet)) }
         leaveUpstream()

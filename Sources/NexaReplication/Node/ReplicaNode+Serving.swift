@@ -44,7 +44,7 @@ extension ReplicaNode {
     // MARK: - Handshake
 
     mutating func fromDownstream(_ session: SessionID, _ message: ReplicationMessage, into effects: inout [NodeEffect]) {
-        if case .hello(let hello) = message { return receive(hello, session, into: &effects) }
+        if case .hello(let hello) = message { return receive(postponingRepair(hello), session, into: &effects) }
         guard let index = index(of: session) else { return }
         downstreams[index].lastHeard = now
         switch message {
@@ -108,6 +108,9 @@ extension ReplicaNode {
             guard reserve(index, from: lsn + 1, into: &effects) else { return }
             downstreams[index].phase = .preparing
             welcome(index, .truncate, reason: "diverged", truncateTo: lsn, chain: chain, into: &effects)
+        case .snapshot where isDamaged:
+            welcome(index, .wait, reason: Self.damagedReason, into: &effects)
+            remove(index, .quiet, into: &effects)
         case .snapshot(let reason, let common):
             if reason == .chain { effects.append(.alarm(.chainMismatch(hello.node, lsn: common))) }
             guard reserve(index, from: log.durable + 1, into: &effects) else { return }
@@ -160,7 +163,8 @@ extension ReplicaNode {
                         from: from,
                         truncateTo: truncateTo, chain: chain, end: end, committed: log.committed,
                         windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
-                        retryAfter: setup.options.reconnectDelay, features: setup.features,
+                        retryAfter: setup.options.reconnectDelay,
+                        features: setup.features + (isDamaged ? [ReplicationFeature.damaged] : []),
                         via: role == .leader ? [] : following.via))))
     }
 

@@ -8,7 +8,7 @@
 //        +------------------(log sealed)------------------ fenced <------------------------+
 //
 // One file per concern: +Log (news of the disk), +Following, +Serving, +Shipping and +Slots (followers of this node), +Leading, +Voters, +Members,
-// +Elections, +Candidacy, +CheckQuorum, +Transfer, +Bootstrap, +Reads, +Peers, +Status.
+// +Elections, +Candidacy, +CheckQuorum, +Transfer, +Bootstrap, +Reads, +Peers, +Repair, +Status.
 
 import NexaStorage
 
@@ -81,6 +81,7 @@ package struct ReplicaNode: Sendable {
     var leading: LeaderState?
     var downstreams: [Downstream] = []
     var slots = SlotTable()
+    var repair = RepairState()
     var toldRetain: LSN = .max
     var lastStamp: Microseconds = 0
     /// When this life of the node began.
@@ -169,6 +170,7 @@ package struct ReplicaNode: Sendable {
         case .logRetained(let oldest): log.oldestLSN = max(log.oldestLSN, oldest)
         case .chainRead(let question, let lsn, let chain): noteChain(question, lsn, chain, into: &effects)
         case .logFailed(let reason): fail(reason, into: &effects)
+        case .damage(let isPresent): setRepair(isDamaged: isPresent, isRequested: repair.isRequested)
 
         case .upstreamConnected(let session): greet(session, into: &effects)
         case .upstreamRefused(let session): noteRefusal(session, into: &effects)
@@ -187,6 +189,7 @@ package struct ReplicaNode: Sendable {
         case .promote(let force): beginCandidacy(cause: .told, force: force, into: &effects)
         case .switchover(let target, let timeout): beginSwitchover(target, timeout, into: &effects)
         case .slotAdmin(let request): administer(request, into: &effects)
+        case .resync: setRepair(isDamaged: repair.isDamaged, isRequested: true)
         case .coordination(let event): coordinate(event, into: &effects)
         case .changeMembers(let request): changeMembers(request, into: &effects)
         case .membersPersisted(let members): noteMembers(members, into: &effects)

@@ -15,6 +15,8 @@ package protocol AdminSource: Sendable {
     func metricsText() -> String
     /// Nil while the node is well, otherwise what is wrong.
     func ailment() -> String?
+    /// Whether a table is known to be damaged, so that reads may fail.
+    func isDamaged() -> Bool
     /// Whether requests are served now (recovery done, not stopping).
     func isReady() -> Bool
     /// Whether writes are taken here.

@@ -42,6 +42,10 @@ package struct AdminReply: Equatable {
 
     /// `/replica?lag=500ms`: a follower that is not more than so far behind; without `lag` any that follows.
     private init(replica path: String, source: any AdminSource) {
+        guard !source.isDamaged() else {
+            self.init(503, "a table is damaged\n")
+            return
+        }
         guard let staleness = source.stalenessMilliseconds() else {
             self.init(503, "not a follower, or nothing was heard of the leader yet\n")
             return

@@ -27,7 +27,7 @@ struct StatusReport {
         let replication = ReplicationReport(node)
         return .map(
             [
-                .init("status", .string(engine.refusal == nil ? "ok" : "degraded")),
+                .init("status", .string(engine.refusal == nil && node.engine.damagedTables.isEmpty ? "ok" : "degraded")),
                 .init("server", .string("NexaDB")),
                 .init("version", .string(node.identity.version)),
                 .init("node_id", .string(node.identity.id)),
@@ -47,6 +47,7 @@ struct StatusReport {
                 .init("requests", .uint(counters.requestCount)),
                 .init("buffered_bytes", .int(Int64(node.bufferedByteCount.load(ordering: .relaxed)))),
                 .init("engine", engineValue),
+                .init("integrity", node.integrityStatus),
             ] + (replication.map { [.init("replication", $0.value)] } ?? []))
     }
 

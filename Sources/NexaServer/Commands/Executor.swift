@@ -138,7 +138,7 @@ package final class Executor {
         case .replHello, .streamStartAt, .replAck, .readIndex, .sharedRecord, .fence, .promote, .promoted, .switchover, .verify,
             .nodeStatus, .slotAdmin, .replStop, .replWelcome, .snapshotManifest, .snapshotChunk, .walBatch, .heartbeat,
             .readIndexReply, .topology, .fenced, .switchoverProgress, .verifyProgress, .nodeStatusReply, .slotAdminReply,
-            .members, .membersKept, .changeMembers, .changeMembersReply:
+            .members, .membersKept, .changeMembers, .changeMembersReply, .resync:
             throw Self.unknownType(call.type.rawValue)
         case .ping, .success, .error, .notFound, .duplicate, .streamStart, .streamChunk, .streamEnd, .pong, .changeEvent:
             throw Self.unknownType(call.type.rawValue)

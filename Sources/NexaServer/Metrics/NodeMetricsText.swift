@@ -15,6 +15,7 @@ extension NodeContext {
         writeSecurity(&text)
         writeChanges(&text)
         writeEngine(engine.metrics(), &text)
+        writeIntegrity(&text)
         writeOperations(&text)
         writeIndexes(&text)
         writeVectorIndexes(&text)

@@ -6,13 +6,16 @@ import NexaStorage
 extension NodeContext: AdminSource {
     package func ailment() -> String? {
         let metrics = engine.metrics()
-        return metrics.refusal.map { "writes are refused: \($0)" }
+        return metrics.refusal.map { "writes are refused: \($0)" } ?? damageReport?.description
             ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
     }
 
-    /// A follower is ready when it has been in touch with its leader.
+    package func isDamaged() -> Bool { !engine.damagedTables.isEmpty }
+
+    /// A follower is ready when it has been in touch with its leader and is not damaged. A damaged node that takes writes stays
+    /// ready: clients have no other node to go to.
     package func isReady() -> Bool {
-        !isDraining && (replication == nil || isLeader() || stalenessMilliseconds() != nil)
+        !isDraining && (replication == nil || isLeader() || (stalenessMilliseconds() != nil && !isDamaged()))
     }
 
     package func isLeader() -> Bool { gate.holdsLease }

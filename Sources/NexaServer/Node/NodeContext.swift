@@ -26,6 +26,7 @@ package final class NodeContext: Sendable {
     package let replication: ReplicationService?
     /// Checkpoints that followers and backups fetch from this node.
     let checkpoints: HeldCheckpoints
+    let scrubber: Scrubber
     package let indexes: IndexKeeper
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
@@ -64,6 +65,7 @@ package final class NodeContext: Sendable {
             threadCount: max(1, UsableCores.count / 2))
         self.replication = replication
         self.checkpoints = checkpoints
+        scrubber = Scrubber(store, configuration, logger: logger)
         indexes = IndexKeeper(store, gate: gate, logger: logger)
         indexAdvisor = IndexAdvisor(logger: logger)
         limits = ConnectionLimits(configuration)
@@ -78,7 +80,10 @@ package final class NodeContext: Sendable {
     }
 
     package var isDraining: Bool { draining.load(ordering: .acquiring) }
-    package func beginDraining() { draining.store(true, ordering: .releasing) }
+    package func beginDraining() {
+        draining.store(true, ordering: .releasing)
+        scrubber.stop()
+    }
 
     package var logHasFailed: Bool { failed.load(ordering: .acquiring) }
     package func noteLog(failed isFailed: Bool) { failed.store(isFailed, ordering: .releasing) }

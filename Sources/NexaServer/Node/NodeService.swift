@@ -52,6 +52,7 @@ package struct NodeService: Sendable {
                 // A log that has failed cannot be closed in order; the next start recovers it.
                 guard restart == .room else { throw error }
             }
+            if case .snapshot = restart { counters.repairs.noteInstalled(wasDamaged: node.context.isDamaged()) }
             configuration.follow = restart.upstream ?? configuration.follow
             configuration.startsWithSnapshot = try LogChange.perform(restart, configuration, logger, counters)
             (node, gateway) = try await start(configuration, counters)
@@ -69,7 +70,13 @@ package struct NodeService: Sendable {
     private func start(
         _ configuration: ServerConfiguration, _ counters: ReplicationCounters
     ) async throws -> (NexaNode, (any NodeGateway)?) {
-        let node = try await NexaNode.start(configuration, logger: logger, counters: counters)
+        let node: NexaNode
+        do {
+            node = try await NexaNode.start(configuration, logger: logger, counters: counters)
+        } catch {
+            throw DamageReport.explaining(error, configuration)
+        }
+        node.context.scrubber.start()
         do {
             return (node, try await openGateway(node))
         } catch {

@@ -34,6 +34,8 @@ final class ReplicationConnection: ChannelInboundHandler {
     var isWelcome: @Sendable () -> Bool = { true }
     /// It has sent a hello.
     var isFollower = false
+    /// Where the follower's log ends, as its hello said.
+    var lastPosition = LogPosition(epoch: 0, lsn: 0)
     /// Its CONNECT gave the name of a member.
     var isMember = false
     /// When the last bytes came, whole frames or not.

@@ -68,6 +68,8 @@ package final class ReplicationCounters: Sendable {
     private let staleLeaders = Atomic<UInt64>(0)
     private let staleCommits = Atomic<UInt64>(0)
 
+    let repairs = RepairLedger()
+
     package init() {}
 
     func resynced(_ how: Resync) { resyncs[how]!.value.add(1, ordering: .relaxed) }

@@ -158,6 +158,8 @@ final class ReplicationShell {
         node.start(now: Self.now(), into: &effects)
         carryOut()
         drain()
+        checkDamage()
+        if counters.repairs.isRequested { handle(.resync) }
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
         timer = eventLoop.scheduleRepeatedTask(
             initialDelay: .milliseconds(Self.tickMilliseconds), delay: .milliseconds(Self.tickMilliseconds)
@@ -236,6 +238,7 @@ final class ReplicationShell {
         guard !isStopped else { return }
         logMoved()
         if let oldest = engine.oldestLogLSN, oldest > node.log.oldestLSN { handle(.logRetained(oldest: oldest)) }
+        checkDamage()
         if Self.now() >= node.nextDeadline { handle(.tick) }
         for link in peers.values { link.tick(now: Self.now()) }
         releaseStartFloor()

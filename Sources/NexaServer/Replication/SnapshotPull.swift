@@ -21,6 +21,7 @@ final class SnapshotPull: Sendable {
     /// Touched on the snapshot thread only.
     nonisolated(unsafe) var installer: SnapshotInstaller?
     let presentByteCount = Atomic<UInt64>(0)
+    private let isDecided = Atomic<Bool>(false)
 
     init(session: SessionID, manifest: SnapshotManifest, commonLSN: LSN?) {
         self.commonLSN = commonLSN
@@ -29,6 +30,10 @@ final class SnapshotPull: Sendable {
     }
 
     static let pieceByteCount = 1 << 20
+
+    /// True for the first caller only: a transfer is either abandoned or committed. A node that abandons it goes on acknowledging
+    /// records, which a snapshot that is marked ready would discard at the next start.
+    func decide() -> Bool { !isDecided.exchange(true, ordering: .acquiringAndReleasing) }
 
     /// The result of a step on the snapshot thread.
     enum News: Sendable {
@@ -66,10 +71,12 @@ final class SnapshotPull: Sendable {
         guard let installer else { return .failed("no transfer is under way") }
         presentByteCount.store(installer.presentByteCount, ordering: .relaxed)
         if installer.isComplete {
+            guard decide() else { return .wanted([]) }
             do {
                 try installer.finish()
                 return .complete
             } catch {
+                isDecided.store(false, ordering: .releasing)
                 return .failed("\(error)")
             }
         }
@@ -96,6 +103,12 @@ extension ReplicationShell {
     func take(_ manifest: SnapshotManifest, from connection: ReplicationConnection) {
         guard pulling == connection.session, pull == nil else { return }
         snapshotOwed.count = 0
+        guard node.acceptsSnapshot(at: manifest.position) else {
+            // The upstream then makes a new one for the next request.
+            connection.send(.snapshotDone(SnapshotDone(id: manifest.id, isInstalled: false)))
+            snapshotID = nil
+            return endSnapshot("the snapshot at \(manifest.position) is older than the log of this node")
+        }
         snapshotID = manifest.id
         let bytes = manifest.files.reduce(0) { $0 + $1.byteCount }
         logger.notice(
@@ -154,7 +167,7 @@ extension ReplicationShell {
 
     /// The transfer broke; what came is kept.
     func endSnapshot(_ reason: String) {
-        guard let session = pulling else { return }
+        guard let session = pulling, pull?.decide() ?? true else { return }
         pulling = nil
         snapshotOwed.count = 0
         let wasPulling = pull

@@ -36,9 +36,10 @@ extension ReplicationShell {
         let now = HeldCheckpoints.now()
         let slot = connection.peerName ?? ""
         let oldest = engine.oldestLogLSN ?? 0
-        // The log must still go on where the checkpoint ends.
+        // The log must still go on where the checkpoint ends, and the follower accepts none that is older than its own log.
         let fit = checkpoints.join(slot) { held in
             held.purpose == .follower && held.checkpoint.manifest.point.lsn + 1 >= oldest
+                && held.checkpoint.manifest.point.position >= connection.lastPosition
                 && (held.id == begin.resume || held.holders.contains(slot) || now - min(now, held.madeAt) < Self.sharingLimit)
         }
         if let fit { return announce(fit, to: [connection]) }

@@ -145,12 +145,20 @@ package final class HeldCheckpoints: Sendable {
 
     /// Reads a run of bytes of a file; nil when the checkpoint or the file is not there.
     package func read(_ get: SnapshotGet) throws(StorageError) -> Piece? {
-        let checkpoint: Checkpoint? = lock.withLock {
+        let found: Held? = lock.withLock {
             guard let index = held.firstIndex(where: { $0.id == get.id }) else { return nil }
             held[index].lastUse = Self.now()
-            return held[index].checkpoint
+            return held[index]
         }
-        guard let checkpoint, checkpoint.manifest.files.indices.contains(get.file) else { return nil }
+        guard let checkpoint = found?.checkpoint, checkpoint.manifest.files.indices.contains(get.file) else { return nil }
+        // The follower would reject a damaged table, but this node would not learn of the damage.
+        if found?.purpose == .follower, get.offset == 0,
+            let number = StoreLayout.tableNumber(checkpoint.manifest.files[get.file].name),
+            let error = engine.scrub(table: number, isDirect: false)
+        {
+            release(get.id, by: nil)
+            throw error
+        }
         let byteCount = checkpoint.manifest.files[get.file].byteCount
         guard get.offset <= byteCount else { return nil }
         let wanted = Int(min(get.byteCount, byteCount - get.offset))

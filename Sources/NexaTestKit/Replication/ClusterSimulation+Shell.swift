@@ -194,9 +194,11 @@ extension ClusterSimulation {
         else {
             return deliver(.snapshotFailed(session, reason: "the connection broke"), to: index)
         }
-        // A snapshot contains only records that the leader cannot lose any more.
-        var source = machines[connections[number].server].disk
-        source.cut(to: min(source.synced, machines[connections[number].server].shownLimit))
+        guard let source = snapshot(of: connections[number].server, for: index) else {
+            return deliver(.snapshotFailed(session, reason: "the snapshot is damaged or too old"), to: index)
+        }
+        if machines[index].disk.isDamaged { report.repairCount += 1 }
+        machines[index].disk.isDamaged = false
         report.snapshotCount += 1
         judge.cut(machines[index].disk, to: commonEnd(machines[index].disk, source), on: index)
         machines[index].disk.log = source.log

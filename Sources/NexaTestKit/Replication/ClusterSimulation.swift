@@ -27,6 +27,7 @@ package final class ClusterSimulation {
         package var switchoverCount = 0
         package var truncationCount = 0
         package var snapshotCount = 0
+        package var repairCount = 0
         package var lostTokenCount = 0
         package var committedCount = 0
         /// Elections by a majority that was disconnected from the rest, and leaders that kept their role during the calm phase.
@@ -55,6 +56,7 @@ package final class ClusterSimulation {
             total.switchoverCount += part.switchoverCount
             total.truncationCount += part.truncationCount
             total.snapshotCount += part.snapshotCount
+            total.repairCount += part.repairCount
             total.lostTokenCount += part.lostTokenCount
             total.committedCount += part.committedCount
             total.electedCount += part.electedCount
@@ -110,6 +112,8 @@ package final class ClusterSimulation {
     let hasSlowMachines: Bool
     /// Members are added and removed.
     let changesMembers: Bool
+    /// Tables are damaged (+Corruption).
+    let hasCorruption: Bool
     /// The witness or etcd; nil if there is none.
     var thirdParty: SimulatedThirdParty?
     var calm = SimulatedCalm.before
@@ -168,6 +172,8 @@ package final class ClusterSimulation {
                     Member(name: $0.name, address: $0.address)
                 })
         }
+        var rot = SeededGenerator(seed: ~seed &* 23)
+        hasCorruption = hasElections && !changesMembers && rot.chance(0.25)
         let hasOldNodes = dice.chance(0.2)
         self.random = random
         let cluster = ClusterID(high: 1, low: 1)
@@ -204,6 +210,7 @@ package final class ClusterSimulation {
         schedule.add(.trouble, at: 100_000)
         schedule.add(.operate, at: 200_000)
         if thirdParty != nil { schedule.add(.thirdPartyTrouble, at: 300_000) }
+        if hasCorruption { schedule.add(.corrupt, at: 500_000) }
         if hasSlowMachines { schedule.add(.slowDown, at: 400_000) }
         if changesMembers { schedule.add(.changeMembers, at: 300_000) }
         // A separate generator, so that seeds without a disaster keep their runs.
@@ -221,12 +228,13 @@ package final class ClusterSimulation {
             happen(what)
             if !judge.violations.isEmpty { break }
             if isHealed {
+                if hasCorruption { restoreIfUnrepairable() }
                 if hasElections && calm != .before {
                     if isCalmOver { break }
                 } else if hasConverged {
                     if !hasElections { break }
                     beginCalm()
-                } else if now > healedAt + ClusterSimulation.patience {
+                } else if now > healedAt + ClusterSimulation.patience + (hasCorruption ? ClusterSimulation.repairTimeMax : 0) {
                     judge.violate("no rest after healing: \(machines.map(describe).joined(separator: "; "))")
                     break
                 }
@@ -272,9 +280,11 @@ package final class ClusterSimulation {
             execute(admitted)
         case .trouble: makeTrouble()
         case .operate: operate()
-        case .disaster: if !changesMembers { strike() }
+        case .disaster: if !changesMembers && !hasCorruption { strike() }
         case .changeMembers: changeMembers()
         case .slowDown: slowDown()
+        case .corrupt: corrupt()
+        case .scrub(let index): scrub(index)
         case .coordinate(let index, let life, let request): coordinate(request, from: index, life: life)
         case .restartApart: restartApart()
         case .thirdPartyTrouble: troubleThirdParty()
@@ -307,6 +317,7 @@ package final class ClusterSimulation {
         machines[index].core.start(now: clock(index), into: &effects)
         perform(index)
         scheduleTick(index)
+        scheduleScrub(index)
     }
 
     func crash(_ index: Int) {
@@ -370,6 +381,7 @@ package final class ClusterSimulation {
         // A connection that the faults have broken unnoticed would be a second fault in the calm phase.
         guard !connections.contains(where: { $0.clientOpen && $0.serverOpen && ($0.toServerIsDead || $0.toClientIsDead) })
         else { return false }
+        guard !machines.contains(where: \.disk.isDamaged) else { return false }
         let end = machines[leader].disk.end
         if let thirdParty {
             // A request of another node for the leadership may still be in transit.
@@ -445,6 +457,6 @@ package final class ClusterSimulation {
         guard machine.isRunning else { return "\(machine.name) down" }
         let core = machine.core
         return
-            "\(machine.name) \(core.role.rawValue) promised \(core.promise.epoch) end \(machine.disk.epoch(at: machine.disk.end)):\(machine.disk.end) synced \(machine.disk.synced) committed \(core.log.committed) \(core.situation)"
+            "\(machine.name) \(core.role.rawValue) promised \(core.promise.epoch) end \(machine.disk.epoch(at: machine.disk.end)):\(machine.disk.end) synced \(machine.disk.synced) committed \(core.log.committed) \(core.situation)\(machine.disk.isDamaged ? " damaged" : "")"
     }
 }

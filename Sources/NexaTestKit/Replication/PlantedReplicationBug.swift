@@ -18,6 +18,8 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case countsUnprovenVoters = "voters count before they have everything"
     case ignoresStoppedVoters = "check quorum ignores voters that stopped cleanly"
     case trustsRolledBackRecord = "the voters of a rolled-back record are not compared"
+    case installsOlderSnapshot = "a repair installs a snapshot that lacks acknowledged records"
+    case leadsWhenDamaged = "a damaged node stays the leader"
 
     /// All rules except the disabled one.
     package var rules: SafetyRules {
@@ -38,6 +40,8 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .countsUnprovenVoters: SafetyRules.all.subtracting(.provesNewVoters)
         case .ignoresStoppedVoters: SafetyRules.all.subtracting(.countsStoppedVoters)
         case .trustsRolledBackRecord: SafetyRules.all.subtracting(.comparesRecordVoters)
+        case .installsOlderSnapshot: SafetyRules.all.subtracting(.installsNoOlderSnapshot)
+        case .leadsWhenDamaged: SafetyRules.all.subtracting(.yieldsWhenDamaged)
         }
     }
 }

@@ -29,6 +29,8 @@ struct SimulatedDisk: Sendable {
     var commitHint: LSN = 0
     var slots: [KeptSlot] = []
     var members: ClusterConfiguration?
+    /// A table is damaged, whether the node knows it or not.
+    var isDamaged = false
 
     var end: LSN { LSN(log.count) }
 

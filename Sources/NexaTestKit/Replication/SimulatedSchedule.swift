@@ -43,6 +43,8 @@ enum SimulatedHappening: Sendable {
     case restartApart
     case changeMembers
     case slowDown
+    case corrupt
+    case scrub(Int)
     case restart(Int)
 }
 

@@ -72,6 +72,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case replStop = 0x6F
     case members = 0x70
     case changeMembers = 0x71
+    case resync = 0x72
     case replWelcome = 0xE0
     case snapshotManifest = 0xE1
     case snapshotChunk = 0xE2

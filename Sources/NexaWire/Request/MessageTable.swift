@@ -188,6 +188,7 @@ extension MessageType {
         case .replStop: .betweenNodes("REPL_STOP")
         case .members: .betweenNodes("MEMBERS")
         case .changeMembers: .betweenNodes("CHANGE_MEMBERS")
+        case .resync: .betweenNodes("RESYNC")
 
         case .replWelcome: .answer("REPL_WELCOME")
         case .snapshotManifest: .answer("SNAPSHOT_MANIFEST")

@@ -8,6 +8,7 @@ private struct Source: AdminSource {
     var ready = true
     func metricsText() -> String { "nexadb_up 1\n" }
     func ailment() -> String? { ill }
+    func isDamaged() -> Bool { false }
     func isReady() -> Bool { ready }
     var leads = false
     var staleness: Int?
