@@ -79,6 +79,12 @@ package final class Relay: ChannelInboundHandler, RemovableChannelHandler {
 
     package func channelInactive(context: ChannelHandlerContext) { forget() }
 
+    /// An accepted channel allows half-closure, so the end of its input does not close it. The owner
+    /// of the descriptor has to see that end, as it would on a plain socket.
+    package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .some(ChannelEvent.inputClosed) = event as? ChannelEvent { close() }
+    }
+
     package func errorCaught(context: ChannelHandlerContext, error: any Error) { close() }
 
     private func readOn() {

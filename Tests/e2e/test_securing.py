@@ -1,13 +1,16 @@
 """TLS and authentication are enabled in a running cluster: the procedures of docs/security.md as printed, and the steps that are refused."""
 import contextlib
 import http.client
+import os
 import re
 import shlex
+import signal
+import socket
 import subprocess
 import sys
 
 import pytest
-from test_tls import options
+from test_tls import options, wait_for
 
 from rig import wire
 from rig.certificates import Authority
@@ -137,6 +140,29 @@ def test_with_tls_mode_allow_both_ports_serve_both_transports(make_node, tmp_pat
     metrics = node.http("/metrics")[1]
     assert "\nnexadb_tls_plaintext_accepted_total 2\n" in metrics and "\nnexadb_tls_handshakes_failed_total 0\n" in metrics
     assert node.stop() == 0
+
+
+@pytest.mark.parametrize("is_secure", [False, True], ids=["plaintext", "TLS"])
+def test_a_replication_connection_on_a_tls_port_ends_with_its_input(make_node, tmp_path, is_secure):
+    authority = Authority(tmp_path)
+    node = make_node("node", *options(authority.sign("node")), "--tls-mode", "allow", "--node-name", "n1").start()
+    with node.wire(tls=authority.context() if is_secure else None) as link:
+        link.connect(purpose="replication")
+        with socket.socket(fileno=os.dup(link.socket.fileno())) as raw:
+            raw.shutdown(socket.SHUT_WR)
+        # Not the STOP that a silent connection gets.
+        assert link.at_end()
+
+
+def test_a_hang_up_renews_the_certificate_that_a_node_presents_to_others(make_node, tmp_path):
+    authority = Authority(tmp_path)
+    leader = make_node("n1", *options(authority.sign("n1")), "--tls-ca", str(authority.ca), "--node-name", "n1").start()
+    follower = make_node("n2", *options(authority.sign("n2", days=-1)), "--follow", f"127.0.0.1:{leader.port}",
+                         "--replication-tls", "--replication-tls-ca", str(authority.ca)).start()
+    wait_for(lambda: "expired" in leader.output())
+    authority.sign("n2")
+    os.kill(follower.pid, signal.SIGHUP)
+    wait_for(lambda: follower.http("/readyz")[0] == 200)
 
 
 def test_with_auth_transitional_a_login_is_optional_but_binding(make_node):

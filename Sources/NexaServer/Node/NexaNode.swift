@@ -203,9 +203,9 @@ package final class NexaNode: Sendable {
     package func reloadTLS() {
         guard let tls = context.tls else { return }
         do throws(TLSFailure) {
-            try tls.reload()
             try context.replication?.tls?.reload()
             try context.replication?.coordinationTLS?.reload()
+            try tls.reload()
             context.logger.notice("certificate read again")
             tls.warnOfExpiry(context.logger)
         } catch {
