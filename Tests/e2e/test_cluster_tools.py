@@ -1,10 +1,11 @@
 """The commands for clusters: what they report about unhealthy members, and member changes through any node."""
 import json
 import re
+import shlex
 import shutil
 
-from rig.cluster import admin
-from rig.node import tool
+from rig.cluster import Cluster, admin, create, ids
+from rig.node import ROOT, tool
 
 
 def status(*nodes) -> tuple[int, dict[str, tuple[str, str]]]:
@@ -66,9 +67,48 @@ def test_the_leader_is_removed_through_a_follower(cluster):
     c.wait(lambda: status(c[0]) == HEALTHY, "three voters")
 
 
+def test_verify_names_indexes(cluster):
+    c = cluster(2)
+    made = tool("shell", "--port", str(c[0].port), "-e", 'db.users.insert({email: "a"})', "-e", "db.users.createIndex({email: 1})")
+    assert made.returncode == 0, made.stderr
+    verified = tool("cluster", "verify", c[0].address, c[1].address)
+    assert verified.returncode == 0 and "default.users index email_1" in verified.stdout and "key space" not in verified.stdout, verified
+
+
 def test_verify_fails_for_a_repository_without_backups(node, tmp_path):
     repository = str(tmp_path / "backups")
     assert tool("backup", "create", repository, "--port", str(node.port), "--name", "only").returncode == 0
     (tmp_path / "backups/backups/only.json").unlink()
     empty = tool("backup", "verify", repository, "--json")
     assert empty.returncode == 3 and "holds no backup" in empty.stderr and json.loads(empty.stdout)["ok"] is False, empty
+
+
+def test_one_node_grows_into_three_as_documented(tmp_path, make_node):
+    section = (ROOT / "docs/operations.md").read_text().split("### From one node to three\n")[1]
+    commands = re.findall(r"^db(\d)\$ nexadb (.*)$", section.split("```")[1], re.M)
+    assert len(commands) == 6
+    c = Cluster(tmp_path, 3, with_members=False)
+    with make_node("n1") as single, single.wire() as link:
+        create(link, "c", "before")
+    try:
+        for host, command in commands:
+            # Each machine of the page is a port and a data directory here.
+            command = re.sub(r"db(\d):6970", lambda found: c[int(found[1]) - 1].address, command)
+            words = shlex.split(re.sub(r"--host \S+", "--host 127.0.0.1", command))
+            if words[0] == "serve":
+                node = c[int(host) - 1]
+                node.follows = None
+                node.options += words[1:]
+                node.start()
+            else:
+                done = tool(*words)
+                assert done.returncode == 0 or words[:2] == ["cluster", "status"], (command, done.stderr)
+        c.wait(lambda: status(c[0]) == HEALTHY, "three voters")
+        c[0].kill()
+        leader = c.wait_leader()
+        c.wait(leader.takes_writes, "writes")
+        with leader.wire() as link:
+            create(link, "c", "after", options={"w": "majority"})
+        assert ids(leader, "c") == ["after", "before"]
+    finally:
+        c.kill()

@@ -34,13 +34,15 @@ struct ClusterLag: ParsableCommand {
                 status["replication"]?[$0]?.arrayValue ?? []
             }
             for peer in peers {
+                // A disconnected follower without a slot on this leader has no known lag.
+                let hasLag: Bool = peer["state"] != "disconnected" || peer["lag_seconds"]?.doubleValue ?? 0 > 0
                 func number(_ field: String) -> String {
-                    let isUnknown: Bool = peer["state"] == "disconnected" && field != "lag_bytes"
+                    let isUnknown: Bool = peer["state"] == "disconnected" && !(field == "lag_bytes" && hasLag)
                     guard !isUnknown, peer["state"] != "relayed" || field != "applied_lsn" else { return "-" }
                     return (peer[field]?.number).map { "\($0)" } ?? "-"
                 }
                 var lag = "-"
-                if case .double(let seconds)? = peer["lag_seconds"] { lag = Console.fixed(seconds, 3) + " s" }
+                if hasLag, case .double(let seconds)? = peer["lag_seconds"] { lag = Console.fixed(seconds, 3) + " s" }
                 rows.append([
                     peer["name"]?.stringValue ?? "-", peer["state"]?.stringValue ?? "-", number("written_lsn"),
                     number("durable_lsn"), number("applied_lsn"), number("lag_records"), number("lag_bytes"), lag,
