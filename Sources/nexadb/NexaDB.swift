@@ -8,7 +8,7 @@ struct NexaDB: AsyncParsableCommand {
         version: VersionText.lines.joined(separator: "\n"),
         subcommands: [
             Serve.self, WitnessCommand.self, UserCommand.self, Ping.self, Status.self, Watch.self, Promote.self, Switch.self,
-            Cluster.self, Shell.self,
+            Resync.self, Cluster.self, Shell.self,
             Demo.self, BackupCommand.self, Import.self, Export.self, Bench.self,
             Check.self,
             Dump.self, Rollback.self, Doctor.self,

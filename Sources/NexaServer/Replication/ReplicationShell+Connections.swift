@@ -172,6 +172,7 @@ extension ReplicationShell {
             connection.peer = hello.node
             connection.peerName = hello.name
             connection.isFollower = true
+            connection.lastPosition = hello.last
             connection.takesCompressed =
                 hello.features.contains(ReplicationFeature.lz4) && compression.applies(to: connection.remoteAddress)
             handle(.downstream(connection.session, message))
@@ -203,6 +204,10 @@ extension ReplicationShell {
     func takeOther(
         _ type: MessageType, _ payload: UnsafeRawBufferPointer, requestID: UInt32?, from connection: ReplicationConnection
     ) -> Bool {
+        if connection.side == .downstream, type == .resync {
+            resync(for: connection)
+            return true
+        }
         guard connection.side == .downstream, type == .promote else { return false }
         let value = (try? MessagePackValue(decoding: payload)) ?? .map([])
         let isForced = value["force"] == .bool(true)
