@@ -1,12 +1,11 @@
 """Changes of the leader that do not wait for the failover timeout, and a founder that has lost its disk."""
 import shutil
+import threading
 
 import pytest
 
-from rig.cluster import create, ids
-
-# No election by timeout can happen within a test.
-PATIENT = ("--failover-timeout", "600s")
+from rig import wire
+from rig.cluster import PATIENT, admin, create, ids
 
 
 def write(node, key: str):
@@ -56,3 +55,25 @@ def test_a_founder_with_an_empty_disk_joins_its_cluster(cluster, count):
     assert leader is not c[0]
     c.settle(leader)
     assert ids(c[0], "c") == ["a"]
+
+
+def test_promote_succeeds_after_the_members_have_elected_another_node(cluster):
+    c = cluster(3)
+    c[0].kill()
+    elected = c.wait_leader()
+    other = next(node for node in c.nodes[1:] if node is not elected)
+    c.wait_followers(other, leader=elected)
+    c.wait(elected.takes_writes, "writes")
+
+    def keep_ahead():
+        with elected.wire() as link:
+            while link.ask(wire.CREATE, {"collection": "c", "data": {}, "w": 1}).type == wire.SUCCESS:
+                pass
+
+    writers = [threading.Thread(target=keep_ahead, daemon=True) for _ in range(3)]
+    for writer in writers:
+        writer.start()
+    c.wait(lambda: ids(other, "c"), "load")
+    promoted = admin(other, "promote")
+    assert promoted.returncode == 0, promoted.stderr
+    assert c.wait_leader() is other

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Glibc
 import NexaBlockingClient
 import NexaWire
 
@@ -9,7 +10,8 @@ struct Promote: ParsableCommand {
         discussion: """
             The node asks the members to promise that they listen to no older leader; when enough of them have, and none of these has \
             more of the log than it, it begins a new epoch and takes writes. The old leader ends its leadership when it hears of the \
-            new epoch, and can confirm no majority write until then. docs/operations.md tells when to use which node.
+            new epoch, and can confirm no majority write until then. If the members have elected another node, that one hands \
+            over. docs/operations.md tells when to use which node.
 
             EXAMPLES
               nexadb promote 127.0.0.1:6972
@@ -22,18 +24,45 @@ struct Promote: ParsableCommand {
     @Flag(help: "Go on with the members that answer. Acknowledged writes may be lost.") var acceptLoss = false
     @Option(help: "Seconds to wait.") var timeout: Double = 20
 
+    /// An election that begins when the leader's process dies is over well within this time.
+    private static let electionTime: Duration = .seconds(3)
+
     func run() throws {
         try ToolExit.guarded {
-            let connection = try node.administer(timeout: timeout)
-            do throws(ClientError) {
-                let answer = try connection.request(.promote, .map([.init("force", .bool(acceptLoss))])).payload
-                let epoch = answer["epoch"].map { JSONText.write($0) } ?? "?"
-                Console.say("\(answer["name"]?.stringValue ?? "the node") leads epoch \(epoch)")
-            } catch {
-                guard case .refused = error else { throw error }
-                Console.complain(error.description)
-                throw ToolExit.failed
-            }
+            guard try promote() != nil else { return }
+            // The members may have been faster and elected another node, whose log then stays ahead of
+            // this one's while it takes writes. That leader can hand over without loss.
+            let deadline = ContinuousClock.now + Self.electionTime
+            while ContinuousClock.now < deadline, (try? takeOver()) != true { usleep(50_000) }
+            guard let refusal = try promote() else { return }
+            Console.complain(refusal.description)
+            throw ToolExit.failed
         }
+    }
+
+    /// Returns the node's refusal, or nil if it leads.
+    private func promote() throws(ClientError) -> ClientError? {
+        let connection = try node.administer(timeout: timeout)
+        do throws(ClientError) {
+            let answer = try connection.request(.promote, .map([.init("force", .bool(acceptLoss))])).payload
+            let epoch = answer["epoch"].map { JSONText.write($0) } ?? "?"
+            Console.say("\(answer["name"]?.stringValue ?? "the node") leads epoch \(epoch)")
+            return nil
+        } catch {
+            guard case .refused = error else { throw error }
+            return error
+        }
+    }
+
+    /// Returns whether the node leads. If it follows a leader instead, requests a switchover from that one.
+    private func takeOver() throws(ClientError) -> Bool {
+        guard let status = try node.connect(timeout: 1).request(.status).payload["replication"] else { return false }
+        guard status["streaming"] == true, status["role"] == "follower", let name = status["name"]?.stringValue,
+            let leader = status["leader"]?.stringValue.flatMap(NodeAddress.init(argument:))
+        else { return status["role"] == "leader" }
+        let connection = try leader.administer(timeout: 2)
+        connection.enqueue(.switchover, LeadershipTransfer(node: leader, to: name, timeout: 1).request)
+        while ["draining", "handed_over"].contains(try connection.receive().payload["state"]?.stringValue) {}
+        return false
     }
 }

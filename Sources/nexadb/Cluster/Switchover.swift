@@ -31,15 +31,14 @@ struct LeadershipTransfer {
     let to: String
     let timeout: Double
 
+    var request: MessagePackValue {
+        .map([.init("target", .uint(NodeID(name: to).rawValue)), .init("timeout_us", .uint(UInt64(max(0.1, timeout) * 1e6)))])
+    }
+
     func run() throws {
         try ToolExit.guarded {
             let connection = try node.administer(timeout: timeout + 15)
-            connection.enqueue(
-                .switchover,
-                .map([
-                    .init("target", .uint(NodeID(name: to).rawValue)),
-                    .init("timeout_us", .uint(UInt64(max(0.1, timeout) * 1e6))),
-                ]))
+            connection.enqueue(.switchover, request)
             while true {
                 let progress = try connection.receive().payload
                 let reason = progress["reason"]?.stringValue ?? ""

@@ -9,6 +9,9 @@ from .network import Network
 from .node import Node, tool
 from .proxy import Proxy, Way
 
+#: For tests that hold or stop the followers: the leader keeps its role, and no timeout starts an election.
+PATIENT = ("--failover-timeout", "600s")
+
 
 def free_ports(count: int) -> list[int]:
     """Ports that nobody listens on now, below the range that the kernel hands out by itself, so that no connection takes one."""
