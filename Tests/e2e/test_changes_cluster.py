@@ -7,6 +7,7 @@ from test_changes import ended, finish, replay, write_at_random
 
 from rig import wire
 from rig.changes import Watcher, stored
+from rig.cluster import PATIENT
 from rig.node import tool
 
 
@@ -127,12 +128,12 @@ def test_every_node_tells_the_same(cluster, rng):
 
 
 def test_nothing_is_told_before_it_is_committed(cluster):
-    three = cluster(3)
+    three = cluster(3, *PATIENT)
     with Watcher(three[0], collection="held") as watcher, three[0].wire() as link:
         three[1].freeze()
         three[2].freeze()
         try:
-            answer = link.ask(wire.CREATE, {"collection": "held", "data": {"_id": "k"}})
+            answer = link.ask(wire.CREATE, {"collection": "held", "data": {"_id": "k"}, "w": 1})
             assert answer.type == wire.SUCCESS
             time.sleep(0.7)
             assert watcher.events == []

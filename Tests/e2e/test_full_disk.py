@@ -82,7 +82,7 @@ def test_a_node_goes_on_by_itself_when_there_is_room_again(make_node, small_disk
 
 
 def test_a_leader_goes_on_by_itself_when_there_is_room_again(cluster, small_disk):
-    c = cluster(3, "--memory", "1GiB")
+    c = cluster(3, "--memory", "1GiB", "--failover", "off")
     leader = c[0]
     assert leader.stop() == 0
     shutil.move(leader.data, small_disk / "data")

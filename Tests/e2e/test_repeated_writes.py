@@ -5,6 +5,7 @@ import threading
 import time
 
 from rig import wire
+from rig.cluster import PATIENT
 from rig.node import tool
 from rig.repeater import Repeater
 
@@ -86,8 +87,8 @@ def test_copies_on_many_connections_at_once_are_one_write(make_node):
 
 
 def test_a_repeat_waits_for_the_nodes_that_it_asks_for_itself(cluster):
-    c = cluster(3)
-    write = {"collection": "t", "data": {"n": 1}, "op_id": bytes(24)}
+    c = cluster(3, *PATIENT)
+    write = {"collection": "t", "data": {"n": 1}, "op_id": bytes(24), "w": 1}
     with c[0].wire() as link:
         link.ask(wire.CREATE, {"collection": "t", "data": {"n": 0}, "w": 3})
         c[1].freeze()

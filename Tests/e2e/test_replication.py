@@ -100,7 +100,7 @@ def test_a_follower_that_was_away_under_load_resumes_without_a_snapshot(cluster,
 
 
 def test_a_leader_that_is_killed_leads_again_and_followers_come_back(cluster):
-    c = cluster()
+    c = cluster(3, "--failover", "off")
     with c[0].wire() as link:
         for number in range(50):
             create(link, "a", f"k{number}")

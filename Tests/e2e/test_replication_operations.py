@@ -8,7 +8,7 @@ import airportsdata
 import pytest
 
 from rig import wire
-from rig.cluster import ClusterNode, admin, create, free_ports, ids
+from rig.cluster import PATIENT, ClusterNode, admin, create, free_ports, ids
 from rig.node import BINARY, MORE_FLAGS, tool
 
 
@@ -154,7 +154,7 @@ def test_who_was_told_that_a_node_leads_finds_it_leading(cluster):
 
 def test_a_switchover_makes_writes_wait_and_then_sends_them_to_the_new_leader(cluster, report):
     c = cluster()
-    with Load(c, "one") as one, Load(c, "majority", w="majority") as majority:
+    with Load(c, "one", w=1) as one, Load(c, "majority", w="majority") as majority:
         c.wait(lambda: min(len(one.acknowledged), len(majority.acknowledged)) > 50 or one.refused or majority.refused, "some load")
         answer = tool("switchover", c[0].address, "--to", "n2", timeout=30)
         assert answer.returncode == 0, answer.stdout + answer.stderr
@@ -219,7 +219,7 @@ def test_a_slot_is_given_up_after_its_time(cluster):
 
 
 def test_catalog_changes_take_a_write_concern_and_time_out_when_asked_to(cluster):
-    c = cluster()
+    c = cluster(3, *PATIENT)
     with c[0].wire() as link:
         assert link.ask(wire.CREATE_COLLECTION, {"collection": "a", "w": 3}).type == wire.SUCCESS
         for follower in c.nodes[1:]:

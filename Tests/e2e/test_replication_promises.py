@@ -3,7 +3,7 @@ import threading
 import time
 
 from rig import wire
-from rig.cluster import admin, create, ids
+from rig.cluster import PATIENT, admin, create, ids
 from rig.node import tool
 
 
@@ -72,7 +72,7 @@ def test_linearizable_and_committed_reads_see_what_was_acknowledged(cluster):
 
 def test_a_linearizable_read_shows_nothing_that_a_later_leader_may_lack(proxied):
     """The leader is confirmed by followers that do not get what it writes from then on: a reader must not be shown that."""
-    c = proxied()
+    c = proxied(3, *PATIENT)
     with c[0].wire() as reader, c[0].wire() as writer:
         create(writer, "t", "k", v="kept", options={"w": "majority"})
         for way in c.ways(c[0], "in"):
@@ -81,21 +81,21 @@ def test_a_linearizable_read_shows_nothing_that_a_later_leader_may_lack(proxied)
         # The followers have the leader's question by now; their answers are on the way for a second.
         time.sleep(0.3)
         c.proxy.hold(*c.ways(c[0], "out"))
-        written = writer.ask(wire.UPDATE, {"collection": "t", "key": "k", "updates": {"v": "lost"}})
+        written = writer.ask(wire.UPDATE, {"collection": "t", "key": "k", "updates": {"v": "lost"}, "w": 1})
         assert written.type == wire.SUCCESS
         answer = reader.recv()
         assert answer.code == "STALE_READ" and "not known to be committed" in answer.value["error"], (answer, answer.value)
 
 
 def test_a_stream_of_what_does_not_get_committed_is_one_error(cluster):
-    c = cluster()
+    c = cluster(3, *PATIENT)
     with c[0].wire() as link:
         documents = [{"_id": f"k{number}", "text": "x" * 10_000} for number in range(300)]
         assert link.ask(wire.BATCH_WRITE, {"collection": "t", "documents": documents, "w": "majority"}).type == wire.SUCCESS
         whole = {"collection": "t", "stream": True, "read_concern": "committed", "wait_ms": 300}
         for node in c.nodes[1:]:
             node.freeze()
-        create(link, "t", "alone")
+        create(link, "t", "alone", options={"w": 1})
         link.send(wire.QUERY, whole, request_id=1)
         refused = link.recv()
         assert (refused.request_id, refused.code) == (1, "STALE_READ"), refused
@@ -117,7 +117,7 @@ def test_a_stream_of_what_does_not_get_committed_is_one_error(cluster):
 
 
 def test_write_concerns_wait_for_followers_and_say_when_nobody_knows(cluster):
-    c = cluster()
+    c = cluster(3, *PATIENT)
     with c[0].wire() as link:
         create(link, "t", "a", options={"w": "majority"})
         create(link, "t", "b", options={"w": 3})
@@ -130,7 +130,7 @@ def test_write_concerns_wait_for_followers_and_say_when_nobody_knows(cluster):
         c[1].freeze()
         # Answers keep their order on a connection without ids, however long the first one waits.
         link.send(wire.CREATE, {"collection": "t", "data": {"_id": "f"}, "w": "majority", "wtimeout_ms": 400})
-        link.send(wire.CREATE, {"collection": "t", "data": {"_id": "g"}})
+        link.send(wire.CREATE, {"collection": "t", "data": {"_id": "g"}, "w": 1})
         link.send(wire.PING, {})
         assert link.recv().code == "WRITE_CONCERN_TIMEOUT"
         assert link.recv().value["_id"] == "g"
@@ -172,14 +172,14 @@ def test_a_promoted_follower_leads_and_the_old_leader_comes_back_as_its_follower
 
 
 def test_what_a_deposed_leader_wrote_alone_is_cut_and_kept(cluster):
-    c = cluster()
+    c = cluster(3, *PATIENT)
     with c[0].wire() as link:
         create(link, "t", "kept", options={"w": 3})
         for follower in c.nodes[1:]:
             follower.kill()
         lost = []
         for number in range(5):
-            link.send(wire.CREATE, {"collection": "t", "data": {"_id": f"lost{number}"}}, flags=wire.TOKEN)
+            link.send(wire.CREATE, {"collection": "t", "data": {"_id": f"lost{number}"}, "w": 1}, flags=wire.TOKEN)
             lost.append(link.recv().position)
     c[0].kill()
     for follower in c.nodes[1:]:
@@ -197,14 +197,14 @@ def test_what_a_deposed_leader_wrote_alone_is_cut_and_kept(cluster):
 
 
 def test_a_deposed_leader_whose_tables_hold_what_is_to_be_cut_takes_a_copy_and_keeps_the_rest(cluster, rng):
-    c = cluster(3, "--memory", "16MiB", "--change-log-bytes", "0")
+    c = cluster(3, "--memory", "16MiB", "--change-log-bytes", "0", *PATIENT)
     with c[0].wire() as link:
         create(link, "t", "kept", options={"w": 3})
         for follower in c.nodes[1:]:
             follower.kill()
         for number in range(40):
             documents = [{"_id": f"lost{number}-{i}", "bytes": rng.randbytes(64 << 10)} for i in range(8)]
-            assert link.ask(wire.BATCH_WRITE, {"collection": "t", "documents": documents}).type == wire.SUCCESS
+            assert link.ask(wire.BATCH_WRITE, {"collection": "t", "documents": documents, "w": 1}).type == wire.SUCCESS
     assert c[0].status()["engine"]["flushes"] > 0
     c[0].kill()
     for follower in c.nodes[1:]:

@@ -5,11 +5,8 @@ import urllib.request
 import pytest
 
 from rig import wire
-from rig.cluster import Cluster, free_ports
+from rig.cluster import PATIENT, Cluster, free_ports
 from rig.node import tool
-
-# The leader must not step down while the test holds its followers.
-PATIENT = ("--failover-timeout", "60s")
 
 
 def ask(node, message_type: int, **fields) -> wire.Answer:
