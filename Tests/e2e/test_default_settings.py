@@ -6,6 +6,7 @@ them unless a test says otherwise. NEXA_CHAOS_ROUNDS multiplies the ten rounds, 
 """
 import collections
 import itertools
+import json
 import os
 import random
 import shutil
@@ -107,18 +108,23 @@ class Scene:
         def integrity() -> dict:
             return node.status()["integrity"]
 
+        def is_over(table: Path) -> bool:
+            time.sleep(0.2)  # each look starts a process
+            is_replaced, state = table not in live_tables(node), integrity()
+            return not state["damage"] and (is_replaced or state["repairs"] > before)
+
         before = integrity()["repairs"]
         # A compaction that has read the table already removes the damage unnoticed: then once more.
         while integrity()["repairs"] == before:
-            table = self.rng.choice(flushed_tables(node))
+            flush(node)
+            table = self.rng.choice(live_tables(node))
             try:
                 with open(table, "r+b") as file:
                     file.seek(self.rng.randrange(table.stat().st_size - 64))
                     file.write(self.rng.randbytes(64))
             except FileNotFoundError:
                 continue
-            self.cluster.wait(lambda: (not table.exists() or integrity()["repairs"] > before) and not integrity()["damage"],
-                              f"repair of {table}", 90)
+            self.cluster.wait(lambda: is_over(table), f"repair of {table}", 90)
         self.settle()
         self.verify()
 
@@ -153,13 +159,22 @@ def votes(node: ClusterNode) -> bool:
     return (node.data / "coordination").read_bytes()[31] >> 6 != 1
 
 
-def flushed_tables(node: ClusterNode) -> list[Path]:
+def flush(node: ClusterNode):
     """The default memtable holds the whole workload; a backup flushes it."""
     backup = node.data.parent / "backup"
     made = tool("backup", "create", str(backup), "--host", node.ip, "--port", str(node.port))
     assert made.returncode == 0, made.stderr
     shutil.rmtree(backup)
-    return sorted(node.data.rglob("*.sst"))
+
+
+def live_tables(node: ClusterNode) -> list[Path]:
+    """Those that the manifest names: a replaced table stays on disk while a reader holds it."""
+    counts = collections.Counter()
+    for manifest in sorted(node.data.glob("MANIFEST-*"))[-1:]:
+        for edit in map(json.loads, tool("dump", "manifest", str(manifest), "--json").stdout.splitlines()):
+            counts[edit.get("added")] += 1
+            counts[edit.get("removed")] -= 1
+    return sorted(node.data / "sst" / name for name in +counts if name)
 
 
 def acknowledged(events: list[Event]) -> list[Event]:
