@@ -6,6 +6,7 @@ import shutil
 
 from rig.cluster import Cluster, admin, create, ids
 from rig.node import ROOT, tool
+from test_repair import EAGER, Rot, fill
 
 
 def status(*nodes) -> tuple[int, dict[str, tuple[str, str]]]:
@@ -51,6 +52,17 @@ def test_status_names_a_member_that_has_founded_another_cluster(cluster):
     for seeds in ([c[1]], c.nodes):
         code, rows = status(*seeds)
         assert code == 1 and rows["n3"][1] == "belongs to another cluster", rows
+
+
+def test_status_shows_the_ailment_of_a_member(cluster):
+    # A sole member has nobody to repair itself from, so the damage stays.
+    c = cluster(1, *EAGER)
+    fill(c[0])
+    assert status(c[0]) == (0, {"n1": ("yes", "ok")})
+    Rot(c[0]).until_found()
+    c.wait(lambda: c[0].http("/health")[0] == 503, "a failing health check")
+    code, rows = status(c[0])
+    assert code == 1 and "damaged" in rows["n1"][1], rows
 
 
 def test_the_leader_is_removed_through_a_follower(cluster):
