@@ -252,6 +252,20 @@ def test_no_fault_loses_a_write_or_reaches_the_application(scene, rng, report, c
     scene.verify()
 
 
+def test_a_corrupt_follower_is_repaired_although_the_other_one_follows_it(scene):
+    """A restarted member returns to the node in its `--follow`, whoever leads."""
+    founder = scene.cluster[0]
+    scene.cluster.switchover()
+    scene.settle()
+    chained = next(node for node in scene.others(founder) if node is not scene.leader)
+    scene.kill(chained)
+    scene.settle()
+    assert [peer["name"] for peer in founder.replication()["followers"] if peer["state"] == "streaming"] == [chained.name]
+    scene.corrupt(founder)
+    events = scene.workload.finish()
+    assert lost_writes(scene.cluster, events) == [] and [event for event in events if event.error] == []
+
+
 def test_followers_that_restart_out_of_reach_of_the_leader_depose_it(scene):
     """Members that stopped cleanly can elect a leader like any others. Errors are allowed here:
     for a while there is no quorum."""
