@@ -4,9 +4,10 @@ import re
 import shlex
 import shutil
 
+from test_repair import EAGER, Rot, fill
+
 from rig.cluster import Cluster, admin, create, ids
 from rig.node import ROOT, tool
-from test_repair import EAGER, Rot, fill
 
 
 def status(*nodes) -> tuple[int, dict[str, tuple[str, str]]]:
