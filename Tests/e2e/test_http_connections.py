@@ -329,7 +329,8 @@ def test_lines_are_stored_once_under_a_key_however_they_arrive(node, name):
 
 
 def test_the_node_s_wish_for_slower_writes_is_passed_on(tmp_path):
-    cluster = Cluster(tmp_path, 3, options=("--http-port", "0", "--lag-slow-time", "300ms", "--lag-refuse-time", "off"))
+    cluster = Cluster(tmp_path, 3, options=("--http-port", "0", "--lag-slow-time", "300ms", "--lag-refuse-time", "off",
+                                            "--default-write-concern", "1", "--failover-timeout", "600s"))
     try:
         cluster.start()
         leader, followers = cluster[0], cluster.nodes[1:]

@@ -131,7 +131,8 @@ import Testing
     @Test func aCrashAtAnyCallLeavesTheOldLogOrTheNewOneAndNeverLosesTheCopy() throws {
         var outcomes: Set<LSN> = []
         for keep in [0, 0.5, 1] {
-            for call in 0..<60 {
+            // Until the truncation ends before the crash.
+            for call in 0... {
                 let disk = CrashFileSystem()
                 let chains = try closedStore(disk)
                 let crash = PendingCrash(disk: disk, durable: 300)
