@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from rig import wire
-from rig.cluster import PATIENT, admin, create, ids
+from rig.cluster import PATIENT, Cluster, admin, create, ids
 
 
 def write(node, key: str):
@@ -77,3 +77,21 @@ def test_promote_succeeds_after_the_members_have_elected_another_node(cluster):
     promoted = admin(other, "promote")
     assert promoted.returncode == 0, promoted.stderr
     assert c.wait_leader() is other
+
+
+def test_three_founders_say_what_to_do_and_join_with_follow(tmp_path):
+    c = Cluster(tmp_path)
+    try:
+        for node in c.nodes:
+            node.follows = None
+            node.start()
+        c.wait(lambda: c[1].http("/health")[0] == 503, "failing health check", 40)
+        assert "--follow" in c[1].http("/health")[1] and c[1].output().count("belong to different clusters") == 1
+        for node in c.nodes[1:]:
+            assert node.stop() == 0
+            node.follows = c[0].address
+            node.start()
+        c.settle(c.wait_leader())
+        c.wait(lambda: all(node.http("/health")[0] == 200 for node in c.nodes), "health")
+    finally:
+        c.kill()

@@ -230,13 +230,20 @@ extension ReplicaNode {
 
     mutating func beginSwitchover(_ target: NodeID, _ timeout: Microseconds, into effects: inout [NodeEffect]) {
         var refusal: String?
-        if role != .leader || leading?.isOpen != true { refusal = "this node does not lead" }
-        if leading?.handover != nil { refusal = "a switchover is under way" }
-        if leading?.members != nil { refusal = "the members are being changed" }
-        if target == setup.id || !configuration.isVoter(target) { refusal = "the target is not another voter" }
-        if durable(on: target) == nil { refusal = "the target does not follow this node" }
-        if setup.hasThirdParty, let voters = leading?.voters, !voters.allows(target) {
+        if role != .leader || leading?.isOpen != true {
+            refusal = "this node does not lead"
+        } else if leading!.handover != nil {
+            refusal = "a switchover is under way"
+        } else if leading!.members != nil {
+            refusal = "the members are being changed"
+        } else if target == setup.id {
+            refusal = "the target leads already"
+        } else if !configuration.isVoter(target) {
+            refusal = "the target is not another voter"
+        } else if setup.hasThirdParty, !leading!.voters.allows(target) {
             refusal = "the target has not caught up yet"
+        } else if durable(on: target) == nil {
+            refusal = "the target does not follow this node"
         }
         if let refusal {
             effects.append(.switchoverProgress(SwitchoverProgress(state: .aborted, lsn: log.end, reason: refusal)))

@@ -54,7 +54,7 @@ package enum ConfigurationSources {
 
     /// Variables that are no settings of a node: the file's name, and what only the tools read.
     private static let otherVariables: Set<String> = [
-        configVariable, "NEXADB_USER", "NEXADB_PASSWORD", "NEXADB_TLS", "NEXADB_TLS_AUTHORITY",
+        configVariable, "NEXADB_HISTORY", "NEXADB_USER", "NEXADB_PASSWORD", "NEXADB_TLS", "NEXADB_TLS_AUTHORITY",
     ]
 
     /// All settings as a file that `merge` reads back.

@@ -101,8 +101,8 @@ extension NodeContext {
 
     func writeIntegrity(_ text: inout PrometheusText) {
         text.gauge("nexadb_damaged_tables", "Tables in use that are known to be damaged.", engine.damagedTables.count)
-        text.counter(
-            "nexadb_damaged_tables_found_total", "Tables found damaged since the store was opened.", UInt64(scrubber.foundCount))
+        let foundCount = scrubber.foundCount + (replication?.counters.repairs.earlierFoundCount.load(ordering: .relaxed) ?? 0)
+        text.counter("nexadb_damaged_tables_found_total", "Tables found damaged.", UInt64(foundCount))
         text.counter(
             "nexadb_scrub_bytes_total", "Bytes verified by the scrub.", scrubber.scrubbedByteCount.load(ordering: .relaxed))
         text.counter(

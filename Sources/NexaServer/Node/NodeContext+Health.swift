@@ -8,6 +8,7 @@ extension NodeContext: AdminSource {
         let metrics = engine.metrics()
         return metrics.refusal.map { "writes are refused: \($0)" } ?? damageReport?.description
             ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
+            ?? (gate.isOfAnotherCluster ? ReplicationGate.otherClusterAdvice : nil)
     }
 
     package func isDamaged() -> Bool { !engine.damagedTables.isEmpty }

@@ -53,6 +53,7 @@ package struct NodeService: Sendable {
                 guard restart == .room else { throw error }
             }
             if case .snapshot = restart { counters.repairs.noteInstalled(wasDamaged: node.context.isDamaged()) }
+            counters.repairs.earlierFoundCount.add(node.context.scrubber.foundCount, ordering: .relaxed)
             configuration.follow = restart.upstream ?? configuration.follow
             configuration.startsWithSnapshot = try LogChange.perform(restart, configuration, logger, counters)
             (node, gateway) = try await start(configuration, counters)

@@ -53,6 +53,7 @@ package final class ReplicationGate: Sendable {
     /// `ReplicaNode.leaseEnd`, on `BootTime`.
     private let leaseEnd = Atomic<Microseconds>(.max)
     private let failsOver = Atomic<Bool>(false)
+    private let isRejected = Atomic<Bool>(false)
     private let isClustered: Bool
     private let lock = NexaLock()
     nonisolated(unsafe) private var leader: (address: String?, epoch: Epoch) = (nil, 0)  // guarded by `lock`
@@ -127,6 +128,13 @@ package final class ReplicationGate: Sendable {
     /// Whether the members replace a failed leader without an operator.
     @inline(__always)
     package var hasAutomaticFailover: Bool { failsOver.load(ordering: .relaxed) }
+
+    /// The upstream has rejected this node with BAD_CLUSTER, and the node has not followed or led since.
+    var isOfAnotherCluster: Bool { isRejected.load(ordering: .relaxed) }
+
+    static let otherClusterAdvice =
+        "this node and its upstream belong to different clusters (BAD_CLUSTER). Compare them with nexadb cluster status. "
+        + "Restart the nodes that are empty with --follow; one that has the wrong data needs an empty data directory too"
 
     /// Position up to which no later leader can lack a record.
     package var committedLSN: LSN { committed.load(ordering: .acquiring) }
@@ -262,6 +270,10 @@ package final class ReplicationGate: Sendable {
         leaseEnd.store(end, ordering: .relaxed)
         failsOver.store(hasAutomaticFailover, ordering: .relaxed)
     }
+
+    /// Returns the previous value.
+    @discardableResult
+    func note(isOfAnotherCluster: Bool) -> Bool { isRejected.exchange(isOfAnotherCluster, ordering: .relaxed) }
 
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }
     package func publish(_ history: History) { lock.withLock { self.history = history } }

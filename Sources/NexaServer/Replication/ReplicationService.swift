@@ -214,6 +214,8 @@ package final class ReplicationService: Sendable {
             leaderDurable: parts.engine.shownLSN)
         state.slots = slots
         state.configuration = members
+        // The cluster ID of a founder that never led is tentative: `follow` overrules it.
+        if promise.standing == .founder, point.lsn == 0, setup.follow != nil { state.clusterID = .none }
         if state.clusterID == .none, setup.follow == nil {
             state.clusterID = ClusterID(high: .random(in: 1 ... .max), low: .random(in: 0 ... .max))
             var founded = kept ?? CoordinationState()

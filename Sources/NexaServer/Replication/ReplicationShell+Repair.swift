@@ -10,6 +10,8 @@ import Synchronization
 final class RepairLedger: Sendable {
     private let requested = Atomic<Bool>(false)
     private let completed = Atomic<UInt64>(0)
+    /// Damaged tables that were found before the store was last reopened.
+    let earlierFoundCount = Atomic<Int>(0)
 
     /// An operator has asked for a resync, and no snapshot has arrived since.
     var isRequested: Bool { requested.load(ordering: .acquiring) }

@@ -258,7 +258,9 @@ final class ReplicationShell {
     }
 
     func publishStatus() {
-        gate.publish(node.status())
+        let status = node.status()
+        if status.isStreaming || node.role == .leader { gate.note(isOfAnotherCluster: false) }
+        gate.publish(status)
         gate.note(leaseEnd: node.leaseEnd, hasAutomaticFailover: node.hasAutomaticFailover)
     }
 
@@ -362,6 +364,8 @@ final class ReplicationShell {
             if let how = ReplicationCounters.Resync(decision: decision, reason: reason) { counters.resynced(how) }
             logger.info(
                 "handshake", metadata: ["peer": "\(name(of: peer))", "decision": "\(decision)", "reason": "\(reason)"])
+        case .upstreamLost(let reason) where reason.hasPrefix(ReplicationStop.Code.badCluster.rawValue):
+            if !gate.note(isOfAnotherCluster: true) { logger.error("\(ReplicationGate.otherClusterAdvice)") }
         case .upstreamLost(let reason): logger.info("upstream lost", metadata: ["reason": "\(reason)"])
         case .downstreamLost(let peer, let reason):
             logger.info("follower lost", metadata: ["peer": "\(name(of: peer))", "reason": "\(reason)"])

@@ -30,6 +30,7 @@ struct ClusterAdd: ParsableCommand {
     func run() throws {
         try MemberRequest(node: node, action: "add", name: name, address: address.endpoint.description, timeout: timeout).run()
         Console.say("\(name) is a member")
+        Console.note("also list it in the members setting of every node, for a start with an empty data directory")
     }
 }
 
