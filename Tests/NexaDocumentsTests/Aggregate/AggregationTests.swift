@@ -114,7 +114,11 @@ struct AggregationTests {
             ["$lookup": ["from": "things", "localField": "_id", "foreignField": "_id", "as": "same"]], ["$count": "count"],
         ]
         #expect(try run(pipeline, over: things, test, budget: StepBudget(nanoseconds: 0)) == [["count": 2_000]])
-        let cursor = try withBytes(pipeline) { try test.worker.makeAggregation(things, AggregateSpec(pipeline: $0)) }
+        let cursor = try withBytes(pipeline) { pipeline in
+            var spec = AggregateSpec(pipeline: pipeline)
+            spec.atLeast = test.engine.appliedLSN
+            return try test.worker.makeAggregation(things, spec)
+        }
         #expect(try cursor.next(into: OutputBytes(), budget: StepBudget(nanoseconds: 0)).outcome == .paused)
         cursor.cancellation.cancel()
         #expect(errorOf { _ = try cursor.next(into: OutputBytes(), budget: StepBudget()) }?.code == .cancelled)
