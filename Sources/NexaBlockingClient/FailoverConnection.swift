@@ -117,6 +117,8 @@ package final class FailoverConnection {
                 guard current.isLeader, topology.findLeader(otherThan: current.endpoint, nodeID: current.nodeID) != nil else {
                     throw failure
                 }
+            case (_, "CORRUPTION"):
+                guard isIdempotent, awaitOtherLeader() else { throw failure }
             default: throw failure
             }
             if deadline != nil { usleep(Self.retryPauseMicroseconds) }
@@ -124,6 +126,16 @@ package final class FailoverConnection {
             deadline = end
             guard try moveToLeader(until: end) else { throw unknownOutcome ?? failure }
         }
+    }
+
+    /// A damaged leader transfers leadership within a heartbeat, if a healthy member can take it.
+    private func awaitOtherLeader() -> Bool {
+        let deadline: ContinuousClock.Instant = .now + .seconds(3)
+        while topology.findLeader(otherThan: current.endpoint, nodeID: current.nodeID) == nil {
+            guard .now < deadline else { return false }
+            usleep(Self.retryPauseMicroseconds)
+        }
+        return true
     }
 
     /// False if there is no leader before the deadline, or if the user presses Ctrl-C.

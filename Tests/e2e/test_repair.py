@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from rig import wire
-from rig.cluster import admin, ids
+from rig.cluster import PATIENT, admin, ids
 from rig.node import StartFailed, tool
 
 SMALL = ("--memory", "16MiB")
@@ -256,3 +256,19 @@ def test_a_single_node_says_what_is_affected(make_node, finder):
     assert node.http("/health")[0] == 503, "it is known from the start"
     with node.wire() as link:
         assert link.ask(wire.READ, {"collection": "intact", "key": "a"}).type == wire.SUCCESS
+
+
+def test_the_shell_leaves_a_leader_whose_damage_it_has_found(cluster):
+    c = cluster(3, *NO_SCRUB, *PATIENT)
+    fill(c[0])
+    c.settle(c[0])
+    # A restart empties the block cache. The leader stops last, so it leads again.
+    for node in reversed(c.nodes):
+        assert node.stop() == 0
+    for table in tables(c[0]):
+        if table.stat().st_size > 100_000:
+            overwrite(table, table.stat().st_size // 2)
+    c.start()
+    counted = tool("shell", f"nexadb://{c[0].address}", "-e", 'db.big.count({pad: {$ne: "x"}})')
+    assert counted.returncode == 0 and str(DOCUMENTS) in counted.stdout, counted.stderr
+    until(lambda: "a table is damaged" in c[0].output(), "report of the damage", c[0])
