@@ -18,16 +18,17 @@ package final class Aggregation {
     /// The log position at which the documents are read: an answer made from them may be sent when it is acknowledged.
     package let lsn: LSN
 
-    /// Ends the aggregation from any thread.
-    package var cancellation: Cancellation { work.cancellation }
+    package var context: WorkContext { work.context }
     /// Rows appended so far.
     package var returnedCount: Int { output.count }
     /// Documents read so far.
     package var scannedCount: Int { matches?.scannedCount ?? 0 }
+    /// How it finds its documents; nil without a collection.
+    package var searchPlan: QueryPlan? { matches?.plan }
 
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
-        work = WorkClock(deadline: spec.deadline)
+        work = WorkClock(worker.context, deadline: spec.deadline)
         let source = PipelineSource(
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
             atLeast: spec.atLeast, shape: spec.shape)
@@ -70,7 +71,7 @@ package final class Aggregation {
     private func read(_ budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: work.deadline)
         let first = chain.first
-        let outcome = try matches!.each(&clock, work.cancellation) { view throws(DocumentError) in
+        let outcome = try matches!.each(&clock, work.context) { view throws(DocumentError) in
             try first.take(computed.added(to: view, in: &buffer)) == .stop ? .full : nil
         }
         if outcome == .done {

@@ -7,10 +7,11 @@ final class WorkClock {
 
     private var clock: StepClock
     private var credit = WorkClock.creditMax
-    let cancellation = Cancellation()
+    let context: WorkContext
     let deadline: UInt64?
 
-    init(deadline: UInt64?) {
+    init(_ context: WorkContext, deadline: UInt64?) {
+        self.context = context
         self.deadline = deadline
         clock = StepClock(StepBudget(), deadline: deadline)
     }
@@ -18,7 +19,7 @@ final class WorkClock {
     /// Begins a step. Throws TIMEOUT or CANCELLED if the request has to end.
     func begin(_ budget: StepBudget) throws(DocumentError) {
         clock = StepClock(budget, deadline: deadline)
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
     }
 
     /// A clock for a scan within this step.
@@ -26,7 +27,7 @@ final class WorkClock {
 
     /// Counts a row; true if the step should pause before the next one.
     @inline(__always)
-    func isTimeUp(after byteCount: Int) throws(DocumentError) -> Bool { try clock.isTimeUp(after: byteCount, cancellation) }
+    func isTimeUp(after byteCount: Int) throws(DocumentError) -> Bool { try clock.isTimeUp(after: byteCount, context) }
 
     /// Counts a small piece of work within a row. A step cannot pause there, but TIMEOUT and CANCELLED still end the request.
     @inline(__always)
@@ -37,13 +38,13 @@ final class WorkClock {
 
     func look() throws(DocumentError) {
         credit = Self.creditMax
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
     }
 
     /// Whether `row` matches. A large row is judged in pieces, and the request can end between two of them.
     func matches(_ row: ValueBytes, _ filter: CompiledFilter, _ progress: inout FilterProgress) throws(DocumentError) -> Bool {
         while true {
-            if let isMatch = try progress.judge(row, by: filter, &clock, cancellation) { return isMatch }
+            if let isMatch = try progress.judge(row, by: filter, &clock, context) { return isMatch }
         }
     }
 }

@@ -9,7 +9,7 @@ extension DocumentWorker {
     /// Makes a change that the caller runs in steps. Errors that do not depend on a document are thrown here.
     package func makeFilterChange(_ collection: Collection, _ spec: FilterChangeSpec) throws(DocumentError) -> FilterChange {
         try checkBody(of: spec)
-        return try FilterChange(collection, spec)
+        return try FilterChange(collection, spec, context)
     }
 
     private func checkBody(of spec: FilterChangeSpec) throws(DocumentError) {

@@ -14,12 +14,15 @@ package final class FilterChange {
     private static let batchByteCountMax = 1 << 20
 
     package let collection: Collection
-    package let cancellation = Cancellation()
+    package let context: WorkContext
     package var progress = FilterChangeProgress()
     /// The answer may be sent when this position is acknowledged.
     package private(set) var lsn: LSN = 0
     /// Batches that were committed.
     package internal(set) var commitCount = 0
+
+    /// How the current search finds its documents, and how many it has read.
+    package var scan: (plan: QueryPlan, scannedCount: Int)? { search?.scan }
 
     /// The request; its bytes lie in `memory`.
     let spec: FilterChangeSpec
@@ -42,7 +45,8 @@ package final class FilterChange {
     var isRemembered: Bool { rememberedLSN > 0 }
     private var hasRecalled = false
 
-    init(_ collection: Collection, _ given: FilterChangeSpec) throws(DocumentError) {
+    init(_ collection: Collection, _ given: FilterChangeSpec, _ context: WorkContext) throws(DocumentError) {
+        self.context = context
         self.collection = collection
         filter = try CompiledFilter.compile(given.filter, shape: given.shape)
         projection = try Projection.compile(given.projection, shape: given.shape)
@@ -96,7 +100,7 @@ package final class FilterChange {
                 let search = try currentSearch(worker)
                 let outcome = try search.find(
                     found, countMax: spec.isMany ? Self.batchCountMax : 1, byteCountMax: Self.batchByteCountMax, &clock,
-                    cancellation)
+                    context)
                 if outcome == .paused { return false }
                 if try settle(worker, isLast: outcome == .done, searched: search.lsn) { return true }
             }

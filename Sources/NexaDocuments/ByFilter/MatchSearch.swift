@@ -54,13 +54,15 @@ final class MatchSearch {
 
     /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time is up (`paused`), or all
     /// documents were searched (`done`).
-    func find(_ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ cancellation: Cancellation)
+    var scan: (plan: QueryPlan, scannedCount: Int) { (matches.plan, matches.scannedCount) }
+
+    func find(_ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ context: WorkContext)
         throws(DocumentError) -> StepOutcome
     {
         // Every step reads the clock at least once, so that a search in many short steps cannot run past its deadline.
-        if try clock.look(cancellation) { return .paused }
-        if keys != nil { return try findSorted(found, countMax: countMax, byteCountMax: byteCountMax, &clock, cancellation) }
-        let outcome = try matches.each(&clock, cancellation) { (view) throws(DocumentError) in
+        if try clock.look(context) { return .paused }
+        if keys != nil { return try findSorted(found, countMax: countMax, byteCountMax: byteCountMax, &clock, context) }
+        let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
             if sorted != nil {
                 try sorted!.offer(view)
                 return nil
@@ -73,10 +75,10 @@ final class MatchSearch {
     }
 
     private func findSorted(
-        _ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ cancellation: Cancellation
+        _ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> StepOutcome {
         if !keys!.isFinished {
-            let outcome = try matches.each(&clock, cancellation) { view in
+            let outcome = try matches.each(&clock, context) { view in
                 keys!.add(view)
                 return keys!.isFull ? .full : nil
             }

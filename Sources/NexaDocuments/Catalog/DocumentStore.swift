@@ -10,6 +10,7 @@ package final class DocumentStore: Sendable {
     let ids: DocumentIDGenerator
     let clock: WallClock
     package let operations: OperationMemory
+    package let memory: MemoryAccountant
     let upserts = UpsertLatches()
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     let uniqueLatches = KeyLatches()
@@ -22,10 +23,11 @@ package final class DocumentStore: Sendable {
     package init(
         engine: Engine, clock: WallClock = .system, age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
         operations options: OperationOptions = OperationOptions(), vectors: VectorIndexOptions = VectorIndexOptions(),
-        firstID: UInt32 = 1
+        firstID: UInt32 = 1, temporaryByteCountMax: Int = .max
     ) throws(DocumentError) {
         self.engine = engine
         self.clock = clock
+        memory = MemoryAccountant(engine, temporaryByteCountMax: temporaryByteCountMax)
         vectorOptions = vectors
         vectorCache = VectorCache(engine)
         let operations = try DocumentError.mapping { () throws(StorageError) in

@@ -101,19 +101,18 @@ struct StepClock {
 
     /// Counts one document; true if the step should pause before it.
     @inline(__always)
-    mutating func isTimeUp(after byteCount: Int, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
+    mutating func isTimeUp(after byteCount: Int, _ context: WorkContext) throws(DocumentError) -> Bool {
         credit -= 1 + byteCount >> 12
         if credit > 0 { return false }
         credit = Self.creditMax
-        return try look(cancellation)
+        return try look(context)
     }
 
     /// Reads the clock now; true if the step's time is up. Throws CANCELLED and TIMEOUT.
     @inline(never)
-    func look(_ cancellation: Cancellation) throws(DocumentError) -> Bool {
-        if cancellation.isCancelled { throw DocumentError(.cancelled, "The request was cancelled") }
+    func look(_ context: WorkContext) throws(DocumentError) -> Bool {
         let now = MonotonicClock.nanoseconds()
-        if let deadline, now >= deadline { throw DocumentError(.timeout, "The request took longer than its timeout_ms") }
+        try context.check(now: now, deadline: deadline)
         return now >= sliceEnd
     }
 }

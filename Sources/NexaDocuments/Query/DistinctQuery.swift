@@ -22,10 +22,11 @@ package struct DistinctSpec {
 
 /// The distinct values of a field among the matches of a filter, in steps.
 package final class DistinctQuery {
-    /// Ends the query from any thread.
-    package let cancellation = Cancellation()
+    package let context: WorkContext
     /// The position that the query reads.
     package var lsn: LSN { matches.lsn }
+    package var plan: QueryPlan { matches.plan }
+    package var scannedCount: Int { matches.scannedCount }
     /// The number of values, once a step has answered `done`.
     package var valueCount: Int { values.count }
 
@@ -37,7 +38,8 @@ package final class DistinctQuery {
     private let values: DistinctValues
     private let deadline: UInt64?
 
-    init(_ store: DocumentStore, _ collection: Collection, _ spec: DistinctSpec) throws(DocumentError) {
+    init(_ store: DocumentStore, _ collection: Collection, _ spec: DistinctSpec, _ context: WorkContext) throws(DocumentError) {
+        self.context = context
         path = try FieldPath(request: spec.field, field: "field")
         let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape)
         computed = ComputedFields(path: path.text).intersection(filter.availableFields)
@@ -54,10 +56,10 @@ package final class DistinctQuery {
     /// Scans on within the budget's time; never `full`.
     package func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: deadline)
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
         // The same document may be read twice: a value that is added again changes nothing.
         matches.reconsider(engine, mayRepeat: true)
-        let outcome = try matches.each(&clock, cancellation) { (view) throws(DocumentError) in
+        let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
             try values.add(path, of: computed.added(to: view, in: &buffer))
             return nil
         }

@@ -19,19 +19,19 @@ struct FilterProgress {
     /// As the other `judge`, for a stored document with the computed fields that the filter names.
     @inline(__always)
     mutating func judge(
-        _ document: DocumentView, by filter: CompiledFilter, _ clock: inout StepClock, _ cancellation: Cancellation
+        _ document: DocumentView, by filter: CompiledFilter, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> Bool? {
-        try judge(filter.computedFields.added(to: document, in: &buffer), by: filter, &clock, cancellation)
+        try judge(filter.computedFields.added(to: document, in: &buffer), by: filter, &clock, context)
     }
 
     /// Whether the document matches; nil if the step's time is up before that is known: the next step asks again for the same
     /// document.
     @inline(__always)
     mutating func judge(
-        _ document: UnsafeRawBufferPointer, by filter: CompiledFilter, _ clock: inout StepClock, _ cancellation: Cancellation
+        _ document: UnsafeRawBufferPointer, by filter: CompiledFilter, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> Bool? {
         if filter.matchesEverything { return true }
-        if filter.patternSize != 0, try isTimeUp(beforeWork: filter.patternSize * document.count, &clock, cancellation) {
+        if filter.patternSize != 0, try isTimeUp(beforeWork: filter.patternSize * document.count, &clock, context) {
             return nil
         }
         while true {
@@ -39,13 +39,13 @@ struct FilterProgress {
                 place.reset()
                 return isMatch
             }
-            if try clock.look(cancellation) { return nil }
+            if try clock.look(context) { return nil }
         }
     }
 
     /// Counts the work that regular expressions may have with the next document; true if the step should pause before it.
     private mutating func isTimeUp(
-        beforeWork work: Int, _ clock: inout StepClock, _ cancellation: Cancellation
+        beforeWork work: Int, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> Bool {
         guard work <= Self.documentPatternWorkMax else {
             throw DocumentError(
@@ -53,7 +53,7 @@ struct FilterProgress {
         }
         patternWork += work
         if patternWork <= Self.patternWorkMax { return false }
-        let isUp = try clock.look(cancellation)
+        let isUp = try clock.look(context)
         // After a pause the same document comes again, and is not counted twice.
         patternWork = isUp ? -work : 0
         return isUp

@@ -289,9 +289,9 @@ final class IndexScan: DocumentSource, SourceDocuments {
     // MARK: Entries alone
 
     /// Counts the entries in the intervals; false: time is up, go on later.
-    func countEntries(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
+    func countEntries(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd {
-            if try clock.isTimeUp(after: 0, cancellation) { return false }
+            if try clock.isTimeUp(after: 0, context) { return false }
             do throws(StorageError) {
                 guard try findEntry() else { continue }
                 entryCount += 1
@@ -304,10 +304,10 @@ final class IndexScan: DocumentSource, SourceDocuments {
     /// Calls `body` with the key of each entry's document, which is not read, until `entryCount` is `countMax`. False: time is up,
     /// go on later.
     func forEachKey(
-        countMax: Int, _ clock: inout StepClock, _ cancellation: Cancellation, _ body: (UnsafeRawBufferPointer) -> Void
+        countMax: Int, _ clock: inout StepClock, _ context: WorkContext, _ body: (UnsafeRawBufferPointer) -> Void
     ) throws(DocumentError) -> Bool {
         while !isAtEnd, entryCount < countMax {
-            if try clock.isTimeUp(after: 0, cancellation) { return false }
+            if try clock.isTimeUp(after: 0, context) { return false }
             if batch.isEmpty { try fill() }
             if batch.isEmpty { continue }
             entryCount += 1

@@ -82,9 +82,9 @@ struct MatchScan {
     }
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
-    mutating func count(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> StepOutcome {
-        guard isCountable, case .index(let scan) = source else { return try each(&clock, cancellation) { _ in nil } }
-        let isDone = try scan.countEntries(&clock, cancellation)
+    mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
+        guard isCountable, case .index(let scan) = source else { return try each(&clock, context) { _ in nil } }
+        let isDone = try scan.countEntries(&clock, context)
         matchedCount = scan.entryCount
         return isDone ? .done : .paused
     }
@@ -92,11 +92,11 @@ struct MatchScan {
     /// Goes on: calls `body` for every match and moves behind it, until `body` answers an outcome.
     @inline(__always)
     mutating func each(
-        _ clock: inout StepClock, _ cancellation: Cancellation, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
+        _ clock: inout StepClock, _ context: WorkContext, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
         switch source {
-        case .collection(let scan): try each(in: scan, &clock, cancellation, body)
-        case .index(let scan): try each(in: scan, &clock, cancellation, body)
+        case .collection(let scan): try each(in: scan, &clock, context, body)
+        case .index(let scan): try each(in: scan, &clock, context, body)
         }
     }
 
@@ -126,7 +126,7 @@ struct MatchScan {
     }
 
     @inline(__always) private mutating func each<Documents: DocumentSource>(
-        in source: Documents, _ clock: inout StepClock, _ cancellation: Cancellation,
+        in source: Documents, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
         guard let documents = try source.stand() else { return .done }
@@ -136,14 +136,14 @@ struct MatchScan {
         let isCertain = !plan.isFiltered
         while documents.isValid {
             let value = documents.value
-            if try clock.isTimeUp(after: value.count, cancellation) { return .paused }
+            if try clock.isTimeUp(after: value.count, context) { return .paused }
             if documents.isPassed {
                 try source.advance(documents)
                 continue
             }
             let key = documents.documentKey
             guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
-            guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, cancellation) else {
+            guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {
                 return .paused
             }
             scannedCount += 1

@@ -14,8 +14,7 @@ package final class QueryCursor {
         case streaming, counting, collecting, popping
     }
 
-    /// Ends the query from any thread.
-    package let cancellation = Cancellation()
+    package let context: WorkContext
     /// Documents appended so far.
     package private(set) var returnedCount = 0
     /// Matches seen so far; with limit 0, once done, all matches.
@@ -63,7 +62,8 @@ package final class QueryCursor {
     private var mode: Mode
     private var sorted: SortBuffer?
 
-    init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec) throws(DocumentError) {
+    init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, _ context: WorkContext) throws(DocumentError) {
+        self.context = context
         guard spec.skip >= 0 else { throw Self.negative("skip") }
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
         let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape)
@@ -141,14 +141,14 @@ package final class QueryCursor {
     package func next(into output: OutputBytes, budget: StepBudget) throws(DocumentError) -> (count: Int, outcome: StepOutcome) {
         var clock = StepClock(budget, deadline: deadline)
         // Every step reads the clock at least once, so that a query in many short steps cannot run past its deadline.
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
         let before = returnedCount
         matches.reconsider(engine)
         if mode == .streaming, !matches.isOrdered { beginSorting() }
         let outcome: StepOutcome
         switch mode {
         case .streaming: outcome = try stream(into: output, budget, &clock)
-        case .counting: outcome = try matches.count(&clock, cancellation)
+        case .counting: outcome = try matches.count(&clock, context)
         case .collecting: outcome = try collect(into: output, budget, &clock)
         case .popping: outcome = try pop(into: output, budget, &clock)
         }
@@ -166,7 +166,7 @@ package final class QueryCursor {
     ) throws(DocumentError) -> StepOutcome {
         guard returnedCount < limit || isPage else { return .done }
         let room = OutputRoom(budget, output, returnedCount)
-        return try matches.each(&clock, cancellation) { view in
+        return try matches.each(&clock, context) { view in
             if skip > 0 {
                 skip -= 1
                 return nil
@@ -189,7 +189,7 @@ package final class QueryCursor {
     private func collect(
         into output: OutputBytes, _ budget: StepBudget, _ clock: inout StepClock
     ) throws(DocumentError) -> StepOutcome {
-        let outcome = try matches.each(&clock, cancellation) { (view) throws(DocumentError) in
+        let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
             try sorted!.offer(view)
             return nil
         }
@@ -207,7 +207,7 @@ package final class QueryCursor {
         while returnedCount < limit, let view = sorted!.popBest() {
             if skip > 0 { skip -= 1 } else { emit(view, to: output) }
             if room.isUsedUp(output, returnedCount) { return .full }
-            if try clock.isTimeUp(after: view.bytes.count, cancellation) { return .paused }
+            if try clock.isTimeUp(after: view.bytes.count, context) { return .paused }
         }
         if isPage, returnedCount == limit { nextPage = sorted!.pageToken(fingerprint) }
         return .done

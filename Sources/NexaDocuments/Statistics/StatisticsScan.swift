@@ -11,8 +11,7 @@ package struct CollectionStatistics: Sendable, Equatable {
 
 /// A running count of documents and bytes, one collection after the other, at one position. Confined to one thread at a time.
 package final class StatisticsScan {
-    /// Ends the scan from any thread.
-    package let cancellation = Cancellation()
+    package let context: WorkContext
     /// The position that the scan reads.
     package var lsn: LSN { scans.first?.lsn ?? atLeast }
     /// One entry for each collection of the request, complete once a step answered `done`.
@@ -23,7 +22,8 @@ package final class StatisticsScan {
     private let scans: [CollectionScan]
     private var current = 0
 
-    init(_ engine: Engine, _ collections: [Collection], atLeast: LSN, deadline: UInt64?) {
+    init(_ engine: Engine, _ collections: [Collection], atLeast: LSN, deadline: UInt64?, _ context: WorkContext) {
+        self.context = context
         self.atLeast = atLeast
         self.deadline = deadline
         statistics = collections.map { _ in CollectionStatistics() }
@@ -38,12 +38,12 @@ package final class StatisticsScan {
     /// Scans on within the budget's time; never `full`.
     package func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: deadline)
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
         while current < scans.count {
             if let documents = try scans[current].stand() {
                 while documents.isValid {
                     let byteCount = documents.value.count
-                    if try clock.isTimeUp(after: byteCount, cancellation) { return .paused }
+                    if try clock.isTimeUp(after: byteCount, context) { return .paused }
                     statistics[current].documentCount += 1
                     statistics[current].byteCount += documents.key.count - Collection.prefixByteCount + byteCount
                     try scans[current].advance(documents)

@@ -21,9 +21,9 @@ final class ExactVectorSearch {
     var scannedCount: Int { matches.scannedCount }
     var matchedCount: Int { matches.matchedCount }
 
-    func step(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> StepOutcome {
+    func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
         matches.reconsider(engine)
-        let outcome = try matches.each(&clock, cancellation) { (document) throws(DocumentError) in
+        let outcome = try matches.each(&clock, context) { (document) throws(DocumentError) in
             guard let vector = reader.vector(of: document) else { return nil }
             for target in targets { try target.offer(document, vector) }
             return nil

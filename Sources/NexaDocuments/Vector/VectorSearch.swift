@@ -8,8 +8,7 @@ import NexaWire
 /// Documents without a vector at the path, or with one of other dimensions, are no candidates. Memory: the queries, the candidates of
 /// some clusters, and the documents of the best results, bounded by `resultByteCountMax`. Confined to one thread at a time.
 package final class VectorSearch {
-    /// Ends the search from any thread.
-    package let cancellation = Cancellation()
+    package let context: WorkContext
     /// The position that the search reads.
     package var lsn: LSN { source.snapshot.lsn }
     /// Whether the request has a list of vectors, which is answered with a list of results for each.
@@ -40,8 +39,10 @@ package final class VectorSearch {
 
     /// `other`: a search whose state is read, too.
     init(
-        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, at other: VectorSearch? = nil
+        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, at other: VectorSearch? = nil,
+        _ context: WorkContext
     ) throws(DocumentError) {
+        self.context = context
         for (value, name) in [(spec.limit, "limit"), (spec.skip, "skip")] as [(Int, String)]
         where !(0...VectorSearchSpec.limitMax).contains(value) {
             throw DocumentError(
@@ -102,7 +103,7 @@ package final class VectorSearch {
     /// Goes on within the budget's time; never `full`.
     package func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: deadline)
-        _ = try clock.look(cancellation)
+        _ = try clock.look(context)
         if limit == 0 { return .done }
         guard try step(&clock) == .done else { return .paused }
         for target in targets { target.finish() }
@@ -112,10 +113,10 @@ package final class VectorSearch {
 
     private func step(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {
         switch way {
-        case .exact(let search): return try search.step(&clock, cancellation)
-        case .cached(let search, _): return try search.step(&clock, cancellation)
+        case .exact(let search): return try search.step(&clock, context)
+        case .cached(let search, _): return try search.step(&clock, context)
         case .index(let search, _):
-            switch try search.step(&clock, cancellation) {
+            switch try search.step(&clock, context) {
             case .done: return .done
             case .paused: return .paused
             case .leftToScan(let reason):

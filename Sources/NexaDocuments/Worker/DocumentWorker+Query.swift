@@ -5,7 +5,7 @@ import NexaWire
 extension DocumentWorker {
     /// A cursor over the matches of `spec`. It may be stepped on any one thread at a time.
     package func makeQuery(_ collection: Collection, _ spec: QuerySpec) throws(DocumentError) -> QueryCursor {
-        try QueryCursor(store, collection, spec)
+        try QueryCursor(store, collection, spec, context)
     }
 
     /// A cursor that only counts: step it until `done`, then read `matchedCount`.
@@ -24,7 +24,7 @@ extension DocumentWorker {
 
     /// The distinct values of a field: step it until `done`, then read them.
     package func makeDistinct(_ collection: Collection, _ spec: DistinctSpec) throws(DocumentError) -> DistinctQuery {
-        try DistinctQuery(store, collection, spec)
+        try DistinctQuery(store, collection, spec, context)
     }
 
     /// A search for the nearest vectors: step it until `done`, then read its results. It reads the same state as `other`, if there is
@@ -32,11 +32,11 @@ extension DocumentWorker {
     package func makeVectorSearch(
         _ collection: Collection, _ spec: VectorSearchSpec, at other: VectorSearch? = nil
     ) throws(DocumentError) -> VectorSearch {
-        try VectorSearch(store, collection, spec, at: other)
+        try VectorSearch(store, collection, spec, at: other, context)
     }
 
     /// A scan that counts documents and bytes of collections: step it until `done`, then read its totals.
     package func makeStatistics(_ collections: [Collection], atLeast: LSN, deadline: UInt64?) -> StatisticsScan {
-        StatisticsScan(engine, collections, atLeast: atLeast, deadline: deadline)
+        StatisticsScan(engine, collections, atLeast: atLeast, deadline: deadline, context)
     }
 }

@@ -11,6 +11,8 @@ import NexaWire
 /// Operations: `+Create`, `+Update`, `+Batch`, `+Read` (`+Prefetch`), `+Query`. Writes that are sent again: `+Operations`.
 package final class DocumentWorker {
     package let store: DocumentStore
+    /// The limits of the current request. Cursors keep the one under which they were made.
+    package var context: WorkContext
     let engine: Engine
     let reader: Reader
     /// What the current request writes; its bytes back the last `WriteResult`.
@@ -43,6 +45,7 @@ package final class DocumentWorker {
 
     init(store: DocumentStore) {
         self.store = store
+        context = WorkContext(store.memory, .committed)
         engine = store.engine
         reader = store.engine.makeReader()
         changes = ChangeSet(store)

@@ -16,7 +16,7 @@ extension Executor {
         spec.atLeast = try readPosition(call)
         spec.deadline = try deadline(call)
         let mode = try streamMode(session)
-        if mode != .never, fields.raw(.timeoutMilliseconds) == nil { spec.deadline = nil }
+        if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try batchSize()
         let found = try collection(session, create: false, missing: "Missing 'collection' or 'pipeline' field")
         let names = requestedNames(session)
@@ -24,6 +24,6 @@ extension Executor {
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the answer still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)
-        return .work(LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection)))
+        return .work(timed(LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection)), mode))
     }
 }

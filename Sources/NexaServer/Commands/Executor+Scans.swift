@@ -14,8 +14,7 @@ extension Executor {
         var spec = try querySpec(call, session)
         spec.page = try page()
         let mode = try streamMode(session, isPage: spec.page != nil)
-        // A stream takes the time that its client takes; only a limit of its own ends it.
-        if mode != .never, fields.raw(.timeoutMilliseconds) == nil { spec.deadline = nil }
+        if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try batchSize()
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
             return try answerNothing(spec.filter, call, session, output)
@@ -28,11 +27,20 @@ extension Executor {
         }
         let cursor = try worker.makeQuery(collection, spec)
         let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection), cursor, spec, collection)
-        if mayBlock { return .work(work) }
+        if mayBlock { return .work(timed(work, mode)) }
         guard try cursor.isShort(),
             case .answered(let lsn, _) = try work.step(self, call, session, streamID: 0, output, isTrial: true)
         else { throw .wouldBlock }
         return .answered(hold: lsn, commitCount: 0)
+    }
+
+    /// A stream without `timeout_ms` takes the time that its client takes: `request-timeout` applies to each chunk (`PoolTask`).
+    func isTimedByChunk(_ mode: StreamMode) -> Bool { mode != .never && fields.raw(.timeoutMilliseconds) == nil }
+
+    func timed(_ work: LongWork, _ mode: StreamMode) -> LongWork {
+        let limit = node.configuration.requestLimit
+        if isTimedByChunk(mode), !limit.isOff { work.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
+        return work
     }
 
     /// Answers a query for one value of an indexed field that has few documents. Nil: it takes a cursor.

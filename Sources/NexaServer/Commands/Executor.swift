@@ -23,6 +23,8 @@ package final class Executor {
     var pendingWait: RequestWait?
     /// Set by a command that was answered and whose answer waits for more than this node's disk; `takeConcern` clears it.
     var concern: PendingConcern?
+    /// The task whose request is being executed, if it is listed as an operation.
+    var task: PoolTask?
     let inflater = FrameInflater()
     /// On an event loop: whether it has time for work that would otherwise go to the pool (`SocketLoop.takeSpareTime`).
     var takeSpareTime: () -> Bool = { false }
@@ -31,6 +33,7 @@ package final class Executor {
         self.node = node
         self.mayBlock = mayBlock
         worker = node.store.makeWorker()
+        worker.context.mode = .inline
         metrics = node.makeMetrics()
         engine = node.engine
         catalog = node.store.catalog
@@ -91,6 +94,7 @@ package final class Executor {
         _ call: Call, _ payload: UnsafeRawBufferPointer, _ session: inout Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         if !session.isUnlimited { try authorize(call.type, session) }
+        if mayBlock, let task { describe(to: task, session) }
         if gate.isClosed, messages.isWrite(call.type) { try admitWrite(call) }
         if fields.has(.opID) { try checkOperation(call) }
         try checkConditions(call.type)
@@ -147,6 +151,14 @@ package final class Executor {
         case .ping, .success, .error, .notFound, .duplicate, .streamStart, .streamChunk, .streamEnd, .pong, .changeEvent:
             throw Self.unknownType(call.type.rawValue)
         }
+    }
+
+    @inline(never)
+    private func describe(to task: PoolTask, _ session: Session) {
+        let names = requestedNames(session)
+        // A malformed `timeout_ms` is refused by the commands that take one.
+        let end = try? fields.deadline(limit: node.configuration.requestLimit, from: 1)
+        task.parsed(database: names.database, collection: names.collection, limitNanoseconds: end.map { $0 - 1 })
     }
 
     /// The refusal of a type byte that is no request.

@@ -51,15 +51,23 @@ package final class LongWork {
     static let trialNanoseconds: UInt64 = 500_000
     private static let trialByteCountMax = 64 << 10
 
-    private let kind: Kind
+    private var kind: Kind
     /// Documents that were found and not yet framed.
     private let page = OutputBytes(capacity: 4 << 10)
     private var pageCount = 0
     private(set) var isStreaming = false
+    /// Covers the page, its copy in the response, and the cursor's own buffers. Made by the first step.
+    private var buffers: MemoryReservation?
+    /// Iterators, compiled filters and the like, which every paused request holds.
+    private static let baseByteCount = 48 << 10
+    /// When the current chunk was begun, in `MonotonicClock`; 0: it was not.
+    private var chunkBegin: UInt64 = 0
+    /// A chunk that is not full is sent after so long, so that a stream with few matches does not time out; nil: never.
+    var flushNanoseconds: UInt64?
 
     /// For work that searches documents: the cursor, and the filter and sort of the request, whose bytes live as long as this
     /// object.
-    private let search: Search?
+    private var search: Search?
 
     private struct Search {
         let cursor: QueryCursor
@@ -92,12 +100,51 @@ package final class LongWork {
     func park() {
         if case .query(let cursor, _, _, _) = kind { cursor.park() }
         page.removeAll(keepingCapacity: false)
+        buffers?.shrink(to: Self.baseByteCount)
+    }
+
+    /// Runs the rest of a stream into a temporary file, for one slice. Returns whether that is complete.
+    func spool() throws(DocumentError) -> Bool {
+        guard case .query(let cursor, let mode, let batchSize, let collection) = kind, let context = buffers?.context else {
+            return true
+        }
+        if let spooled = cursor as? SpooledCursor { return try spooled.fill() }
+        kind = .query(
+            try SpooledCursor(cursor, batchSize: batchSize, context), mode, batchSize: batchSize, collection: collection)
+        search = nil
+        return false
+    }
+
+    /// Fills in the plan and the progress.
+    func report(to status: inout RunningOperation.Status) {
+        switch kind {
+        case .query(let cursor, _, _, _):
+            (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.returnedCount)
+            if status.plan == nil { status.plan = cursor.searchPlan }
+        case .count(let cursor, _), .explain(let cursor, _, _), .vectorIndex(let cursor, _):
+            (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.matchedCount)
+            if status.plan == nil { status.plan = cursor.plan }
+        case .distinct(let query, _):
+            (status.examinedCount, status.resultCount) = (query.scannedCount, query.valueCount)
+            if status.plan == nil { status.plan = query.plan }
+        case .change(let change):
+            status.resultCount = change.progress.modifiedCount
+            if let scan = change.scan { (status.plan, status.examinedCount) = scan }
+        case .search(let search, _): status.examinedCount = search.scoredCount
+        case .explainSearch(let explained): status.examinedCount = explained.search.scoredCount
+        case .statistics(let scan, _, _): status.examinedCount = scan.statistics.reduce(0) { $0 + $1.documentCount }
+        case .toon, .vectors, .index: break
+        }
     }
 
     /// With `isTrial` the slice is short enough for an event loop.
     func step(
         _ executor: Executor, _ call: Call, _ session: Session, streamID: UInt64, _ output: OutputBytes, isTrial: Bool = false
     ) throws(DocumentError) -> Step {
+        if buffers == nil {
+            buffers = MemoryReservation(executor.worker.context, for: "The result")
+            try buffers!.grow(to: Self.baseByteCount)
+        }
         let budget = StepBudget(nanoseconds: Self.sliceNanoseconds)
         switch kind {
         case .query(let cursor, let mode, let batchSize, let collection):
@@ -150,6 +197,11 @@ package final class LongWork {
         }
     }
 
+    /// Whether `cancelled` has an answer.
+    var answersCancellation: Bool {
+        if case .change(let change) = kind { change.mayEnd } else { false }
+    }
+
     /// The last answer of work that is cancelled, if it has changed something that the client must hear of; else nil.
     func cancelled(
         _ executor: Executor, _ call: Call, _ session: Session, _ output: OutputBytes
@@ -174,7 +226,8 @@ package final class LongWork {
         let limit = context.executor.node.limits.frameByteCountMax
         var budget =
             mode == .never
-            ? StepBudget(byteCountMax: limit + 1 - min(page.byteCount, limit), nanoseconds: Self.sliceNanoseconds)
+            ? StepBudget(
+                byteCountMax: min(limit + 1 - min(page.byteCount, limit), Self.chunkByteCount), nanoseconds: Self.sliceNanoseconds)
             : StepBudget(
                 // One document more than a batch, until the answer is a stream: a result of exactly one batch is answered as a
                 // list.
@@ -188,10 +241,12 @@ package final class LongWork {
         let (count, outcome) = try cursor.next(into: page, budget: budget)
         pageCount += count
         if page.byteCount > limit { throw Executor.resultTooLarge(limit) }
+        // A step adds a chunk and one document at most, so the page is never far ahead of its reservation.
+        try buffers!.grow(to: Self.baseByteCount + 2 * page.byteCount)
         switch outcome {
-        case .paused: return .paused
-        case .full:
-            if mode == .never { return .paused }
+        case .paused, .full:
+            if mode == .never || (outcome == .paused && !isChunkDue()) { return .paused }
+            chunkBegin = 0
             writeStart(streamID, collection, cursor.lsn, context)
             writeChunk(streamID, cursor.lsn, context)
             return .chunk
@@ -206,6 +261,13 @@ package final class LongWork {
             }
             return .answered(hold: cursor.lsn)
         }
+    }
+
+    private func isChunkDue() -> Bool {
+        guard let flushNanoseconds else { return false }
+        let now = MonotonicClock.nanoseconds()
+        if chunkBegin == 0 { chunkBegin = now }
+        return pageCount > 0 && now - chunkBegin >= flushNanoseconds
     }
 
     private func writeList(_ cursor: any RowCursor, _ collection: Collection, _ context: AnswerContext) throws(DocumentError) {

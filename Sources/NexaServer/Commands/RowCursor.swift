@@ -10,6 +10,10 @@ package protocol RowCursor: AnyObject {
     var returnedCount: Int { get }
     /// Of a QUERY that only counts: all matches.
     var matchedCount: Int { get }
+    /// Documents read so far.
+    var scannedCount: Int { get }
+    /// How it finds its documents; nil: there are none.
+    var searchPlan: QueryPlan? { get }
     var isPage: Bool { get }
     /// Once done: the token of the page behind this one.
     var nextPage: [UInt8]? { get }
@@ -20,7 +24,9 @@ package protocol RowCursor: AnyObject {
     func park()
 }
 
-extension QueryCursor: RowCursor {}
+extension QueryCursor: RowCursor {
+    package var searchPlan: QueryPlan? { plan }
+}
 
 extension Aggregation: RowCursor {
     package var matchedCount: Int { 0 }

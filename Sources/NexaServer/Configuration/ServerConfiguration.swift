@@ -247,6 +247,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var outputByteCountMax: ByteCount = .init(1 << 20)
     @Configured(.byteCount("max-buffers", "requests and answers kept for all connections", \.bufferByteCountMax))
     package var bufferByteCountMax: ByteCount = .init(256 << 20)
+    @Configured(.byteCount("max-temp-space", "temporary files of all requests that spill to disk", \.temporaryByteCountMax))
+    package var temporaryByteCountMax: ByteCount = .init(16 << 30)
 
     // MARK: Times
 

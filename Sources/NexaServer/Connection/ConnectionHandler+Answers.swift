@@ -161,7 +161,26 @@ extension ConnectionHandler {
         }
     }
 
-    private func send(_ count: Int, _ outlet: ConnectionOutlet) {
+    /// Sends the first byte of the next frame, unless that was done already. No response may be queued.
+    func sendMagicAhead() {
+        guard aheadByteCount == 0 else { return }
+        withUnsafeBytes(of: UInt8(ascii: "N")) { byte in
+            switch outlet {
+            case .socket(let connection): aheadByteCount = connection.send(byte)
+            case .channel(let connection):
+                connection.send(byte)
+                aheadByteCount = 1
+            case .local, nil: break
+            }
+        }
+    }
+
+    private func send(_ releasedCount: Int, _ outlet: ConnectionOutlet) {
+        let count = releasedCount - aheadByteCount
+        if aheadByteCount > 0 {
+            machine.answers.consume(aheadByteCount)
+            aheadByteCount = 0
+        }
         let bytes = UnsafeRawBufferPointer(rebasing: machine.answers.bytes.bytes[..<count])
         switch outlet {
         case .socket(let connection):

@@ -170,7 +170,7 @@ extension ConnectionHandler {
         let feed = loop.node.changes
         switch feed.look(subscription.nextLSN) {
         case .behind: depart(subscription)
-        case .ahead: feed.fill(from: subscription.nextLSN, loop.pool)
+        case .ahead: feed.fill(from: subscription.nextLSN, loop.pools.work)
         case .chunks(let chunks):
             let start = machine.answers.byteCount
             let outcome = subscription.tell(chunks, into: machine.answers.bytes)
@@ -215,7 +215,7 @@ extension ConnectionHandler {
         let handler = bound
         subscription.isAway = true
         loop.metrics.add(to: .jobs)
-        let isTaken = loop.pool.submit { _ in
+        let isTaken = loop.pools.work.submit { _ in
             subscription.readFiles(feed, engine)
             eventLoop.execute { handler.value.returned(subscription) }
         }

@@ -157,7 +157,7 @@ extension ConnectionHandler {
         case .offload: return depart(type, frame, payload, wantsToken: wantsToken)
         case .replicate(let principal): return handOver(payload, principal)
         case .disconnect:
-            for task in tasks { task.cancel() }
+            for task in tasks { cancel(task) }
             drain()
         case .cancel(let target): cancel(target, requestID: frame.requestID)
         case .credit(let stream, let count): credit(stream, count)

@@ -22,10 +22,12 @@ extension ConnectionHandler {
         let task = PoolTask(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload,
             inflatedByteCount: inflatedByteCount, isValidated: isValidated, session: session, floor: floor,
-            streamID: takeStreamID(), arrival: arrival)
+            streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory)
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         machine.depart(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
+        if task.lane == .work { register(task) }
+        watchForDeparture()
         if let wait = loop.executor.pendingWait {
             loop.executor.pendingWait = nil
             park(task, wait)
@@ -90,7 +92,7 @@ extension ConnectionHandler {
 
     /// The node stops: all parked requests end.
     func endParked() {
-        for task in tasks where task.isParked { task.stop() }
+        for task in tasks where task.isParked || task.isWaitingForMemory { task.stop() }
         pumpStreams()
     }
 
@@ -100,7 +102,7 @@ extension ConnectionHandler {
 
     private var hasRoomForReads: Bool {
         machine.answers.byteCount <= machine.limits.outputByteCountMax
-            && poolCount < max(Self.poolReadCount, loop.pool.threadCount)
+            && poolCount < max(Self.poolReadCount, loop.pools.work.threadCount)
     }
 
     /// Gives the task to the pool as soon as the connection has room for its answer. Writes do not wait for that: their answers
@@ -110,28 +112,33 @@ extension ConnectionHandler {
         if !task.isQueued { submit(task) }
     }
 
-    private func submit(_ task: PoolTask) {
+    func submit(_ task: PoolTask) {
         task.isAway = true
+        if task.submittedAt == 0 { task.submittedAt = MonotonicClock.nanoseconds() }
+        task.operation?.update { $0.state = .queued }
         loop.metrics.add(to: .jobs)
         let home = TaskHome(handler: self, loop: loop)
-        if !Self.run(task, in: loop.pool, home: home) {
+        if !Self.run(task, in: loop.pools[task.lane], for: task.lane == .work ? share : nil, home: home) {
             return end(task, DocumentError(.overloaded, "Too many scans and searches wait already"))
         }
         poolCount += 1
     }
 
-    /// Gives the task to the pool. A task that has used up its time slice goes to the end of the queue.
+    /// Gives the task to the pool. A task that has used up its time slice is queued again.
     private static func run(
-        _ task: PoolTask, in pool: WorkPool<Executor>, home: TaskHome, isContinued: Bool = false
+        _ task: PoolTask, in pool: WorkPool<Executor>, for share: ClientShare?, home: TaskHome, isContinued: Bool = false
     ) -> Bool {
-        pool.submit(isContinued: isContinued) { executor in
+        let deadline = task.isEnding ? 0 : task.context.deadline
+        return pool.submit(for: share, deadline: deadline, isContinued: isContinued) {
+            task.ticket = $0
+        } _: { executor in
             let turn = task.turn(executor) { pool.queuedCount > 0 }
             if case .finished(_, let commitCount) = turn, commitCount > 0 {
                 // A pool thread may wait for the disk: it syncs the log itself, so the answer can be sent as soon as the task is
                 // back on its loop.
                 executor.engine.flushLogInline()
             }
-            if turn == .again, run(task, in: pool, home: home, isContinued: true) { return }
+            if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
             home.eventLoop.execute { home.handler.value.returned(task, turn) }
         }
     }
@@ -141,12 +148,21 @@ extension ConnectionHandler {
         poolCount -= 1
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
+            _ = loop.pools.work.submit { _ in task.discard() }
             return
         }
         switch turn {
         case .waiting(let wait):
             letOthersPass(task)
             park(task, wait)
+        case .waitingForMemory: awaitMemory(task)
+        case .outgrown:
+            task.moveToWorkLane()
+            register(task)
+            submit(task)
+        case .spooled:
+            task.spools = false
+            task.park()
         case .again:
             // The pool has stopped, so it did not take the task for its next turn.
             end(task, DocumentError(.shuttingDown, "The node is stopping"))
@@ -165,6 +181,7 @@ extension ConnectionHandler {
                 machine.becomeStream(holds: task.holdsConnection)
             }
             task.credit -= 1
+            task.chunkAt = loop.now
             let concernCount = machine.answers.concernCount
             enqueue(task, hold: 0, commitCount: 0, isLast: false)
             task.isHeldForOthers = machine.answers.concernCount > concernCount
@@ -200,13 +217,14 @@ extension ConnectionHandler {
     /// The request was answered.
     private func end(_ task: PoolTask) {
         if task.isStream { streamEnded() }
+        retire(task)
         tasks.removeAll { $0 === task }
         machine.arrive(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         sayFarewell()
     }
 
     /// Answers the request with an error and ends it.
-    private func end(_ task: PoolTask, _ error: DocumentError) {
+    func end(_ task: PoolTask, _ error: DocumentError) {
         refuse(error, requestID: task.requestID)
         noteAnswered(since: task.arrival)
         end(task)
@@ -225,6 +243,8 @@ extension ConnectionHandler {
             if task.isParked, task.isEnding {
                 loop.unpark(task)
                 resume(task)
+            } else if task.isWaitingForMemory, task.isEnding {
+                resumeAfterMemoryWait(task)
             } else if task.isQueued, task.isEnding || hasRoomForReads {
                 task.isQueued = false
                 submit(task)
@@ -280,7 +300,7 @@ extension ConnectionHandler {
             case .request(let id): task.requestID == id
             }
         }
-        task?.cancel()
+        if let task { cancel(task) }
         var isCancelled = task != nil
         if !isCancelled, case .request(let id) = target { isCancelled = cancelSubscription(requestID: id) }
         let output = machine.answers.bytes
@@ -294,7 +314,7 @@ extension ConnectionHandler {
 }
 
 /// The connection and the event loop to which a task returns.
-private struct TaskHome: Sendable {
+struct TaskHome: Sendable {
     let eventLoop: any EventLoop
     let handler: NIOLoopBound<ConnectionHandler>
 

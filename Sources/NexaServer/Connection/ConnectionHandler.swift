@@ -21,8 +21,15 @@ final class ConnectionHandler {
     var session = Session()
     /// Requests in the pool and open streams, oldest first.
     var tasks: [PoolTask] = []
-    /// Those of them that are in the pool or on their way back.
+    /// Those of them that are in the pool, on their way back, or waiting for memory.
     var poolCount = 0
+    /// This connection's share of the work pool.
+    let share = ClientShare()
+    /// The client's address, once a request has needed it.
+    var peer: SocketAddress?
+    var isWatchingDeparture = false
+    /// Bytes of the next response that were sent before it was made: see `watchForDeparture`.
+    var aheadByteCount = 0
     /// A CONNECT whose credentials are being checked.
     var logIn: LogInAttempt?
     var subscriptions: [ChangeSubscription] = []
@@ -100,6 +107,7 @@ final class ConnectionHandler {
         machine.endInput()
         if inbound == nil { drain() }
         goOn()
+        watchForDeparture()
     }
 
     /// Connects the handler to its outlet and adds it to the loop.
@@ -113,8 +121,13 @@ final class ConnectionHandler {
     func forget() {
         guard machine.phase != .closed else { return }
         machine.close()
-        for task in tasks { task.cancel() }
-        for task in tasks where task.isStream && !task.isAway { streamEnded() }
+        for task in tasks {
+            cancel(task)
+            retire(task)
+            guard task.isStream, !task.isAway else { continue }
+            streamEnded()
+            _ = loop.pools.work.submit { _ in task.discard() }
+        }
         tasks.removeAll()
         dropSubscriptions()
         inbound = nil
@@ -244,6 +257,7 @@ final class ConnectionHandler {
             machine.clock.taken(Int64(machine.answers.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
         expireStreams(now)
+        spoolIdleStreams(now)
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
         tickChanges(now)

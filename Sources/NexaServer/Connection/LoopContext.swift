@@ -13,7 +13,7 @@ final class LoopContext {
     static let tickMilliseconds: UInt64 = 250
 
     let node: NodeContext
-    let pool: WorkPool<Executor>
+    let pools: RequestPools
     let eventLoop: any EventLoop
     /// `eventLoop` if it is a `SocketLoop`; else nil.
     private let socketLoop: SocketLoop?
@@ -53,10 +53,10 @@ final class LoopContext {
     private var endRoundTask: (@Sendable () -> Void)!
     private var timer: RepeatedTask?
 
-    init(node: NodeContext, pool: WorkPool<Executor>, eventLoop: any EventLoop, policy: LogSyncPolicy) {
+    init(node: NodeContext, pools: RequestPools, eventLoop: any EventLoop, policy: LogSyncPolicy) {
         eventLoop.preconditionInEventLoop()
         self.node = node
-        self.pool = pool
+        self.pools = pools
         self.eventLoop = eventLoop
         socketLoop = eventLoop as? SocketLoop
         socketLoop?.partNanosecondsMax = policy.partNanosecondsMax

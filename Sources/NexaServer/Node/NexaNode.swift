@@ -18,7 +18,7 @@ import Synchronization
 package final class NexaNode: Sendable {
     package let context: NodeContext
     private let group: MultiThreadedEventLoopGroup
-    private let pool: WorkPool<Executor>
+    private let pools: RequestPools
     /// Of `group`: callers in this process, and TLS.
     private let loops: [NIOLoopBound<LoopContext>]
     /// Plain TCP; none where the port speaks TLS.
@@ -39,12 +39,12 @@ package final class NexaNode: Sendable {
     package var localPorts: [LocalPort] { loops.map { LocalPort($0) } }
 
     private init(
-        context: NodeContext, group: MultiThreadedEventLoopGroup, pool: WorkPool<Executor>, loops: [NIOLoopBound<LoopContext>],
+        context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, loops: [NIOLoopBound<LoopContext>],
         sockets: SocketLoops, listener: Listener, admin: AdminListener?, observer: ObserverToken
     ) {
         self.context = context
         self.group = group
-        self.pool = pool
+        self.pools = pools
         self.loops = loops
         self.sockets = sockets
         self.listener = listener
@@ -73,10 +73,7 @@ package final class NexaNode: Sendable {
             throw error
         }
         let cores = UsableCores.count
-        let pool = WorkPool<Executor>(
-            name: "nexa-io", threadCount: configuration.workerCount > 0 ? configuration.workerCount : max(2, cores),
-            capacity: 65_536
-        ) { Executor(node: context, mayBlock: true) }
+        let pools = RequestPools(context, threadCount: configuration.workerCount > 0 ? configuration.workerCount : max(2, cores))
         let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let sockets = SocketLoops()
@@ -89,7 +86,7 @@ package final class NexaNode: Sendable {
                 var contexts: [NIOLoopBound<LoopContext>] = []
                 for eventLoop in eventLoops {
                     let (loop, port) = try await eventLoop.submit {
-                        let loop = LoopContext(node: context, pool: pool, eventLoop: eventLoop, policy: policy)
+                        let loop = LoopContext(node: context, pools: pools, eventLoop: eventLoop, policy: policy)
                         return (NIOLoopBound(loop, eventLoop: eventLoop), loop.port!)
                     }.get()
                     contexts.append(loop)
@@ -118,14 +115,14 @@ package final class NexaNode: Sendable {
             if let tls {
                 group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
             }
-            context.tidyCheckpoints(on: group.next(), pool)
+            context.tidyCheckpoints(on: group.next(), pools.work)
             context.indexes.start()
             return NexaNode(
-                context: context, group: group, pool: pool, loops: loops, sockets: sockets, listener: listener, admin: admin,
+                context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
                 observer: observer)
         } catch {
             await context.replication?.stop()
-            pool.stop()
+            pools.stop()
             context.authenticator.stop()
             try? context.engine.close()
             sockets.stop()
@@ -160,7 +157,9 @@ package final class NexaNode: Sendable {
         do {
             // End-to-end tests start the ids of collections and indexes just below a byte carry.
             let firstID: UInt32 = getenv("NEXA_TEST_FIRST_ID").flatMap { UInt32(String(cString: $0)) } ?? 1
-            let store = try DocumentStore(engine: engine, operations: configuration.operationOptions, firstID: firstID)
+            let store = try DocumentStore(
+                engine: engine, operations: configuration.operationOptions, firstID: firstID,
+                temporaryByteCountMax: configuration.temporaryByteCountMax.value)
             // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
             if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
             let identity = try NodeIdentity.load(directory: configuration.dataDirectory, fileSystem: fileSystem)
@@ -234,7 +233,7 @@ package final class NexaNode: Sendable {
         await admin?.close()
         await context.replication?.stop()
         context.indexes.stop()
-        pool.stop()
+        pools.stop()
         context.checkpoints.removeAll()
         context.authenticator.stop()
         context.engine.removeDurabilityObserver(observer)

@@ -31,6 +31,7 @@ package final class NodeContext: Sendable {
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
     package let changes: ChangeFeed
+    package let running = RunningOperations()
     package let http = HTTPCounters()
     package let startedAt: TimeOfDay
     package let startedNanoseconds: UInt64

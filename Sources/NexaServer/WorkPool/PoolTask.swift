@@ -1,8 +1,9 @@
 /// One request on its way through the work pool and back: a copy of its payload, of its session, and the memory of its answer.
 ///
 /// `@unchecked Sendable`: it belongs to one thread at a time. The event loop hands it to the pool (`submit` orders the two) and
-/// gets it back through `EventLoop.execute`; `ending` alone is touched from both sides.
+/// gets it back through `EventLoop.execute`; `ending` and `ticket` alone are touched from both sides.
 
+import NIOCore
 import NexaDocuments
 import NexaStorage
 import NexaWire
@@ -19,6 +20,12 @@ package final class PoolTask: @unchecked Sendable {
         case finished(hold: LSN, commitCount: Int)
         /// The request is executed again when what it waits for has come.
         case waiting(RequestWait)
+        /// It waits for the grant that its `context` wants.
+        case waitingForMemory
+        /// A point request needs work memory: it is executed again in the lane `work`.
+        case outgrown
+        /// The rest of the stream is in a temporary file now.
+        case spooled
     }
 
     let type: MessageType
@@ -36,6 +43,9 @@ package final class PoolTask: @unchecked Sendable {
     /// When the request arrived, in `MonotonicClock`.
     let arrival: UInt64
     let output = OutputBytes(capacity: 512)
+    let context: WorkContext
+    /// Its entry in LIST_OPERATIONS; nil for a point request.
+    var operation: RunningOperation?
     private var payload: UnsafeMutableRawBufferPointer
     /// The payload is still compressed; inflated it has `payloadByteCount`.
     private var isCompressed: Bool
@@ -46,8 +56,15 @@ package final class PoolTask: @unchecked Sendable {
     private(set) var session: Session
     private var work: LongWork?
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
+    /// When it first went to the pool, in `MonotonicClock`: its time limit counts from then.
+    var submittedAt: UInt64 = 0
+    /// The time limit of the request, and of each chunk of its stream; nil: none, or not known yet.
+    private var limitNanoseconds: UInt64?
+    /// Its place in the pool's queue. Guarded by the pool's lock.
+    var ticket: WorkPool<Executor>.Ticket?
 
     // The event loop's side.
+    private(set) var lane: RequestPools.Lane
     /// The requests behind it on its connection wait for it.
     var holdsConnection = false
     /// Chunks of a stream that the client still takes.
@@ -56,6 +73,14 @@ package final class PoolTask: @unchecked Sendable {
     var isAway = true
     /// It waits for something else than a thread (`RequestWait`).
     var isParked = false
+    /// It is in the accountant's queue.
+    var isWaitingForMemory = false
+    /// Ends that wait at the deadline.
+    var memoryTimer: Scheduled<Void>?
+    /// Its next turn spools the stream instead of making a chunk.
+    var spools = false
+    /// It has not been spooled yet.
+    var isSpoolable = true
     /// It waits until its connection has room for its answer.
     var isQueued = false
     /// A chunk came back: it counts as a stream until it ends.
@@ -64,29 +89,20 @@ package final class PoolTask: @unchecked Sendable {
     var isHeldForOthers = false
     /// Since when the stream waits for credit, in milliseconds of the loop's clock.
     var waitsSince: UInt64?
+    /// When its last chunk came back, on the same clock.
+    var chunkAt: UInt64 = 0
 
     /// Why the next slice is the last.
     private enum Ending: UInt8 {
         case none, cancelled, noCredit, stopping
-
-        var error: DocumentError {
-            switch self {
-            case .noCredit:
-                DocumentError(
-                    .timeout, "The stream ends: its client gave it no credit for too long (stream-timeout); run the query again")
-            case .stopping: DocumentError(.shuttingDown, "The node is stopping")
-            case .none, .cancelled: DocumentError(.cancelled, "The request was cancelled")
-            }
-        }
     }
 
-    /// How long a task works before others get its thread.
-    private static let turnNanoseconds: UInt64 = 20_000_000
     static let creditDefault = 2
 
     init(
         type: MessageType, requestID: UInt32?, wantsToken: Bool, payload: UnsafeRawBufferPointer,
-        inflatedByteCount: Int? = nil, isValidated: Bool, session: Session, floor: LSN, streamID: UInt64, arrival: UInt64
+        inflatedByteCount: Int? = nil, isValidated: Bool, session: Session, floor: LSN, streamID: UInt64, arrival: UInt64,
+        accountant: MemoryAccountant
     ) {
         self.type = type
         self.requestID = requestID
@@ -99,6 +115,8 @@ package final class PoolTask: @unchecked Sendable {
         credit = Self.creditDefault
         payloadByteCount = inflatedByteCount ?? payload.count
         isCompressed = inflatedByteCount != nil
+        lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
+        context = WorkContext(accountant, lane == .work ? .restartable : .inline)
         self.payload = .allocate(byteCount: payload.count, alignment: 16)
         self.payload.copyMemory(from: payload)
     }
@@ -108,10 +126,23 @@ package final class PoolTask: @unchecked Sendable {
     /// Bytes held for the client's request, once it is inflated.
     let payloadByteCount: Int
 
+    /// After `Turn.outgrown`.
+    func moveToWorkLane() {
+        lane = .work
+        context.mode = .restartable
+    }
+
+    // MARK: Ending
+
     /// Its next slice ends it.
     var isEnding: Bool { ending.load(ordering: .acquiring) != Ending.none.rawValue }
-    /// From any thread: the next slice ends with CANCELLED.
-    func cancel() { end(.cancelled) }
+
+    /// From any thread: it ends with CANCELLED, within the current slice.
+    func cancel(isKill: Bool = false) {
+        end(.cancelled)
+        context.cancel(isKill: isKill)
+    }
+
     /// From any thread: the next slice ends with TIMEOUT.
     func expire() { end(.noCredit) }
     /// From any thread: the next slice ends with SHUTTING_DOWN.
@@ -121,16 +152,48 @@ package final class PoolTask: @unchecked Sendable {
         _ = ending.compareExchange(expected: Ending.none.rawValue, desired: reason.rawValue, ordering: .acquiringAndReleasing)
     }
 
-    /// On a pool thread: works until a chunk is full, the end, or others have waited for a while.
+    private var endingError: DocumentError? {
+        switch Ending(rawValue: ending.load(ordering: .acquiring)) ?? .none {
+        case .none: nil
+        case .cancelled: context.cancellationError
+        case .noCredit:
+            DocumentError(
+                .timeout, "The stream ends: its client gave it no credit for too long (stream-timeout); run the query again")
+        case .stopping: DocumentError(.shuttingDown, "The node is stopping")
+        }
+    }
+
+    // MARK: Turns
+
+    /// On a pool thread: works until a chunk is full, the end, or the end of a slice after which others wait.
     func turn(_ executor: Executor, othersWait: () -> Bool) -> Turn {
+        let own = executor.worker.context
+        executor.worker.context = context
+        defer { executor.worker.context = own }
+        operation?.update { $0.state = .running }
+        // The time between two chunks belongs to the client.
+        if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
+        let turn = run(executor, othersWait: othersWait)
+        switch turn {
+        case .chunk, .spooled: context.deadline = .max
+        case .finished: context.finish()
+        case .again, .waiting, .waitingForMemory, .outgrown: break
+        }
+        operation?.update { status in
+            status.state = turn.state
+            work?.report(to: &status)
+        }
+        return turn
+    }
+
+    private func run(_ executor: Executor, othersWait: () -> Bool) -> Turn {
         var call = Call(type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: false, floor: floor, wait: wait)
-        let start = MonotonicClock.nanoseconds()
         while true {
             let frameStart = output.byteCount
             do throws(DocumentError) {
-                if let ending = Ending(rawValue: ending.load(ordering: .acquiring)), ending != .none {
+                if let error = endingError {
                     guard case .answered(let hold, let count)? = work?.cancelled(executor, call, session, output) else {
-                        throw ending.error
+                        throw error
                     }
                     work = nil
                     return .finished(hold: hold, commitCount: count)
@@ -140,33 +203,51 @@ package final class PoolTask: @unchecked Sendable {
                     if let turn = begin(executor) { return turn }
                     continue
                 }
-                switch try work.step(executor, call, session, streamID: streamID, output) {
+                switch spools ? try spool(work) : try work.step(executor, call, session, streamID: streamID, output) {
                 case .paused:
                     // Flow control holds up each slice of a long write.
                     wait.isDelayed = false
                     call.wait.isDelayed = false
-                    if othersWait(), MonotonicClock.nanoseconds() &- start > Self.turnNanoseconds { return .again }
+                    try context.settle()
+                    if othersWait() { return .again }
+                    operation?.update { work.report(to: &$0) }
                 case .chunk:
-                    return .chunk
+                    try context.settle()
+                    context.mode = .committed
+                    return spools ? .spooled : .chunk
                 case .answered(let hold, let commitCount):
                     self.work = nil
                     return .finished(hold: hold, commitCount: commitCount)
                 }
             } catch {
-                if error.isWouldBlock, let wait = executor.pendingWait {
-                    executor.pendingWait = nil
-                    return .waiting(wait)
-                }
+                output.truncate(to: frameStart)
+                if error.code == .cancelled, work?.answersCancellation == true { continue }
+                if error.isWouldBlock, let turn = suspend(executor) { return turn }
                 // Earlier writes of this request, or the state that a refusal shows, may not be on disk yet: the answer waits for
                 // the log.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
                 if hold > 0 { concern = nil }
                 work = nil
-                output.truncate(to: frameStart)
                 executor.fail(error, session, requestID: requestID, into: output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
         }
+    }
+
+    private func spool(_ work: LongWork) throws(DocumentError) -> LongWork.Step {
+        guard try work.spool() else { return .paused }
+        return .chunk
+    }
+
+    /// The request has thrown `wouldBlock`: what it waits for; nil: nothing.
+    private func suspend(_ executor: Executor) -> Turn? {
+        if let wait = executor.pendingWait.take() { return .waiting(wait) }
+        if context.mode == .inline { return .outgrown }
+        guard context.wantedByteCount > 0 else { return nil }
+        // A read starts again, so that it holds nothing while it waits. A change by filter keeps its progress.
+        if !type.isWrite { work = nil }
+        output.removeAll(keepingCapacity: false)
+        return .waitingForMemory
     }
 
     private func inflate() throws(DocumentError) {
@@ -185,28 +266,65 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Executes the request; nil when it goes on as `work`.
     private func begin(_ executor: Executor) -> Turn? {
+        executor.task = operation == nil ? nil : self
         let outcome = executor.execute(
             type: type, requestID: requestID, wantsToken: wantsToken, payload: UnsafeRawBufferPointer(payload),
             isValidated: isValidated, session: &session, floor: floor, wait: wait, into: output)
+        executor.task = nil
         isValidated = true
-        concern = executor.concern
-        executor.concern = nil
+        concern = executor.concern.take()
         switch outcome {
         case .answered(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
         case .work(let work):
             self.work = work
             return nil
-        case .offload where executor.pendingWait != nil:
-            let wait = executor.pendingWait!
-            executor.pendingWait = nil
-            return .waiting(wait)
-        case .offload, .disconnect, .cancel, .credit, .replicate, .logIn, .subscribe, .unsubscribe:
-            let error = DocumentError(.internal, "\(type.name) cannot be served by the work pool")
-            executor.fail(error, session, requestID: requestID, into: output)
-            return .finished(hold: 0, commitCount: 0)
+        case .offload: if let turn = suspend(executor) { return turn }
+        case .disconnect, .cancel, .credit, .replicate, .logIn, .subscribe, .unsubscribe: break
         }
+        let error = DocumentError(.internal, "\(type.name) cannot be served by the work pool")
+        executor.fail(error, session, requestID: requestID, into: output)
+        return .finished(hold: 0, commitCount: 0)
+    }
+
+    /// Called by the executor once the request's fields are known.
+    func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?) {
+        operation?.update { ($0.database, $0.collection) = (database, collection) }
+        guard limitNanoseconds == nil, let limit else { return }
+        limitNanoseconds = limit
+        context.deadline = submittedAt &+ limit
+    }
+
+    /// The error of a request whose deadline has passed while it waited for memory; nil: it has progress to report instead.
+    var memoryTimeout: DocumentError? {
+        guard work?.answersCancellation != true else { return nil }
+        let limit = context.accountant.policy.capacity
+        return DocumentError(
+            type.isWrite ? .overloaded : .timeout,
+            "The request waited until its timeout for work memory: other requests use all \(limit >> 20) MiB (memory)",
+            details: [.init("limit", .int(Int64(limit))), .init("setting", "memory")])
     }
 
     /// The stream waits for its client.
-    func park() { work?.park() }
+    func park() {
+        output.removeAll(keepingCapacity: false)
+        work?.park()
+        context.finish()
+    }
+
+    /// Frees the operators of a request whose connection has closed. On a pool thread, since that can take milliseconds.
+    func discard() {
+        work = nil
+        context.finish()
+    }
+}
+
+extension PoolTask.Turn {
+    fileprivate var state: RunningOperation.State {
+        switch self {
+        case .again, .outgrown: .queued
+        case .chunk, .spooled, .finished: .idle
+        case .waiting: .waiting
+        case .waitingForMemory: .waitingForMemory
+        }
+    }
 }

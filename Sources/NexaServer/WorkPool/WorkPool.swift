@@ -2,7 +2,7 @@
 ///
 /// Each thread owns one `Worker` (for the server: a `DocumentWorker` with its reader and scratch memory), so a job never
 /// shares state with another job that runs at the same time. The queue is bounded; `submit` refuses when it is full and
-/// the caller answers OVERLOADED. Jobs start in the order of submission.
+/// the caller answers OVERLOADED. Jobs start in the order of `FairQueue`.
 ///
 /// Cost: one lock and one wake-up a job, about 10-50 us; nothing that is answered from memory comes here.
 
@@ -11,15 +11,12 @@ import Synchronization
 
 package final class WorkPool<Worker>: Sendable {
     package typealias Job = @Sendable (Worker) -> Void
-
-    private struct Queue {
-        var jobs: [Job?] = []
-        var head = 0
-        var isStopping = false
-    }
+    package typealias Ticket = FairQueue<Job>.Ticket
 
     private let condition = NexaCondition()
-    nonisolated(unsafe) private var queue = Queue()  // guarded by `condition`
+    // Guarded by `condition`.
+    nonisolated(unsafe) private var queue = FairQueue<Job>()
+    nonisolated(unsafe) private var isStopping = false
     nonisolated(unsafe) private var threads: [NexaThread] = []  // written in init and stop only
     private let capacity: Int
     package let threadCount: Int
@@ -44,48 +41,58 @@ package final class WorkPool<Worker>: Sendable {
     /// Queues `job`. False when the queue is full or the pool has stopped: the job will not run. `isContinued`: the job that calls
     /// this ends, and `job` is the rest of its work. A full queue takes that, so it may exceed its capacity by one for each thread.
     package func submit(isContinued: Bool = false, _ job: @escaping Job) -> Bool {
+        submit(for: nil, deadline: .max, isContinued: isContinued, queued: { _ in }, job)
+    }
+
+    /// The same for a client's job. `queued` gets the ticket under the pool's lock, before the job can start.
+    package func submit(
+        for share: ClientShare?, deadline: UInt64, isContinued: Bool, queued keep: (Ticket) -> Void, _ job: @escaping Job
+    ) -> Bool {
         let accepted = condition.withLock {
-            guard !queue.isStopping, isContinued || queue.jobs.count - queue.head < capacity else { return false }
-            queue.jobs.append(job)
-            queued.wrappingAdd(1, ordering: .relaxed)
+            guard !isStopping, isContinued || queue.count < capacity else { return false }
+            keep(queue.add(job, for: share, deadline: deadline))
+            queued.store(queue.count, ordering: .relaxed)
             return true
         }
         if accepted { condition.signal() }
         return accepted
     }
 
+    /// Moves a queued job to the front. `ticket` is evaluated under the pool's lock.
+    package func expedite(_ ticket: @autoclosure () -> Ticket?) {
+        condition.withLock { if let ticket = ticket() { queue.expedite(ticket) } }
+    }
+
     /// Runs what is queued, then ends the threads. Blocks; call it once, from none of them.
     package func stop() {
-        condition.withLock { queue.isStopping = true }
+        condition.withLock { isStopping = true }
         condition.broadcast()
         for thread in threads { thread.join() }
         threads.removeAll()
     }
 
     private func run(_ worker: Worker) {
-        while let job = next() {
+        var last: (share: ClientShare?, nanoseconds: UInt64) = (nil, 0)
+        while let (job, share) = next(after: last) {
             busy.wrappingAdd(1, ordering: .relaxed)
+            let start = MonotonicClock.nanoseconds()
             job(worker)
+            last = (share, MonotonicClock.nanoseconds() &- start)
             busy.wrappingSubtract(1, ordering: .relaxed)
         }
     }
 
-    private func next() -> Job? {
+    private func next(after last: (share: ClientShare?, nanoseconds: UInt64)) -> (job: Job, share: ClientShare?)? {
         condition.lock()
         defer { condition.unlock() }
-        while queue.head == queue.jobs.count {
-            if queue.isStopping { return nil }
+        if let share = last.share { queue.charge(share, nanoseconds: last.nanoseconds) }
+        while true {
+            if let next = queue.take(now: MonotonicClock.nanoseconds()) {
+                queued.store(queue.count, ordering: .relaxed)
+                return next
+            }
+            if isStopping { return nil }
             condition.wait()
         }
-        let job = queue.jobs[queue.head]
-        queue.jobs[queue.head] = nil
-        queue.head += 1
-        // Slots are given back in blocks, so that taking a job costs no shift of the others.
-        if queue.head == queue.jobs.count || queue.head >= 1_024 {
-            queue.jobs.removeFirst(queue.head)
-            queue.head = 0
-        }
-        queued.wrappingSubtract(1, ordering: .relaxed)
-        return job
     }
 }

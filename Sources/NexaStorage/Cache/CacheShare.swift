@@ -36,6 +36,9 @@ extension Engine {
         CacheShare(tableStore.cache, capacity: tableStore.cache.capacity / divisor)
     }
 
+    /// Takes `byteCount` from the block cache for other use, evicting blocks; a negative count returns it.
+    package func lendCache(_ byteCount: Int) { tableStore.cache.lend(byteCount) }
+
     /// The block cache leaves so many bytes unused from now on, and evicts blocks for that.
     package func withholdCache(_ byteCount: Int) { tableStore.cache.withhold(byteCount) }
 }

@@ -102,7 +102,7 @@ struct AggregationTests {
         let pipeline: MessagePackValue = [["$sort": ["k": 1]]]
         #expect(errorOf { _ = try run(pipeline, over: things, test) { $0.deadline = 1 } }?.code == .timeout)
         let cursor = try withBytes(pipeline) { try test.worker.makeAggregation(things, AggregateSpec(pipeline: $0)) }
-        cursor.cancellation.cancel()
+        cursor.context.cancel()
         #expect(errorOf { _ = try cursor.next(into: OutputBytes(), budget: StepBudget()) }?.code == .cancelled)
     }
 
@@ -120,7 +120,7 @@ struct AggregationTests {
             return try test.worker.makeAggregation(things, spec)
         }
         #expect(try cursor.next(into: OutputBytes(), budget: StepBudget(nanoseconds: 0)).outcome == .paused)
-        cursor.cancellation.cancel()
+        cursor.context.cancel()
         #expect(errorOf { _ = try cursor.next(into: OutputBytes(), budget: StepBudget()) }?.code == .cancelled)
     }
 

@@ -41,7 +41,7 @@ struct LargeDocumentTests {
 
         let cancelled = try test.makeQuery(conditions(200), in: things)
         #expect(try cancelled.next(into: OutputBytes(), budget: StepBudget(nanoseconds: 1_000_000)).outcome == .paused)
-        cancelled.cancellation.cancel()
+        cancelled.context.cancel()
         #expect(errorOf { _ = try cancelled.next(into: OutputBytes(), budget: StepBudget()) }?.code == .cancelled)
     }
 

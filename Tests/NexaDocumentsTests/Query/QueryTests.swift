@@ -248,8 +248,9 @@ struct QueryTests {
     @Test func endsWhenCancelledOrLate() throws {
         let (test, things) = try numbered(10)
         let cancelled = try test.makeQuery(in: things)
-        cancelled.cancellation.cancel()
+        cancelled.context.cancel()
         #expect(errorOf { _ = try cancelled.next(into: OutputBytes(), budget: StepBudget()) }?.code == .cancelled)
+        test.worker.context = WorkContext(test.worker.store.memory, .committed)
         let late = try test.makeQuery(in: things) { $0.deadline = 1 }
         #expect(errorOf { _ = try late.next(into: OutputBytes(), budget: StepBudget()) }?.code == .timeout)
     }

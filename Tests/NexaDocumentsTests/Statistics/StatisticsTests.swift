@@ -25,7 +25,7 @@ struct StatisticsTests {
     @Test func endsWhenCancelled() throws {
         let test = try TestStore()
         let scan = test.worker.makeStatistics([try test.collection()], atLeast: 0, deadline: nil)
-        scan.cancellation.cancel()
+        scan.context.cancel()
         #expect(errorOf { _ = try scan.step(budget: StepBudget()) }?.code == .cancelled)
     }
 }

@@ -13,6 +13,8 @@ final class SpillFile {
     private static let reserveByteCount: UInt64 = 256 << 20
     private static let bufferByteCount = 1 << 20
 
+    private let context: WorkContext
+    private var reservedByteCount: Int = 0
     private let fileSystem: any FileSystem
     private let directory: String
     private let file: any File
@@ -22,7 +24,10 @@ final class SpillFile {
     private var runStart: UInt64 = 0
     private(set) var runs: [Range<UInt64>] = []
 
-    init(_ engine: Engine) throws(DocumentError) {
+    init(_ context: WorkContext) throws(DocumentError) {
+        try context.reserveTemporary(0)
+        let engine = context.accountant.engine
+        self.context = context
         fileSystem = engine.fileSystem
         directory = engine.layout.directory
         let path = engine.layout.spillPath
@@ -48,7 +53,10 @@ final class SpillFile {
         }
     }
 
-    deinit { file.close() }
+    deinit {
+        file.close()
+        context.releaseTemporary(reservedByteCount)
+    }
 
     // MARK: Writing
 
@@ -72,6 +80,8 @@ final class SpillFile {
                 .resultTooLarge,
                 "The pipeline needs more memory than it may have, and there is too little room on the disk for the rest")
         }
+        try context.reserveTemporary(buffer.byteCount)
+        reservedByteCount += buffer.byteCount
         do throws(StorageError) { try file.write(buffer.bytes, at: position) } catch { throw Self.failure(error) }
         let end = position + UInt64(buffer.byteCount)
         // Hands each piece to the disk at once, so that the sync of a commit never has to wait for many bytes of this file.

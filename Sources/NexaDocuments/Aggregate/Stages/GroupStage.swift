@@ -55,7 +55,7 @@ final class GroupStage: Stage {
     }
 
     private func startWriting(isLast: Bool) throws(DocumentError) {
-        if file == nil { file = try SpillFile(engine) }
+        if file == nil { file = try SpillFile(work.context) }
         phase = .writing(table.sortedGroups(), position: 0, isLast: isLast)
     }
 

@@ -123,7 +123,7 @@ final class LookupStage: Stage {
     private func read(_ body: (ValueBytes) throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
         var clock = work.restOfStep
         let computed = ComputedFields(path: options.foreignField.text).intersection(ComputedFields(availableIn: source.shape))
-        let outcome = try scan!.each(&clock, work.cancellation) { view throws(DocumentError) in
+        let outcome = try scan!.each(&clock, work.context) { view throws(DocumentError) in
             try body(computed.added(to: view, in: &buffer)) ? nil : .full
         }
         if outcome == .paused { return false }

@@ -64,7 +64,7 @@ final class SortStage: Stage {
     }
 
     private func startWriting(isLast: Bool) throws(DocumentError) {
-        if file == nil { file = try SpillFile(engine) }
+        if file == nil { file = try SpillFile(work.context) }
         buffer.finish()
         phase = .writing(isLast: isLast)
     }

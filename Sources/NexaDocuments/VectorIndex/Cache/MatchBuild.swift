@@ -8,13 +8,14 @@ final class MatchBuild {
     private let changes: ChangedKeys
     private let snapshot: Snapshot
     private let rows: MatchRows
-    private let cancellation = Cancellation()
+    private let context: WorkContext
     private var scan: MatchScan
 
     /// `changes` has begun to watch the collection.
     init(
         _ store: DocumentStore, _ filter: CachedFilter, _ forms: CachedMatches.Forms, _ changes: ChangedKeys, _ share: CacheShare
     ) throws(DocumentError) {
+        context = WorkContext(store.memory, .committed)
         self.filter = filter
         self.share = share
         self.changes = changes
@@ -30,7 +31,7 @@ final class MatchBuild {
     func step() throws(DocumentError) -> Outcome {
         var clock = StepClock(StepBudget(), deadline: nil)
         let rows = rows
-        let outcome = try scan.each(&clock, cancellation) { document in
+        let outcome = try scan.each(&clock, context) { document in
             rows.add(document)
             return nil
         }

@@ -31,23 +31,23 @@ final class CachedExactSearch {
         documents = CandidateDocuments(source)
     }
 
-    func step(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> StepOutcome {
+    func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
         defer { documents.park() }
         guard let block = floats?.block else { return .done }
         while target < targets.count {
             if !isScored {
                 findBest(in: block, for: targets[target])
                 isScored = true
-                if try clock.isTimeUp(after: byteCount, cancellation) { return .paused }
+                if try clock.isTimeUp(after: byteCount, context) { return .paused }
             }
             while let key = documents.first(upTo: .infinity, prefetches: true) {
-                switch try documents.judge(key, &clock, cancellation) {
+                switch try documents.judge(key, &clock, context) {
                 case .paused: return .paused
                 case .noMatch: break
                 case .match(let document, let vector): try targets[target].offer(document, vector)
                 }
                 documents.pass()
-                if try clock.isTimeUp(after: documents.lastByteCount, cancellation) { return .paused }
+                if try clock.isTimeUp(after: documents.lastByteCount, context) { return .paused }
             }
             (target, isScored) = (target + 1, false)
         }

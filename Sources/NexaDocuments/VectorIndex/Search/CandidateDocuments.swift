@@ -69,11 +69,11 @@ final class CandidateDocuments {
     func pass() { place += 1 }
 
     /// Whether the document with this key is there, matches, and has a vector.
-    func judge(_ key: UnsafeRawBufferPointer, _ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError)
+    func judge(_ key: UnsafeRawBufferPointer, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError)
         -> Verdict
     {
         guard let document = try reader.document(key, at: lsn) else { return .noMatch }
-        guard let isMatch = try progress.judge(document, by: filter, &clock, cancellation) else { return .paused }
+        guard let isMatch = try progress.judge(document, by: filter, &clock, context) else { return .paused }
         readCount += 1
         lastByteCount = document.bytes.count
         guard isMatch, presence?.includes(document.bytes) ?? true, let vector = vectorReader.vector(of: document) else {

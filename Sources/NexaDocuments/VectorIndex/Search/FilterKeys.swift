@@ -21,10 +21,10 @@ final class FilterKeys {
     var count: Int { hashes.count }
 
     /// Reads the entries; false: the step's time is up.
-    func read(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
+    func read(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         if slots != nil { return true }
         defer { scan.park() }
-        guard try scan.forEachKey(countMax: countMax, &clock, cancellation, { hashes.append(Self.hash($0)) }) else {
+        guard try scan.forEachKey(countMax: countMax, &clock, context, { hashes.append(Self.hash($0)) }) else {
             return false
         }
         let slots = UnsafeMutableBufferPointer<UInt64>.allocate(capacity: 4 << (Int.bitWidth - count.leadingZeroBitCount))

@@ -36,15 +36,15 @@ struct ShareProbe {
     }
 
     mutating func step(
-        _ parts: Parts, _ ranking: inout ClusterRanking, _ clock: inout StepClock, _ cancellation: Cancellation
+        _ parts: Parts, _ ranking: inout ClusterRanking, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> Outcome {
         while true {
-            if walk != nil, try !walkOn(parts, &clock, cancellation) { return .paused }
+            if walk != nil, try !walkOn(parts, &clock, context) { return .paused }
             if matchedCount == Self.matchCount { return .done }
             guard !parts.choice.isRare(matchedCount: matchedCount, among: vectorCount), let cluster = ranking.cluster(at: depth)
             else { return .rare }
             depth += 1
-            if try clock.isTimeUp(after: try begin(cluster, parts), cancellation) { return .paused }
+            if try clock.isTimeUp(after: try begin(cluster, parts), context) { return .paused }
         }
     }
 
@@ -75,7 +75,7 @@ struct ShareProbe {
     }
 
     /// Goes on through the candidates of a cluster; false: the step's time is up.
-    private mutating func walkOn(_ parts: Parts, _ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError)
+    private mutating func walkOn(_ parts: Parts, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError)
         -> Bool
     {
         guard var walk else { return true }
@@ -85,7 +85,7 @@ struct ShareProbe {
         while matchedCount < Self.matchCount, let key = documents.first(upTo: .infinity, prefetches: keys == nil) {
             let isRead = keys?.contains(DocumentWorker.documentKey(key)) ?? true
             if isRead {
-                switch try documents.judge(key, &clock, cancellation) {
+                switch try documents.judge(key, &clock, context) {
                 case .paused: return false
                 case .noMatch: break
                 case .match: matchedCount += 1
@@ -96,7 +96,7 @@ struct ShareProbe {
             walk.count += 1
             self.walk = walk
             documents.pass()
-            if isRead, try clock.isTimeUp(after: documents.lastByteCount, cancellation) { return false }
+            if isRead, try clock.isTimeUp(after: documents.lastByteCount, context) { return false }
         }
         vectorCount += matchedCount == Self.matchCount ? walk.nearerCount : walk.count
         self.walk = nil

@@ -112,13 +112,13 @@ final class VectorIndexSearch {
     /// About how many documents match the filter, by the last probe.
     var expectedMatchCount: Int { Int(Double(choice.documentCount) * probe.share) }
 
-    func step(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Outcome {
+    func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Outcome {
         defer {
             clusters.park()
             documents.park()
         }
         if let keys {
-            guard try keys.read(&clock, cancellation) else { return .paused }
+            guard try keys.read(&clock, context) else { return .paused }
             if keys.count <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
         }
         while target < targets.count {
@@ -128,7 +128,7 @@ final class VectorIndexSearch {
                 let parts = ShareProbe.Parts(
                     choice: choice, query: query, selection: selection, isSelectionExact: isSelectionExact, clusters: clusters,
                     documents: documents)
-                switch try probe.step(parts, &ranking, &clock, cancellation) {
+                switch try probe.step(parts, &ranking, &clock, context) {
                 case .paused: return .paused
                 case .rare: return .leftToScan(.rareMatches)
                 case .done: break
@@ -138,11 +138,11 @@ final class VectorIndexSearch {
                 expectedShare = probe.selectedShare < 1 ? 0.75 * probe.selectedShare : 1
                 beginClusters()
             case .clusters:
-                guard try readClusters(&clock, cancellation) else { return .paused }
+                guard try readClusters(&clock, context) else { return .paused }
                 documents.order()
                 phase = .documents
             case .documents:
-                guard try lookUp(targets[target], &clock, cancellation) else { return .paused }
+                guard try lookUp(targets[target], &clock, context) else { return .paused }
                 guard try goOn(targets[target]) else { return .leftToScan(.rareMatches) }
             }
         }
@@ -200,14 +200,14 @@ final class VectorIndexSearch {
     }
 
     /// False: the step's time is up.
-    private func readClusters(_ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError) -> Bool {
+    private func readClusters(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while own.depth < own.depthWanted {
             if nearPlace == near.count { takeNearest() }
             if nearPlace + 1 < near.count { clusters.prefetch(near[nearPlace + 1], selection) }
             let byteCount = try clusters.read(near[nearPlace], query.rotated, selection, &documents.candidates)
             nearPlace += 1
             own.depth += 1
-            if try clock.isTimeUp(after: byteCount, cancellation) { return false }
+            if try clock.isTimeUp(after: byteCount, context) { return false }
         }
         return true
     }
@@ -272,12 +272,12 @@ final class VectorIndexSearch {
     }
 
     /// Looks up the documents of candidates, nearest first, until the others are too far away. False: the step's time is up.
-    private func lookUp(_ target: VectorTarget, _ clock: inout StepClock, _ cancellation: Cancellation) throws(DocumentError)
+    private func lookUp(_ target: VectorTarget, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError)
         -> Bool
     {
         var limit = limit(of: target)
         while let key = documents.first(upTo: limit, prefetches: true) {
-            switch try documents.judge(key, &clock, cancellation) {
+            switch try documents.judge(key, &clock, context) {
             case .paused: return false
             case .noMatch: break
             case .match(let document, let vector):
@@ -285,7 +285,7 @@ final class VectorIndexSearch {
                 limit = self.limit(of: target)
             }
             documents.pass()
-            if try clock.isTimeUp(after: documents.lastByteCount, cancellation) { return false }
+            if try clock.isTimeUp(after: documents.lastByteCount, context) { return false }
         }
         return true
     }

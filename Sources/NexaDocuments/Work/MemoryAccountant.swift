@@ -1,0 +1,111 @@
+import NexaStorage
+import Synchronization
+
+/// The node's one budget for work memory and temporary files. `GrantPolicy` decides; this type keeps the totals and the queue.
+///
+/// Granted memory is taken from the block cache, which evicts blocks for it and gets it back afterwards. Waiting requests are
+/// served round-robin by client (start-time fair queueing with equal weights), so one client's backlog delays another's request
+/// by one turn. Requests reach the accountant through their `WorkContext`, in steps, so the lock is off the per-row path.
+package final class MemoryAccountant: Sendable {
+    /// A place in the queue. `wake` is called once, on any thread, when the grant has been made.
+    struct Waiter {
+        let context: WorkContext
+        let byteCount: Int
+        let client: UInt64
+        var turn: UInt64 = 0
+        let wake: @Sendable () -> Void
+    }
+
+    package struct Counters: Sendable {
+        package var load = GrantPolicy.Load()
+        package var peakByteCount: Int = 0
+        package var waitCount: Int = 0
+        package var refusalCount: Int = 0
+    }
+
+    package let policy: GrantPolicy
+    /// The limit of all temporary files together.
+    package let temporaryByteCountMax: Int
+    let engine: Engine
+    private let lock = NexaLock()
+    // Guarded by `lock`.
+    nonisolated(unsafe) private var totals = Counters()
+    nonisolated(unsafe) private var queue: [Waiter] = []
+    nonisolated(unsafe) private var turn: UInt64 = 0
+
+    private let waiting = Atomic<Int>(0)
+    let temporary = Atomic<Int>(0)
+    let spilled = Atomic<Int>(0)
+
+    package init(_ engine: Engine, policy: GrantPolicy? = nil, temporaryByteCountMax: Int = .max) {
+        self.engine = engine
+        self.policy = policy ?? GrantPolicy(memoryByteCount: engine.options.memoryByteCount)
+        self.temporaryByteCountMax = temporaryByteCountMax
+    }
+
+    package var counters: Counters { lock.withLock { totals } }
+    /// Some request waits for memory.
+    package var isContended: Bool { waiting.load(ordering: .relaxed) > 0 }
+    /// Bytes in temporary files now.
+    package var temporaryByteCount: Int { temporary.load(ordering: .relaxed) }
+    /// Bytes written to temporary files since the start.
+    package var spilledByteCount: Int { spilled.load(ordering: .relaxed) }
+
+    /// Enlarges a grant. With a nil `need` it cannot fail: the memory is allocated already.
+    func grow(from held: Int, to total: Int, _ need: GrantPolicy.Need?) -> Bool {
+        let isGranted = lock.withLock {
+            if let need, !policy.allows(from: held, to: total, need, under: totals.load) { return false }
+            record(from: held, to: total)
+            return true
+        }
+        if isGranted { engine.lendCache(total - held) }
+        return isGranted
+    }
+
+    func shrink(from held: Int, to total: Int) {
+        engine.lendCache(total - held)
+        serve { record(from: held, to: total) }
+    }
+
+    func noteRefusal() { lock.withLock { totals.refusalCount += 1 } }
+
+    func enqueue(_ waiter: Waiter) {
+        serve {
+            var waiter = waiter
+            waiter.turn = max(turn, queue.last { $0.client == waiter.client }?.turn ?? 0) + 1
+            queue.insert(waiter, at: (queue.lastIndex { $0.turn <= waiter.turn } ?? -1) + 1)
+            totals.waitCount += 1
+        }
+    }
+
+    /// Removes `context` from the queue. If its grant was made first, it keeps that.
+    func dequeue(_ context: WorkContext) {
+        serve { if let index = queue.firstIndex(where: { $0.context === context }) { queue.remove(at: index) } }
+    }
+
+    private func record(from held: Int, to total: Int) {
+        policy.record(from: held, to: total, in: &totals.load)
+        totals.peakByteCount = max(totals.peakByteCount, totals.load.grantedByteCount)
+    }
+
+    /// Runs `change` under the lock, then makes the grants that it has made possible.
+    private func serve(after change: () -> Void) {
+        var served: [Waiter] = []
+        lock.withLock {
+            change()
+            while let first = queue.first, policy.admits(first.byteCount, under: totals.load) {
+                queue.removeFirst()
+                turn = first.turn
+                let held = first.context.receive(first.byteCount)
+                record(from: held, to: held + first.byteCount)
+                served.append(first)
+            }
+            totals.load.waitingCount = queue.count
+            waiting.store(queue.count, ordering: .relaxed)
+        }
+        for waiter in served {
+            engine.lendCache(waiter.byteCount)
+            waiter.wake()
+        }
+    }
+}

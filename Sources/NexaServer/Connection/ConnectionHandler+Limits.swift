@@ -1,0 +1,110 @@
+/// How requests in the work pool are bounded and ended from outside: the wait for work memory, spooling of idle streams,
+/// KILL_OPERATION, and the detection of a client that has gone.
+
+import NIOCore
+import NexaDocuments
+import NexaStorage
+import NexaWire
+
+extension ConnectionHandler {
+    // MARK: Listing and killing
+
+    /// Makes the task visible to LIST_OPERATIONS.
+    func register(_ task: PoolTask) {
+        let (id, home) = (loop.node.running.takeID(), TaskHome(handler: self, loop: loop))
+        if peer == nil { peer = outlet?.address }
+        let operation = RunningOperation(
+            id: id, kind: task.type.name, user: session.principal?.user.name, client: peer, task.context
+        ) { home.eventLoop.execute { home.handler.value.kill(id) } }
+        task.operation = operation
+        loop.node.running.add(operation)
+    }
+
+    /// The task has ended, or its connection has closed.
+    func retire(_ task: PoolTask) {
+        if task.isWaitingForMemory { endMemoryWait(task) }
+        if let operation = task.operation { loop.node.running.remove(operation) }
+    }
+
+    private func kill(_ id: UInt64) {
+        guard let task = tasks.first(where: { $0.operation?.id == id }) else { return }
+        cancel(task, isKill: true)
+        pumpStreams()
+    }
+
+    /// Cancels the task. If it waits for a thread it gets the next one, so that its memory is released at once.
+    func cancel(_ task: PoolTask, isKill: Bool = false) {
+        task.cancel(isKill: isKill)
+        loop.pools[task.lane].expedite(task.ticket)
+    }
+
+    // MARK: Work memory
+
+    /// The request waits without a thread. It keeps its place in the order of its connection's writes and among its reads.
+    func awaitMemory(_ task: PoolTask) {
+        if loop.node.isDraining { task.stop() }
+        if task.isEnding { return submit(task) }
+        task.isWaitingForMemory = true
+        poolCount += 1
+        let home = TaskHome(handler: self, loop: loop)
+        let wake: @Sendable () -> Void = { home.handler.value.resumeAfterMemoryWait(task) }
+        let deadline = task.context.deadline
+        if deadline != .max {
+            let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
+            task.memoryTimer = loop.eventLoop.scheduleTask(in: .nanoseconds(left), wake)
+        }
+        task.context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(self)))) { home.eventLoop.execute(wake) }
+    }
+
+    /// The memory was granted, the deadline has passed, or the request is to end.
+    func resumeAfterMemoryWait(_ task: PoolTask) {
+        guard task.isWaitingForMemory else { return }
+        endMemoryWait(task)
+        guard !task.isEnding, MonotonicClock.nanoseconds() >= task.context.deadline, let error = task.memoryTimeout else {
+            return submit(task)
+        }
+        task.context.finish()
+        end(task, error)
+        goOn()
+    }
+
+    private func endMemoryWait(_ task: PoolTask) {
+        task.isWaitingForMemory = false
+        poolCount -= 1
+        task.memoryTimer.take()?.cancel()
+        task.context.endWait()
+    }
+
+    /// While requests wait for memory, a stream that holds more than its buffers and is not being read moves to a temporary file.
+    func spoolIdleStreams(_ now: UInt64) {
+        guard !tasks.isEmpty, loop.node.store.memory.isContended else { return }
+        for task in tasks where task.isStream && !task.isAway && !task.isHeldForOthers && !task.isEnding {
+            guard now > task.chunkAt, task.isSpoolable, task.context.memoryByteCount > Self.unspooledByteCountMax else { continue }
+            (task.spools, task.isSpoolable) = (true, false)
+            submit(task)
+        }
+    }
+
+    private static let unspooledByteCountMax: Int = 1 << 20
+
+    // MARK: A client that has gone
+
+    /// A client that closes its socket and one that only shuts down its sending side both send FIN, and the second expects its
+    /// responses. They differ in that a closed socket answers data with RST. So when long work outlasts the input, the first byte
+    /// of the next response, which is the same for all frames, is sent ahead. An RST closes the connection and cancels the work.
+    func watchForDeparture() {
+        guard machine.inputHasEnded, !isWatchingDeparture, !tasks.isEmpty, outlet?.isRemote == true else { return }
+        isWatchingDeparture = true
+        let bound = bound
+        loop.eventLoop.scheduleTask(in: .milliseconds(20)) { bound.value.probe() }
+    }
+
+    private func probe() {
+        isWatchingDeparture = false
+        guard machine.phase != .closed, !tasks.isEmpty else { return }
+        // Atomic writes are not cancelled for this: a client may send them and close without reading the responses.
+        let isCancellable = tasks.allSatisfy { !$0.type.isWrite || $0.type == .updateByFilter || $0.type == .deleteByFilter }
+        if isCancellable, machine.answers.byteCount == 0, canSend { sendMagicAhead() }
+        watchForDeparture()
+    }
+}

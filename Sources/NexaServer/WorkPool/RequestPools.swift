@@ -1,0 +1,48 @@
+import NexaWire
+
+/// The threads that execute requests off the event loops. Point requests have threads of their own, so they never queue behind
+/// scans or large batches, and reads that wait for the disk never queue behind writes that wait for a flush.
+final class RequestPools: Sendable {
+    enum Lane: Equatable {
+        case pointRead
+        case pointWrite
+        case work
+
+        /// A point request that turns out to need work memory moves to `work` afterwards.
+        init(_ type: MessageType, payloadByteCount: Int) {
+            let isSmall = payloadByteCount <= Executor.inlineBatchByteCountMax
+            switch type {
+            case .read: self = .pointRead
+            case .multiRead where isSmall: self = .pointRead
+            case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .work
+            case .batchWrite where isSmall: self = .pointWrite
+            default: self = .work
+            }
+        }
+    }
+
+    let work: WorkPool<Executor>
+    private let pointReads: WorkPool<Executor>
+    private let pointWrites: WorkPool<Executor>
+
+    init(_ node: NodeContext, threadCount: Int) {
+        func makePool(_ name: String) -> WorkPool<Executor> {
+            WorkPool(name: name, threadCount: threadCount, capacity: 65_536) { Executor(node: node, mayBlock: true) }
+        }
+        work = makePool("nexa-io")
+        pointReads = makePool("nexa-read")
+        pointWrites = makePool("nexa-write")
+    }
+
+    subscript(lane: Lane) -> WorkPool<Executor> {
+        switch lane {
+        case .pointRead: pointReads
+        case .pointWrite: pointWrites
+        case .work: work
+        }
+    }
+
+    func stop() {
+        for pool in [pointReads, pointWrites, work] { pool.stop() }
+    }
+}
