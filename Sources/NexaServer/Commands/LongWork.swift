@@ -227,7 +227,8 @@ package final class LongWork {
         var budget =
             mode == .never
             ? StepBudget(
-                byteCountMax: min(limit + 1 - min(page.byteCount, limit), Self.chunkByteCount), nanoseconds: Self.sliceNanoseconds)
+                byteCountMax: min(limit + 1 - min(page.byteCount, limit), Self.chunkByteCount), nanoseconds: Self.sliceNanoseconds
+            )
             : StepBudget(
                 // One document more than a batch, until the answer is a stream: a result of exactly one batch is answered as a
                 // list.

@@ -79,7 +79,9 @@ extension ConnectionHandler {
     func spoolIdleStreams(_ now: UInt64) {
         guard !tasks.isEmpty, loop.node.store.memory.isContended else { return }
         for task in tasks where task.isStream && !task.isAway && !task.isHeldForOthers && !task.isEnding {
-            guard now > task.chunkAt, task.isSpoolable, task.context.memoryByteCount > Self.unspooledByteCountMax else { continue }
+            guard now > task.chunkAt, task.isSpoolable, task.context.memoryByteCount > Self.unspooledByteCountMax else {
+                continue
+            }
             (task.spools, task.isSpoolable) = (true, false)
             submit(task)
         }

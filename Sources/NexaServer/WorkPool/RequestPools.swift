@@ -27,7 +27,11 @@ final class RequestPools: Sendable {
 
     init(_ node: NodeContext, threadCount: Int) {
         func makePool(_ name: String) -> WorkPool<Executor> {
-            WorkPool(name: name, threadCount: threadCount, capacity: 65_536) { Executor(node: node, mayBlock: true) }
+            WorkPool(name: name, threadCount: threadCount, capacity: 65_536) {
+                Executor(node: node, mayBlock: true)
+            } rest: {
+                $0.releaseViews()
+            }
         }
         work = makePool("nexa-io")
         pointReads = makePool("nexa-read")

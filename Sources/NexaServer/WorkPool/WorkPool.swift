@@ -26,11 +26,15 @@ package final class WorkPool<Worker>: Sendable {
     /// - Parameters:
     ///   - name: of each thread, as `top -H` shows it.
     ///   - makeWorker: called once on each thread, before its first job.
-    package init(name: String = "nexa-pool", threadCount: Int, capacity: Int, makeWorker: @escaping @Sendable () -> Worker) {
+    ///   - rest: called on a thread that has been without a job for `restNanoseconds`, to release what its worker holds.
+    package init(
+        name: String = "nexa-pool", threadCount: Int, capacity: Int, makeWorker: @escaping @Sendable () -> Worker,
+        rest: @escaping @Sendable (Worker) -> Void = { _ in }
+    ) {
         precondition(threadCount > 0 && capacity > 0)
         self.capacity = capacity
         self.threadCount = threadCount
-        for _ in 0..<threadCount { threads.append(NexaThread(name: name) { self.run(makeWorker()) }) }
+        for _ in 0..<threadCount { threads.append(NexaThread(name: name) { self.run(makeWorker(), rest) }) }
     }
 
     /// Jobs waiting for a thread.
@@ -71,9 +75,11 @@ package final class WorkPool<Worker>: Sendable {
         threads.removeAll()
     }
 
-    private func run(_ worker: Worker) {
+    private static var restNanoseconds: UInt64 { 100_000_000 }
+
+    private func run(_ worker: Worker, _ rest: (Worker) -> Void) {
         var last: (share: ClientShare?, nanoseconds: UInt64) = (nil, 0)
-        while let (job, share) = next(after: last) {
+        while let (job, share) = next(after: last, rest: { rest(worker) }) {
             busy.wrappingAdd(1, ordering: .relaxed)
             let start = MonotonicClock.nanoseconds()
             job(worker)
@@ -82,17 +88,27 @@ package final class WorkPool<Worker>: Sendable {
         }
     }
 
-    private func next(after last: (share: ClientShare?, nanoseconds: UInt64)) -> (job: Job, share: ClientShare?)? {
+    private func next(after last: (share: ClientShare?, nanoseconds: UInt64), rest: () -> Void) -> (
+        job: Job, share: ClientShare?
+    )? {
         condition.lock()
         defer { condition.unlock() }
         if let share = last.share { queue.charge(share, nanoseconds: last.nanoseconds) }
+        var hasRested = false
         while true {
             if let next = queue.take(now: MonotonicClock.nanoseconds()) {
                 queued.store(queue.count, ordering: .relaxed)
                 return next
             }
             if isStopping { return nil }
-            condition.wait()
+            if hasRested {
+                condition.wait()
+            } else if !condition.wait(nanoseconds: Self.restNanoseconds) {
+                hasRested = true
+                condition.unlock()
+                rest()
+                condition.lock()
+            }
         }
     }
 }
