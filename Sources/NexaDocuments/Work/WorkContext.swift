@@ -53,6 +53,8 @@ package final class WorkContext: @unchecked Sendable {
 
     package var isCancelled: Bool { cancelled.load(ordering: .acquiring) }
 
+    package var isKilled: Bool { isCancelled && killed.load(ordering: .relaxed) }
+
     package var cancellationError: DocumentError {
         DocumentError(
             .cancelled, killed.load(ordering: .relaxed) ? "The request was killed (KILL_OPERATION)" : "The request was cancelled")

@@ -47,7 +47,10 @@ final class ConnectionPool {
             idleCount -= 1
             if idle[identity]?.isEmpty == true { idle[identity] = nil }
             if connection.client.isClosed { continue }
-            if connection.usersVersion == catalog.usersVersion { return (connection, false) }
+            if connection.usersVersion == catalog.usersVersion {
+                connection.client.reassign(to: address)
+                return (connection, false)
+            }
             connection.client.close()
         }
         return (open(address: address), true)

@@ -121,8 +121,25 @@ extension Executor {
     func end(
         _ change: FilterChange, _ call: Call, _ session: Session, _ output: OutputBytes
     ) -> LongWork.Step {
-        answer(change, change.collection, isDone: change.progress.isDone, call, session, output)
+        if worker.context.isKilled, !change.progress.isDone {
+            // Clients continue after `done: false`; only an error stops their loop.
+            fail(killed(change.progress, call.type), session, requestID: call.requestID, into: output)
+        } else {
+            answer(change, change.collection, isDone: change.progress.isDone, call, session, output)
+        }
         return .answered(hold: change.lsn, commitCount: change.commitCount)
+    }
+
+    private func killed(_ progress: FilterChangeProgress, _ type: MessageType) -> DocumentError {
+        let verb: String = type == .updateByFilter ? "modified" : "deleted"
+        var details: [MessagePackValue.Entry] = [
+            .init(verb, .int(Int64(progress.modifiedCount))),
+            .init("next", .string(String(decoding: progress.lastKey, as: UTF8.self))),
+        ]
+        if type == .updateByFilter { details.append(.init("matched", .int(Int64(progress.matchedCount)))) }
+        return DocumentError(
+            .cancelled, "The request was killed (KILL_OPERATION) after it had \(verb) \(progress.modifiedCount) documents",
+            details: details)
     }
 
     private func answer(

@@ -62,6 +62,9 @@ package struct LocalClient: Sendable {
     /// On its loop only.
     package var isClosed: Bool { connection.value.isClosed }
 
+    /// A pooled connection now serves the client at `address`. On its loop only.
+    package func reassign(to address: SocketAddress?) { connection.value.address = address }
+
     private func onLoop(_ body: @escaping @Sendable (LocalConnection) -> Void) {
         if eventLoop.inEventLoop { return body(connection.value) }
         eventLoop.execute { body(connection.value) }

@@ -19,7 +19,7 @@ package struct LocalFrame: Sendable {
 
 final class LocalConnection {
     /// The address of the client, for which failed log-ins are counted.
-    let address: SocketAddress?
+    var address: SocketAddress? { didSet { handler.peer = address } }
     private(set) var isClosed = false
     private let handler: ConnectionHandler
     private var frames: [LocalFrame] = []
