@@ -47,7 +47,8 @@ extension Executor {
         let makesDatabase = type == .create ? try fields.flag(.createDatabase) == true : false
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
-            .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone:
+            .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone,
+            .listOperations, .killOperation:
             return [.node]
         case .listCollections where asksForDatabases: return [.node]
         case .createDatabase, .dropDatabase: return [.database(namedDatabase(session))]

@@ -46,9 +46,27 @@ struct StatusReport {
                 .init("subscription_lag_records", .uint(node.changes.lag)),
                 .init("requests", .uint(counters.requestCount)),
                 .init("buffered_bytes", .int(Int64(node.bufferedByteCount.load(ordering: .relaxed)))),
+                .init("operations", .int(Int64(node.running.all.count))),
+                .init("work_memory", workMemoryValue),
                 .init("engine", engineValue),
                 .init("integrity", node.integrityStatus),
             ] + (replication.map { [.init("replication", $0.value)] } ?? []))
+    }
+
+    private var workMemoryValue: MessagePackValue {
+        let memory = node.store.memory
+        let counters = memory.counters
+        return .map([
+            .init("limit_bytes", .int(Int64(memory.policy.capacity))),
+            .init("granted_bytes", .int(Int64(counters.load.grantedByteCount))),
+            .init("peak_bytes", .int(Int64(counters.peakByteCount))),
+            .init("waiting", .int(Int64(counters.load.waitingCount))),
+            .init("waits", .int(Int64(counters.waitCount))),
+            .init("refusals", .int(Int64(counters.refusalCount))),
+            .init("temporary_bytes", .int(Int64(memory.temporaryByteCount))),
+            .init("temporary_limit_bytes", memory.temporaryLimitValue),
+            .init("spilled_bytes", .int(Int64(memory.spilledByteCount))),
+        ])
     }
 
     private var engineValue: MessagePackValue {

@@ -116,6 +116,8 @@ package final class Executor {
         case .bind: return try bind(call, &session, output)
         case .disconnect: return disconnect(call, session, output)
         case .status: return status(call, session, output)
+        case .listOperations: return listOperations(call, session, output)
+        case .killOperation: return try killOperation(call, payload, session, output)
         case .cancel: return try cancel()
         case .cursorCredit: return try cursorCredit()
         case .listDatabases: return try listDatabases(call, session, output)

@@ -17,6 +17,7 @@ extension NodeContext {
         writeEngine(engine.metrics(), &text)
         writeIntegrity(&text)
         writeOperations(&text)
+        writeWork(&text)
         writeIndexes(&text)
         writeVectorIndexes(&text)
         if configuration.httpAddress != nil { http.write(&text) }
@@ -70,6 +71,22 @@ extension NodeContext {
         text.gauge(
             "nexadb_op_id_newest_bytes", "Bytes remembered since the last turn, or since this node began to lead.",
             operations.newestByteCount)
+    }
+
+    private func writeWork(_ text: inout PrometheusText) {
+        let memory = store.memory
+        let counters = memory.counters
+        text.gauge("nexadb_operations", "Requests in the work pool, streams and background jobs.", running.all.count)
+        text.gauge("nexadb_work_memory_limit_bytes", "Work memory of all operations together.", memory.policy.capacity)
+        text.gauge("nexadb_work_memory_bytes", "Work memory granted.", counters.load.grantedByteCount)
+        text.gauge("nexadb_work_memory_peak_bytes", "Most work memory granted at once since the start.", counters.peakByteCount)
+        text.gauge("nexadb_work_memory_waiting", "Operations that wait for work memory.", counters.load.waitingCount)
+        text.counter("nexadb_work_memory_waits_total", "Waits for work memory.", UInt64(counters.waitCount))
+        text.counter(
+            "nexadb_work_memory_refusals_total", "Operations refused for lack of work memory or temporary space.",
+            UInt64(counters.refusalCount))
+        text.gauge("nexadb_temporary_bytes", "Bytes in temporary files.", memory.temporaryByteCount)
+        text.counter("nexadb_spilled_bytes_total", "Bytes written to temporary files.", UInt64(memory.spilledByteCount))
     }
 
     private func writeConnections(_ counters: MetricsSnapshot, _ text: inout PrometheusText) {

@@ -52,6 +52,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case distinct = 0x2F
     case updateByFilter = 0x32
     case deleteByFilter = 0x33
+    case listOperations = 0x34
+    case killOperation = 0x35
 
     // Replication, between nodes: docs/replication.md.
     case replHello = 0x60

@@ -158,6 +158,8 @@ extension MessageType {
         case .disconnect: .init("DISCONNECT", .nothing, .connection)
         case .ping: .init("PING", .nothing, .loop)
         case .status: .init("STATUS", .login, .loop)
+        case .listOperations: .init("LIST_OPERATIONS", .login, .loop)
+        case .killOperation: .init("KILL_OPERATION", .login, .loop)
         case .bind: .init("BIND", .read, .connection, [.database, .collection])
         case .cancel: .init("CANCEL", .login, .connection, [.stream, .requestID])
         case .cursorCredit: .init("CURSOR_CREDIT", .login, .connection, [.stream, .credit])

@@ -6,7 +6,9 @@ import Testing
 /// The table of docs/security.md, walked whole: every message type with every role.
 @Suite struct AuthorizationTests {
     private static let open: Set<MessageType> = [.connect, .ping, .disconnect]
-    private static let anyUser: Set<MessageType> = [.status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword]
+    private static let anyUser: Set<MessageType> = [
+        .status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword, .listOperations, .killOperation,
+    ]
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
