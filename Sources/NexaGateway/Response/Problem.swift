@@ -93,13 +93,14 @@ package struct Problem: Error {
         case .unauthenticated: 401
         case .forbidden: 403
         case .noSuchCollection, .noSuchDatabase, .noSuchIndex, .noSuchUser: 404
-        case .duplicate, .conflict, .tokenLost: 409
+        // Not 503 for a killed request: proxies and HTTP clients would send it again.
+        case .duplicate, .conflict, .tokenLost, .cancelled: 409
         case .historyLost, .subscriptionLost: 410
         case .tooLarge, .resultTooLarge: 413
         case .notLeader: 421
         case .overloaded: 429
         case .unknownType, .unsupported: 501
-        case .staleRead, .readOnly, .storageFailed, .shuttingDown, .cancelled: 503
+        case .staleRead, .readOnly, .storageFailed, .shuttingDown: 503
         case .timeout, .writeConcernTimeout: 504
         case .corruption, .internal: 500
         }
