@@ -2,7 +2,7 @@
 #ifndef NEXA_OS_H
 #define NEXA_OS_H
 
-#include <malloc.h> /* malloc_trim, which Swift's Glibc lacks */
+#include <malloc.h> /* malloc_trim and mallopt, which Swift's Glibc lacks */
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -1,5 +1,6 @@
 /// What a node sets up in its process before it starts: many open files, private files, and no end by SIGPIPE.
 
+import CSupport
 import Glibc
 import NexaStorage
 
@@ -11,6 +12,17 @@ package enum ProcessSetup {
         if isatty(STDIN_FILENO) == 0 { signal(SIGHUP, SIG_IGN) }
         umask(0o077)
         raiseFileLimit()
+    }
+
+    /// Bounds the freed memory that the C library keeps where `malloc_trim` cannot release it.
+    ///
+    /// By default glibc raises its mmap threshold to the largest block freed so far (up to 32 MiB)
+    /// and keeps twice that at the top of every thread's arena. With fixed thresholds, a large
+    /// buffer returns to the system when it is freed, at the cost of page faults on the next one.
+    package static func tuneAllocator(memory: ByteCount) {
+        let threshold = Int32(min(max(memory.value / 256, 1 << 20), 16 << 20))
+        mallopt(M_MMAP_THRESHOLD, threshold)
+        mallopt(M_TRIM_THRESHOLD, 2 * threshold)
     }
 
     /// Raises the soft limit of open files to the hard one and answers it.

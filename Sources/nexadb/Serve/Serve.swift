@@ -32,6 +32,7 @@ struct Serve: AsyncParsableCommand {
             return
         }
         ProcessSetup.prepare()
+        ProcessSetup.tuneAllocator(memory: configuration.memory)
         let logger = Logger(label: "nexadb") { _ in
             StderrLogHandler(threshold: configuration.logThreshold, format: configuration.logFormat)
         }
