@@ -18,26 +18,17 @@ package enum OpenFilesCheck {
 }
 
 package enum MemoryCheck {
-    /// Memory that a node needs besides the configured sizes: for code, stacks and requests.
-    private static let otherByteCount: UInt64 = 128 << 20
-
     /// - Parameters:
     ///   - memory: the setting `memory`.
-    ///   - buffers: the setting `max-buffers`.
-    ///   - groupLimit: the lowest limit of the process's cgroups; nil: none.
-    ///   - machine: the memory of the machine.
-    package static func finding(memory: UInt64, buffers: UInt64, groupLimit: UInt64?, machine: UInt64) -> Finding {
-        let limit = min(groupLimit ?? .max, machine)
-        let isGroup = limit < machine
-        let place = isGroup ? "the limit of the cgroup is \(Text.bytes(limit))" : "the machine has \(Text.bytes(limit))"
-        let need = memory + buffers + otherByteCount
-        let found =
-            "\(place), the settings allow \(Text.bytes(need)) (memory \(Text.bytes(memory)), max-buffers \(Text.bytes(buffers)))"
-        if need <= limit { return .good("memory", found) }
-        let fitting = limit > buffers + otherByteCount ? (limit - buffers - otherByteCount) >> 20 : 0
-        let lower = fitting >= 16 ? "set memory = \(fitting)MiB" : "lower memory and max-buffers"
-        let advice = "\(lower), or give the node more\(isGroup ? ": MemoryMax= of the unit, the limit of the container" : "")"
-        // The system kills a process that uses more than its cgroup's limit.
+    ///   - peak: the most that the process uses with its settings.
+    ///   - limit: the memory that it can use.
+    ///   - advice: what to change if `peak` exceeds `limit`; the node logs the same.
+    package static func finding(memory: Int, isFitted: Bool, peak: Int, limit: Int, isGroup: Bool, advice: String?) -> Finding {
+        let place: String = (isGroup ? "the limit of the cgroup is " : "the machine has ") + Text.bytes(UInt64(limit))
+        let setting: String = "memory \(Text.bytes(UInt64(memory)))\(isFitted ? ", fitted to that" : "")"
+        let found: String = "\(place), the settings allow \(Text.bytes(UInt64(peak))) (\(setting))"
+        guard let advice else { return .good("memory", found) }
+        // The caches alone reach `memory`, without any heavy request.
         return memory >= limit ? .problem("memory", found, do: advice) : .remark("memory", found, do: advice)
     }
 }

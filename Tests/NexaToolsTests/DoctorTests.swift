@@ -11,20 +11,16 @@ import Testing
         #expect((finding.advice == nil) == (verdict == .good))
     }
 
-    @Test func memoryIsHeldAgainstTheLowerLimit() {
-        func finding(_ group: UInt64?, machine: UInt64 = 8 * Self.gibibyte) -> Finding {
-            MemoryCheck.finding(memory: Self.gibibyte, buffers: 256 << 20, groupLimit: group, machine: machine)
+    @Test func memoryAboveTheLimitIsAProblem() {
+        func finding(limit: Int, isGroup: Bool = true, advice: String?) -> Finding {
+            MemoryCheck.finding(memory: 1 << 30, isFitted: false, peak: 5 << 28, limit: limit, isGroup: isGroup, advice: advice)
         }
-        #expect(finding(nil).verdict == .good)
-        #expect(finding(2 * Self.gibibyte).verdict == .good)
-        #expect(finding(Self.gibibyte + (100 << 20)).verdict == .remark)
-        let killed = finding(Self.gibibyte / 2)
-        #expect(killed.verdict == .problem && killed.found.contains("cgroup is 512 MiB"))
-        #expect(killed.advice?.contains("memory = 128MiB") == true)
-        let small = finding(nil, machine: Self.gibibyte)
-        #expect(
-            small.verdict == .problem && small.found.contains("the machine has 1 GiB")
-                && small.advice?.contains("MemoryMax") == false)
+        #expect(finding(limit: 2 << 30, advice: nil).verdict == .good)
+        #expect(finding(limit: 1_124 << 20, advice: "less").verdict == .remark)
+        let killed = finding(limit: 512 << 20, advice: "less")
+        #expect(killed.verdict == .problem && killed.found.contains("cgroup is 512 MiB") && killed.advice == "less")
+        let small = finding(limit: 1 << 30, isGroup: false, advice: "less")
+        #expect(small.verdict == .problem && small.found.contains("the machine has 1 GiB"))
     }
 
     @Test func hugePagesOnRequestAreBest() {
@@ -87,19 +83,5 @@ import Testing
         let taken = finding(.taken)
         #expect(taken.verdict == .problem && taken.found.contains("[::1]:6970") && taken.advice?.contains(":6970") == true)
         #expect(finding(.refused("Permission denied"), nodeRuns: true).found.hasSuffix("Permission denied"))
-    }
-
-    @Test func limitsOfBothVersionsOfCgroupsAreFound() {
-        #expect(
-            CgroupMemory.limitPaths(membership: "0::/system.slice/nexadb.service\n") == [
-                "/sys/fs/cgroup/system.slice/nexadb.service/memory.max", "/sys/fs/cgroup/system.slice/memory.max",
-                "/sys/fs/cgroup/memory.max",
-            ])
-        #expect(
-            CgroupMemory.limitPaths(membership: "3:cpu,memory:/a\n2:pids:/b\nnonsense") == [
-                "/sys/fs/cgroup/memory/a/memory.limit_in_bytes", "/sys/fs/cgroup/memory/memory.limit_in_bytes",
-            ])
-        #expect(CgroupMemory.lowest(["max\n", "9223372036854771712\n", "536870912\n", "1073741824\n"]) == 536_870_912)
-        #expect(CgroupMemory.lowest(["max\n"]) == nil && CgroupMemory.lowest([]) == nil)
     }
 }

@@ -7,14 +7,16 @@ import Glibc
 
 package enum ConfigurationSources {
     /// What a node with these flags would run with, in this process's environment.
-    /// - Parameter config: The file that `--config` names.
-    package static func gathered(flags: [(name: String, text: String)], config: String?) throws(ConfigurationError)
-        -> ServerConfiguration
-    {
+    /// - Parameters:
+    ///   - config: The file that `--config` names.
+    ///   - process: The id of the process whose memory limit applies.
+    package static func gathered(
+        flags: [(name: String, text: String)], config: String?, process: String = "self"
+    ) throws(ConfigurationError) -> ServerConfiguration {
         let environment = ProcessSetup.environment()
         var file: (path: String, content: String)?
         if let path = config ?? environment[configVariable] { file = (path, try TextFile.read(path)) }
-        return try merge(flags: flags, environment: environment, file: file)
+        return try merge(flags: flags, environment: environment, file: file, memoryLimit: MemoryLimit(process: process))
     }
 
     /// - Parameters:
@@ -22,12 +24,15 @@ package enum ConfigurationSources {
     ///   - environment: all variables of the process; those beginning with `NEXADB_` are settings.
     ///   - file: path and content of the configuration file.
     package static func merge(
-        flags: [(name: String, text: String)], environment: [String: String], file: (path: String, content: String)?
+        flags: [(name: String, text: String)], environment: [String: String], file: (path: String, content: String)?,
+        memoryLimit: MemoryLimit? = nil
     ) throws(ConfigurationError) -> ServerConfiguration {
         var configuration = ServerConfiguration()
+        var given: Set<String> = []
         if let file {
             for line in try parse(file.content, path: file.path) {
                 try line.setting.apply(line.text, to: &configuration, source: "\(file.path):\(line.number)")
+                given.insert(line.setting.name)
             }
         }
         for (variable, text) in environment.sorted(by: { $0.key < $1.key })
@@ -38,14 +43,17 @@ package enum ConfigurationSources {
             }
             // Docker's `--env-file` leaves quotes and a line's end from Windows where systemd's EnvironmentFile takes them away.
             try setting.apply(ConfigurationLine.bare(text), to: &configuration, source: "environment \(variable)")
+            given.insert(setting.name)
         }
         for flag in flags {
             guard let setting = Setting.named(flag.name) else {
                 throw ConfigurationError("there is no flag --\(flag.name)\(suggestion(for: flag.name, in: \.name))")
             }
             try setting.apply(flag.text, to: &configuration, source: "--\(flag.name)")
+            given.insert(setting.name)
         }
         try configuration.validate()
+        configuration.deriveMemoryDefaults(given: given, limit: memoryLimit)
         return configuration
     }
 
@@ -63,7 +71,9 @@ package enum ConfigurationSources {
         let width = 25
         return Setting.all.map { setting in
             let gap = String(repeating: " ", count: max(0, width - setting.name.count))
-            return "\(setting.name)\(gap) = \(ConfigurationLine.written(setting.text(in: configuration)))\n"
+            let origin: String? = setting.name == "memory" ? configuration.memoryOrigin : nil
+            let comment: String = origin.map { "# memory is \($0)\n" } ?? ""
+            return comment + "\(setting.name)\(gap) = \(ConfigurationLine.written(setting.text(in: configuration)))\n"
         }.joined()
     }
 

@@ -108,7 +108,7 @@ package struct ServerConfiguration: Equatable, Sendable {
             "durability", "disk: answer after fdatasync; os: answer after write", \.durability,
             parse: { ["disk": Durability.disk, "os": .os][$0] }, show: { $0 == .disk ? "disk" : "os" }))
     package var durability: Durability = .disk
-    @Configured(.byteCount("memory", "memory for memtables and block cache", \.memory))
+    @Configured(.byteCount("memory", "memory of the node; if not set, at most 80% of what the machine allows", \.memory))
     package var memory: ByteCount = .init(1 << 30)
     @Configured(.limit("op-id-window", "time for which writes with an op_id are remembered", \.operationWindow))
     package var operationWindow: TimeLimit = .seconds(600)
@@ -245,8 +245,11 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(
         .byteCount("max-output", "answers kept for a slow reader before its connection is no longer read", \.outputByteCountMax))
     package var outputByteCountMax: ByteCount = .init(1 << 20)
-    @Configured(.byteCount("max-buffers", "requests and answers kept for all connections", \.bufferByteCountMax))
-    package var bufferByteCountMax: ByteCount = .init(256 << 20)
+    @Configured(
+        .byteCount(
+            "max-buffers", "requests and responses kept for all connections; if not set, an eighth of memory",
+            \.bufferByteCountMax))
+    package var bufferByteCountMax: ByteCount = .init(128 << 20)
     @Configured(.byteCount("max-temp-space", "temporary files of all requests that spill to disk", \.temporaryByteCountMax))
     package var temporaryByteCountMax: ByteCount = .init(16 << 30)
 
@@ -280,6 +283,10 @@ package struct ServerConfiguration: Equatable, Sendable {
     var startsWithSnapshot = false
     /// Not a setting: the node already ran with these settings in this process.
     var isRestart: Bool = false
+    /// Not a setting: the memory that the process can use, if known.
+    package internal(set) var memoryLimit: MemoryLimit? = nil
+    /// Not a setting: `memory` is not set, and its default was lowered to fit `memoryLimit`.
+    var isMemoryFitted: Bool = false
 
     package init() {}
 

@@ -35,6 +35,10 @@ package struct NodeService: Sendable {
 
     private func run(until stop: StopRequest) async throws {
         var configuration = configuration
+        if let origin = configuration.memoryOrigin {
+            logger.notice("memory is not set: using \(configuration.memory.text), \(origin)")
+        }
+        if let warning = configuration.memoryWarning { logger.warning("\(warning)") }
         // Counted over all starts of this process.
         let counters = ReplicationCounters()
         var (node, gateway) = try await start(configuration, counters)

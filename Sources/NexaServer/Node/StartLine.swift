@@ -14,9 +14,10 @@ package struct StartLine {
         let durability =
             configuration.durability == .disk
             ? "disk (answers leave after fdatasync)" : "os (answers leave after write; a power cut may lose the last moments)"
+        let origin: String = configuration.memoryOrigin.map { " (\($0))" } ?? ""
         text =
             "nexadb \(node.context.identity.version) listening on \(host):\(node.port)\(admin)\(http), "
-            + "data in \(configuration.dataDirectory), durability \(durability), memory \(configuration.memory.text)"
+            + "data in \(configuration.dataDirectory), durability \(durability), memory \(configuration.memory.text)\(origin)"
     }
 
     /// The address to which a listener on `host` is bound.

@@ -47,7 +47,9 @@ struct Doctor: ParsableCommand {
             text.map { (name: name, text: $0) }
         }
         do throws(ConfigurationError) {
-            return try ConfigurationSources.gathered(flags: flags, config: config)
+            let own: ServerConfiguration = try ConfigurationSources.gathered(flags: flags, config: config)
+            guard let node = MachineFacts.holder(of: own.dataDirectory) else { return own }
+            return try ConfigurationSources.gathered(flags: flags, config: config, process: String(node))
         } catch {
             throw ValidationError(error.description)
         }
@@ -62,11 +64,14 @@ struct Doctor: ParsableCommand {
             OpenFilesCheck.finding(
                 limit: limit, reserve: DescriptorShortage.reserve(of: limit),
                 connectionCountMax: settings.connectionCountMax
-                    + (settings.httpAddress == nil ? 0 : settings.httpConnectionCountMax)),
-            MemoryCheck.finding(
-                memory: UInt64(settings.memory.value), buffers: UInt64(settings.bufferByteCountMax.value),
-                groupLimit: MachineFacts.groupMemory(process), machine: MachineFacts.memory),
+                    + (settings.httpAddress == nil ? 0 : settings.httpConnectionCountMax))
         ]
+        if let memoryLimit = settings.memoryLimit {
+            findings.append(
+                MemoryCheck.finding(
+                    memory: settings.memory.value, isFitted: settings.memoryOrigin != nil, peak: settings.peakByteCount,
+                    limit: memoryLimit.byteCount, isGroup: memoryLimit.isControlGroup, advice: settings.memoryAdvice))
+        }
         let place = MachineFacts.existing(directory)
         if let facts = MachineFacts.fileSystem(place) { findings.append(FileSystemCheck.finding(facts, directory: directory)) }
         findings.append(SyncCheck.finding(seconds: SyncProbe.run(in: place)))

@@ -26,12 +26,6 @@ enum MachineFacts {
         return hard.flatMap { Int($0) } ?? ProcessSetup.raiseFileLimit()
     }
 
-    static func groupMemory(_ process: String) -> UInt64? {
-        CgroupMemory.lowest(CgroupMemory.limitPaths(membership: text("/proc/\(process)/cgroup") ?? "").compactMap(text))
-    }
-
-    static var memory: UInt64 { UInt64(max(0, sysconf(Int32(_SC_PHYS_PAGES)))) * UInt64(max(0, sysconf(Int32(_SC_PAGESIZE)))) }
-
     /// The directory, or the nearest existing directory above it.
     static func existing(_ directory: String) -> String {
         var path = Substring(directory)
