@@ -88,13 +88,14 @@ ubsan: setup ## Swift tests with the C core under UndefinedBehaviorSanitizer alo
 differential: build ## Compare 200,000 random operations with a live MongoDB (ARGS="queries --seed 7", or --record for the sample of make test)
 	@Tests/e2e/setup.sh >/dev/null && PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 $(ARGS)
 
-soak: differential ## Hours: the comparison with MongoDB, a million simulated clusters (SEEDS=n), 10 million pairs of index keys (PAIRS=n), 100 faults with default settings, 102 failovers, a million random requests, an hour on a busy machine
+soak: differential ## Hours: the comparison with MongoDB, a million simulated clusters (SEEDS=n), 10 million pairs of index keys (PAIRS=n), 100 faults with default settings, 102 failovers, a million random requests, an hour on a busy machine, an hour of heavy requests under a memory limit
 	@$(BUILD) --build-tests && NEXA_SIMULATION_SEEDS=$(or $(SEEDS),1000000) Tests/scripts/release.sh test --skip-build --no-parallel --filter keepsItsPromisesUnderEverySeed
 	@NEXA_PAIRS=$(or $(PAIRS),10000000) Tests/scripts/release.sh test --skip-build --no-parallel --filter randomPairsStandAsTheirValuesDo
 	@Tests/e2e/setup.sh >/dev/null && NEXA_CHAOS_ROUNDS=10 .venv-e2e/bin/python -m pytest -q Tests/e2e/test_default_settings.py -o faulthandler_timeout=2900
 	@NEXA_CHAOS_ROUNDS=17 NEXA_BUSY_SECONDS=3600 .venv-e2e/bin/python -m pytest -q Tests/e2e/test_failover.py \
 		--timeout 4000 -o faulthandler_timeout=3900
 	@NEXA_FUZZ_REQUESTS=500000 .venv-e2e/bin/python -m pytest -q Tests/e2e/test_node_fuzz.py --timeout 4000 -o faulthandler_timeout=3900
+	@NEXA_STRESS_SECONDS=1800 .venv-e2e/bin/python -m pytest -q Tests/e2e/test_memory_stress.py --timeout 4000 -o faulthandler_timeout=3900
 
 fuzz: setup ## libFuzzer on every decoder, SECONDS_EACH seconds each (default 60)
 	@Tests/Fuzz/run.sh $(or $(SECONDS_EACH),60)
