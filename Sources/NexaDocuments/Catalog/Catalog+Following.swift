@@ -11,7 +11,7 @@ extension Catalog {
             var cursor = BatchCursor(payload)
             while let operation = try? cursor.next() { following.take(operation) }
             let view = CatalogView(
-                databases: following.databases, users: following.users, nextCollectionID: following.nextCollectionID, lsn: lsn)
+                table: following.table, users: following.users, nextCollectionID: following.nextCollectionID, lsn: lsn)
             return (view, following.dropped)
         }
     }
@@ -19,19 +19,17 @@ extension Catalog {
 
 /// The content of the view while one change is applied to it.
 private struct FollowedChange {
-    var databases: [String: [String: Collection]]
+    var table: CollectionTable
     var users: UserTable
     var nextCollectionID: UInt32
     var dropped: [Collection] = []
-    /// All collections by their ids, built at the first drop because one batch may drop thousands.
-    private var byID: [UInt32: Collection]?
 
     /// The position of the record with the change.
     private let lsn: LSN
 
     init(_ before: CatalogView, _ lsn: LSN) {
         self.lsn = lsn
-        databases = before.databases
+        table = before.table
         users = before.users
         nextCollectionID = before.nextCollectionID
     }
@@ -47,9 +45,9 @@ private struct FollowedChange {
         case .nextID: if isPut, let id = CatalogRecord.id(operation.value) { nextCollectionID = id }
         case .database:
             if isPut {
-                databases[rest.text, default: [:]].merge([:]) { known, _ in known }
+                table.addDatabase(rest.text)
             } else if rest.text != CatalogView.defaultDatabase {
-                databases[rest.text] = nil
+                table.removeDatabase(rest.text)
             }
         case .collection:
             if isPut {
@@ -74,7 +72,7 @@ private struct FollowedChange {
     /// Keeps the `Collection` object that readers hold already, if it is the same collection.
     private mutating func put(_ id: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         guard let collection = CatalogLoader.collection(id: id, value: value) else { return }
-        if let known = databases[collection.database]?[collection.name], known.id == collection.id {
+        if let known = table.databases[collection.database]?[collection.name], known.id == collection.id {
             if let dimensions = collection.vectorDimensions { known.setVectorDimensions(dimensions) }
         } else {
             // A collection that replaces another one keeps its indexes.
@@ -82,21 +80,20 @@ private struct FollowedChange {
                 collection.setIndexes(replaced.indexes)
                 collection.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutClusters() })
             }
-            databases[collection.database, default: [:]][collection.name] = collection
-            byID?[collection.id] = collection
+            table.put(collection)
         }
     }
 
     /// The `Collection` object that readers hold gets the new list of indexes. That needs no latches: the follower has no other
     /// writer, and each query reads the list once.
-    private func takeIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
-        let collections = databases.values.lazy.flatMap(\.values)
+    private mutating func takeIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
         guard let value else {
-            guard let collection = collections.first(where: { $0.indexes.contains { $0.id == id } }) else { return }
-            return collection.setIndexes(collection.indexes.filter { $0.id != id })
+            guard let collection = table.byIndexID[id] else { return }
+            collection.setIndexes(collection.indexes.filter { $0.id != id })
+            return table.put(collection, droppedIndexID: id)
         }
         guard let index = CatalogRecord.index(id: key, value: value, lsn: lsn),
-            let collection = collections.first(where: { $0.id == index.collectionID })
+            let collection = table.byID[index.collectionID]
         else { return }
         var indexes = collection.indexes
         if let known = indexes.first(where: { $0.id == id }) {
@@ -105,16 +102,17 @@ private struct FollowedChange {
             indexes.append(index)
         }
         collection.setIndexes(indexes)
+        table.put(collection)
     }
 
-    private func takeVectorIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
-        let collections = databases.values.lazy.flatMap(\.values)
+    private mutating func takeVectorIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
         guard let value else {
-            guard let collection = collections.first(where: { $0.vectorIndexes.contains { $0.id == id } }) else { return }
-            return collection.setVectorIndexes(collection.vectorIndexes.filter { $0.id != id })
+            guard let collection = table.byIndexID[id] else { return }
+            collection.setVectorIndexes(collection.vectorIndexes.filter { $0.id != id })
+            return table.put(collection, droppedIndexID: id)
         }
         guard let index = CatalogRecord.vectorIndex(id: key, value: value, lsn: lsn),
-            let collection = collections.first(where: { $0.id == index.collectionID })
+            let collection = table.byID[index.collectionID]
         else { return }
         var indexes = collection.vectorIndexes
         if let known = indexes.first(where: { $0.id == id }) {
@@ -123,20 +121,13 @@ private struct FollowedChange {
             indexes.append(index)
         }
         collection.setVectorIndexes(indexes)
+        table.put(collection)
     }
 
     private mutating func drop(_ id: UInt32) {
-        var collections =
-            byID.take()
-            ?? Dictionary(
-                databases.values.lazy.flatMap(\.values).map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
-        if let collection = collections.removeValue(forKey: id) {
-            collection.setDropped()
-            dropped.append(collection)
-            if databases[collection.database]?[collection.name] === collection {
-                databases[collection.database]?[collection.name] = nil
-            }
-        }
-        byID = collections
+        guard let collection = table.byID[id] else { return }
+        collection.setDropped()
+        dropped.append(collection)
+        table.remove(collection)
     }
 }

@@ -47,7 +47,7 @@ extension Catalog {
             noteIndexChange()
             return index
         }
-        publish(view.replacing(nextCollectionID: counter + 1, at: made.start))
+        publish(view.putting(collection, nextCollectionID: counter + 1, at: made.start))
         return (made, true, made.start)
     }
 
@@ -71,12 +71,12 @@ extension Catalog {
 
     /// The indexes that are being built.
     package func buildingIndexes() -> [Index] {
-        view.databases.values.flatMap(\.values).filter(\.hasKeptIndexes).flatMap(\.indexes).filter { $0.state == .building }
+        view.table.building.values.flatMap(\.indexes).filter { $0.state == .building }
     }
 
     /// The indexes by which documents expire, with their collections.
     package func expiringCollections() -> [(collection: Collection, index: Index)] {
-        view.databases.values.flatMap(\.values).filter(\.hasExpiry).flatMap { collection in
+        view.table.expiring.values.flatMap { collection in
             collection.indexes.filter { $0.isKept && $0.definition.expireAfter != nil }.map { (collection, $0) }
         }
     }
@@ -100,7 +100,7 @@ extension Catalog {
             noteIndexChange()
             return lsn
         }
-        publish(view.replacing(at: lsn))
+        publish(view.putting(collection, at: lsn))
     }
 
     package static func noSuchIndex(_ name: String, _ collection: Collection) -> DocumentError {
@@ -161,7 +161,7 @@ extension Catalog {
             noteIndexChange()
             return lsn
         }
-        publish(view.replacing(at: lsn))
+        publish(view.putting(collection, droppedIndexID: index.id, at: lsn))
         return lsn
     }
 

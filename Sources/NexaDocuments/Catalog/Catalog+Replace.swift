@@ -45,9 +45,7 @@ extension Catalog {
         for index in made.vectorIndexes { put(index, VectorIndexState(), to: batch) }
         let gone = replaced.map { [$0] } ?? []
         let lsn = try commit(batch, drops: gone[...], durability, nil)
-        var databases = before.databases
-        databases[database, default: [:]][name] = made
-        publish(before.replacing(databases: databases, nextCollectionID: nextID, at: lsn))
+        publish(before.putting(made, nextCollectionID: nextID, at: lsn))
         return (made, lsn)
     }
 }

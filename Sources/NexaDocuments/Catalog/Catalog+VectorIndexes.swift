@@ -36,13 +36,13 @@ extension Catalog {
             noteIndexChange()
             return lsn
         }
-        publish(before.replacing(nextCollectionID: counter + 1, at: lsn))
+        publish(before.putting(collection, nextCollectionID: counter + 1, at: lsn))
         return (index, true, lsn)
     }
 
     /// All vector indexes, with their collections.
     package func vectorIndexes() -> [(collection: Collection, index: VectorIndex)] {
-        view.databases.values.flatMap(\.values).filter(\.hasVectorIndexes).flatMap { collection in
+        view.table.vectorIndexed.values.flatMap { collection in
             collection.vectorIndexes.map { (collection, $0) }
         }
     }
@@ -137,7 +137,7 @@ extension Catalog {
             noteIndexChange()
             return lsn
         }
-        publish(view.replacing(at: lsn))
+        publish(view.putting(collection, droppedIndexID: index.id, at: lsn))
         return lsn
     }
 

@@ -73,9 +73,9 @@ package final class Catalog: Sendable {
         let batch = WriteBatch(reserve: 256)
         try addDatabase(name, before, to: batch)
         let lsn = try commit(batch, durability, note)
-        var databases = before.databases
-        databases[name] = [:]
-        publish(before.replacing(databases: databases, at: lsn))
+        var table: CollectionTable = before.table
+        table.addDatabase(name)
+        publish(before.replacing(table: table, at: lsn))
         return (true, lsn)
     }
 
@@ -128,9 +128,7 @@ package final class Catalog: Sendable {
         put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: collection.id + 1), to: batch)
         put(collection, dimensions: vectorDimensions, to: batch)
         let lsn = try commit(batch, durability, note)
-        var databases = before.databases
-        databases[database, default: [:]][name] = collection
-        publish(before.replacing(databases: databases, nextCollectionID: collection.id + 1, at: lsn))
+        publish(before.putting(collection, nextCollectionID: collection.id + 1, at: lsn))
         return (collection, true, lsn)
     }
 
@@ -216,7 +214,7 @@ package final class Catalog: Sendable {
     }
 
     func addDatabase(_ name: String, _ before: CatalogView, to batch: WriteBatch) throws(DocumentError) {
-        guard before.databases.count < Self.databaseCountMax else {
+        guard before.databaseCount < Self.databaseCountMax else {
             throw DocumentError(.tooLarge, "A node holds at most \(Self.databaseCountMax) databases")
         }
         put(CatalogRecord.key(.database, name.utf8), CatalogRecord.databaseValue(createdAt: clock.microseconds()), to: batch)
@@ -248,10 +246,10 @@ package final class Catalog: Sendable {
             CatalogRecord.key(.database, database.utf8).withUnsafeBytes { batch.delete(key: $0) }
         }
         let lsn = try commit(batch, drops: collections, durability, note)
-        var databases = before.databases
-        for collection in collections { databases[collection.database]?[collection.name] = nil }
-        if let database { databases[database] = nil }
-        publish(before.replacing(databases: databases, at: lsn))
+        var table: CollectionTable = before.table
+        for collection in collections { table.remove(collection) }
+        if let database { table.removeDatabase(database) }
+        publish(before.replacing(table: table, at: lsn))
         return lsn
     }
 

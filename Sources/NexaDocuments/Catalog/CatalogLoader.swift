@@ -4,7 +4,8 @@ import NexaWire
 /// Reads the catalog when a store opens. An entry that cannot be read, or that contradicts others, is reported as damage.
 enum CatalogLoader {
     static func load(_ engine: Engine) throws(StorageError) -> CatalogView {
-        var databases: [String: [String: Collection]] = [CatalogView.defaultDatabase: [:]]
+        var table: CollectionTable = CollectionTable()
+        var collections: [Collection] = []
         var users = UserTable()
         var nextID: UInt32 = 1
         var indexes: [UInt32: [Index]] = [:]
@@ -24,14 +25,12 @@ enum CatalogLoader {
             case .nextID:
                 guard let id = CatalogRecord.id(entries.value) else { throw damage("the next collection id", entries.lsn) }
                 nextID = id
-            case .database:
-                // Collections come first in key order: the database may already have some.
-                databases[rest.text, default: [:]].merge([:]) { known, _ in known }
+            case .database: table.addDatabase(rest.text)
             case .collection:
                 guard let collection = collection(id: rest, value: entries.value) else {
                     throw damage("a collection's entry", entries.lsn)
                 }
-                databases[collection.database, default: [:]][collection.name] = collection
+                collections.append(collection)
             case .index:
                 guard let index = CatalogRecord.index(id: rest, value: entries.value, lsn: entries.lsn) else {
                     throw damage("an index's entry", entries.lsn)
@@ -51,19 +50,16 @@ enum CatalogLoader {
             lastLSN = max(lastLSN, entries.lsn)
             try entries.next()
         }
-        for collections in databases.values {
-            for collection in collections.values where collection.id >= nextID {
-                throw damage("collection id \(collection.id), which was not given out", lastLSN)
-            }
-            for collection in collections.values {
-                if let own = indexes.removeValue(forKey: collection.id) { collection.setIndexes(own) }
-                if let own = vectorIndexes.removeValue(forKey: collection.id) { collection.setVectorIndexes(own) }
-            }
+        for collection in collections {
+            guard collection.id < nextID else { throw damage("collection id \(collection.id), which was not given out", lastLSN) }
+            if let own = indexes.removeValue(forKey: collection.id) { collection.setIndexes(own) }
+            if let own = vectorIndexes.removeValue(forKey: collection.id) { collection.setVectorIndexes(own) }
+            table.put(collection)
         }
         if let id = indexes.keys.first ?? vectorIndexes.keys.first {
             throw damage("an index of collection id \(id), which does not exist", lastLSN)
         }
-        return CatalogView(databases: databases, users: users, nextCollectionID: nextID, lsn: lastLSN)
+        return CatalogView(table: table, users: users, nextCollectionID: nextID, lsn: lastLSN)
     }
 
     static func collection(id: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) -> Collection? {

@@ -6,16 +6,15 @@ package final class CatalogView: Sendable {
     /// The database that always exists and cannot be dropped.
     package static let defaultDatabase = "default"
 
-    /// Collections by name, by database. Every existing database has an entry, `default` always.
-    let databases: [String: [String: Collection]]
+    let table: CollectionTable
     package let users: UserTable
     /// The id of the next collection.
     let nextCollectionID: UInt32
     /// The position of the newest change in this view: an answer made from it may be sent only when this is durable.
     package let lsn: LSN
 
-    init(databases: [String: [String: Collection]], users: UserTable, nextCollectionID: UInt32, lsn: LSN) {
-        self.databases = databases
+    init(table: CollectionTable, users: UserTable, nextCollectionID: UInt32, lsn: LSN) {
+        self.table = table
         self.users = users
         self.nextCollectionID = nextCollectionID
         self.lsn = lsn
@@ -23,29 +22,69 @@ package final class CatalogView: Sendable {
 
     /// The view after a change at `lsn`: what is not given stays as it is.
     func replacing(
-        databases: [String: [String: Collection]]? = nil, users: UserTable? = nil, nextCollectionID: UInt32? = nil, at lsn: LSN
+        table: CollectionTable? = nil, users: UserTable? = nil, nextCollectionID: UInt32? = nil, at lsn: LSN
     ) -> CatalogView {
         CatalogView(
-            databases: databases ?? self.databases, users: users ?? self.users,
+            table: table ?? self.table, users: users ?? self.users,
             nextCollectionID: nextCollectionID ?? self.nextCollectionID, lsn: lsn)
     }
 
+    /// The view after a collection was created, or its indexes have changed, at `lsn`.
+    func putting(
+        _ collection: Collection, droppedIndexID: UInt32? = nil, nextCollectionID: UInt32? = nil, at lsn: LSN
+    ) -> CatalogView {
+        var table: CollectionTable = table
+        table.put(collection, droppedIndexID: droppedIndexID)
+        return replacing(table: table, nextCollectionID: nextCollectionID, at: lsn)
+    }
+
     /// Names of all databases, sorted.
-    package var databaseNames: [String] { databases.keys.sorted() }
+    package var databaseNames: [String] { table.databases.keys.sorted() }
 
     /// Whether the database exists.
-    package func hasDatabase(_ name: String) -> Bool { databases[name] != nil }
+    package func hasDatabase(_ name: String) -> Bool { table.databases[name] != nil }
 
     /// Collections of a database, sorted by name; nil if there is no such database.
     package func collections(of database: String) -> [Collection]? {
-        databases[database].map { collections in collections.values.sorted { $0.name < $1.name } }
+        unsortedCollections(of: database)?.sorted { $0.name < $1.name }
+    }
+
+    package func unsortedCollections(of database: String) -> [Collection]? { table.databases[database]?.values }
+
+    /// As `collections(of:)` for a request: the sort, of up to 100,000 names, ends with it.
+    package func collections(of database: String, _ context: WorkContext) throws(DocumentError) -> [Collection] {
+        var all: [Collection] = unsortedCollections(of: database) ?? []
+        var comparisonCount: Int = 0
+        do {
+            try all.sort { (left: Collection, right: Collection) throws -> Bool in
+                comparisonCount += 1
+                if comparisonCount & 0xFFF == 0 { try context.check() }
+                return left.name < right.name
+            }
+        } catch {
+            throw error as? DocumentError ?? context.cancellationError
+        }
+        return all
     }
 
     /// The collection, if it exists.
-    package func collection(database: String, name: String) -> Collection? { databases[database]?[name] }
+    package func collection(database: String, name: String) -> Collection? { table.databases[database]?[name] }
 
-    /// The collection with this id. Searches all collections.
-    func collection(id: UInt32) -> Collection? { databases.values.lazy.flatMap(\.values).first { $0.id == id } }
+    func collection(id: UInt32) -> Collection? { table.byID[id] }
 
-    var collectionCount: Int { databases.values.reduce(0) { $0 + $1.count } }
+    /// The index with this id, and its collection.
+    package func index(id: UInt32) -> (collection: Collection, index: Index)? {
+        guard let collection: Collection = table.byIndexID[id] else { return nil }
+        return collection.indexes.first { $0.id == id }.map { (collection, $0) }
+    }
+
+    /// The vector index with this id, and its collection.
+    package func vectorIndex(id: UInt32) -> (collection: Collection, index: VectorIndex)? {
+        guard let collection: Collection = table.byIndexID[id] else { return nil }
+        return collection.vectorIndexes.first { $0.id == id }.map { (collection, $0) }
+    }
+
+    package var databaseCount: Int { table.databases.count }
+    package var collectionCount: Int { table.byID.count }
+    package func collectionCount(of database: String) -> Int { table.databases[database]?.count ?? 0 }
 }

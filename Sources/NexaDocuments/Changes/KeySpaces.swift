@@ -10,9 +10,6 @@ package final class KeySpaces: Sendable {
     private let engine: Engine
     private let catalog: Catalog
     private let lock = NexaLock()
-    /// The ids in the catalog at `version`. Guarded by `lock`.
-    nonisolated(unsafe) private var live: [UInt32: KeySpace] = [:]
-    nonisolated(unsafe) private var version: UInt64 = 0
     /// The records whose drops are known. Those behind the last one that was read were noted when they were committed. Guarded by
     /// `lock`.
     nonisolated(unsafe) private var searched: ClosedRange<LSN>?
@@ -26,15 +23,10 @@ package final class KeySpaces: Sendable {
     package func find(_ id: UInt32) -> KeySpace? {
         if id == KeySpace.catalogID { return .catalog }
         if id & KeySpace.indexBit != 0 { return .index }
-        let known = lock.withLock { () -> KeySpace? in
-            if let space = live[id] { return space }
-            let now = catalog.version
-            guard now != version else { return nil }
-            version = now
-            live = catalog.view.keySpaces
-            return live[id]
+        if let live: Collection = catalog.view.collection(id: id) {
+            return .collection(CollectionName(database: live.database, collection: live.name))
         }
-        return known ?? catalog.dropped.name(of: id).map(KeySpace.collection)
+        return catalog.dropped.name(of: id).map(KeySpace.collection)
     }
 
     /// What an id in the record `lsn` stands for that `find` does not know: its collection was dropped by a later record. Reads
@@ -61,18 +53,6 @@ package final class KeySpaces: Sendable {
                 catalog.dropped.add(id, name, at: record.header.lsn, oldestLSN: oldest)
             }
         }
-    }
-}
-
-extension CatalogView {
-    fileprivate var keySpaces: [UInt32: KeySpace] {
-        var spaces: [UInt32: KeySpace] = [:]
-        for (database, collections) in databases {
-            for collection in collections.values {
-                spaces[collection.id] = .collection(CollectionName(database: database, collection: collection.name))
-            }
-        }
-        return spaces
     }
 }
 

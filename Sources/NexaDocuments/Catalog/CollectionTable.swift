@@ -1,0 +1,61 @@
+/// The databases and collections of a `CatalogView`, under each key by which they are looked up.
+/// A copy costs O(1) and a change O(log n), so no catalog change has to visit other collections.
+///
+/// A collection's indexes change in place. Each such change has to be followed by `put`.
+struct CollectionTable: Sendable {
+    /// Collections by name, by database. Every existing database has an entry, `default` always.
+    private(set) var databases: HashTrie<String, HashTrie<String, Collection>> = HashTrie()
+    private(set) var byID: HashTrie<UInt32, Collection> = HashTrie()
+    /// By the id of each of their indexes and vector indexes.
+    private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
+    // The collections that need background work, by id.
+    private(set) var building: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var expiring: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var vectorIndexed: HashTrie<UInt32, Collection> = HashTrie()
+
+    init() { addDatabase(CatalogView.defaultDatabase) }
+
+    /// Does nothing if it exists.
+    mutating func addDatabase(_ name: String) {
+        if databases[name] == nil { databases[name] = HashTrie() }
+    }
+
+    mutating func removeDatabase(_ name: String) {
+        for collection in databases[name]?.values ?? [] { remove(collection) }
+        databases[name] = nil
+    }
+
+    /// Adds a collection and its database, or records the indexes that the collection has now.
+    mutating func put(_ collection: Collection, droppedIndexID: UInt32? = nil) {
+        if byID[collection.id] !== collection {
+            addDatabase(collection.database)
+            databases[collection.database]?[collection.name] = collection
+            byID[collection.id] = collection
+        }
+        if let droppedIndexID { byIndexID[droppedIndexID] = nil }
+        for id in Self.indexIDs(of: collection) where byIndexID[id] !== collection { byIndexID[id] = collection }
+        Self.set(collection, in: &building, isMember: collection.indexes.contains { $0.state == .building })
+        Self.set(collection, in: &expiring, isMember: collection.hasExpiry)
+        Self.set(collection, in: &vectorIndexed, isMember: collection.hasVectorIndexes)
+    }
+
+    mutating func remove(_ collection: Collection) {
+        if databases[collection.database]?[collection.name] === collection {
+            databases[collection.database]?[collection.name] = nil
+        }
+        byID[collection.id] = nil
+        for id in Self.indexIDs(of: collection) { byIndexID[id] = nil }
+        Self.set(collection, in: &building, isMember: false)
+        Self.set(collection, in: &expiring, isMember: false)
+        Self.set(collection, in: &vectorIndexed, isMember: false)
+    }
+
+    private static func indexIDs(of collection: Collection) -> [UInt32] {
+        collection.indexes.map(\.id) + collection.vectorIndexes.map(\.id)
+    }
+
+    private static func set(_ collection: Collection, in set: inout HashTrie<UInt32, Collection>, isMember: Bool) {
+        let value: Collection? = isMember ? collection : nil
+        if set[collection.id] !== value { set[collection.id] = value }
+    }
+}
