@@ -12,7 +12,11 @@ package final class IndexBuild {
     /// The most documents of one record: enough that the cost of a record hardly matters, and few enough that writers hardly wait
     /// for their latches.
     private static let documentCountMax = 256
-    private static let entryByteCountMax = 1 << 20
+    private static let entryByteCountMax = 512 << 10
+    /// The bytes of documents after which a step ends, so that it takes milliseconds.
+    private static let documentByteCountMax: Int = 4 << 20
+    /// What an entry takes beside its values and its document's key.
+    private static let entryOverheadByteCount: Int = 32
     /// The documents after which a new iterator is opened, because an iterator keeps its memtable in memory. Not more often,
     /// because a seek sorts all keys that were written to the memtable before it, and the new entries are among them.
     private static let iteratorDocumentCountMax = 1 << 16
@@ -30,14 +34,17 @@ package final class IndexBuild {
     package let index: Index
     /// Documents that were passed, with or without entries, since this build began or was resumed.
     package private(set) var documentCount = 0
+    package let memory: JobMemory
     private let store: DocumentStore
     private let reader: Reader
-    private let batch = WriteBatch(reserve: 64 << 10)
-    private let values = IndexValues()
+    private var batch = WriteBatch(reserve: 64 << 10)
+    private var values = IndexValues()
     /// Keys of the engine, and encoded values.
     private var arena = ByteArena(capacity: 64 << 10)
     private var found: ContiguousArray<Found> = []
     private var entries: ContiguousArray<Range<Int>> = []
+    /// The size of `entries` in a batch, where each repeats the key of its document.
+    private var entryByteCount: Int = 0
     private var position: [UInt8]?
     /// The scan, at the document behind `position`. It may show an old state: `commit` skips the documents that have changed
     /// since.
@@ -52,6 +59,7 @@ package final class IndexBuild {
     package init(_ store: DocumentStore, _ index: Index) throws(DocumentError) {
         self.store = store
         self.index = index
+        memory = JobMemory(store.memory, for: "The index build")
         reader = store.engine.makeReader()
         position = try index.note(.position, reader, at: .max)
         index.pass(through: position, in: store.engine.epoch)
@@ -61,12 +69,19 @@ package final class IndexBuild {
     }
 
     /// Processes the next documents. True when there are no more, or when the index no longer has to be built.
+    /// Does nothing while `memory` is waiting.
     package func step() throws(DocumentError) -> Bool {
         guard index.state == .building, let collection = store.catalog.view.collection(id: index.collectionID),
             collection.indexes.contains(where: { $0 === index })
         else { return true }
+        if memory.isWaiting { return false }
         do throws(DocumentError) {
             let isAtEnd = try scan(collection)
+            // The entries exist in the arena and in the batch, and both grow by doubling.
+            guard try memory.reserve((128 << 10) + 2 * (arena.byteCount + entryByteCount)) else {
+                free()
+                return false
+            }
             try commit(collection)
             guard isAtEnd else { return false }
             try store.catalog.finishIndex(index, .ready)
@@ -88,14 +103,27 @@ package final class IndexBuild {
         reader.release()
     }
 
+    /// Discards the collected entries: the next scan reads their documents again.
+    private func free() {
+        park()
+        arena.removeAll(keeping: 0)
+        entries = []
+        batch = WriteBatch(reserve: 256)
+        values = IndexValues()
+    }
+
     /// Collects the entries of the next documents; true at the end of the collection.
     private func scan(_ collection: Collection) throws(DocumentError) -> Bool {
         arena.removeAll()
         found.removeAll(keepingCapacity: true)
         entries.removeAll(keepingCapacity: true)
+        entryByteCount = 0
+        var documentByteCount: Int = 0
         let documents = try openDocuments(collection)
         while documents.isValid {
-            if found.count == Self.documentCountMax || arena.byteCount > Self.entryByteCountMax { return false }
+            if found.count == Self.documentCountMax || entryByteCount > Self.entryByteCountMax { return false }
+            if documentByteCount > Self.documentByteCountMax { return false }
+            documentByteCount += documents.value.count
             try take(documents)
             iteratorDocumentCount += 1
             do throws(StorageError) { try documents.next() } catch { throw DocumentError(error) }
@@ -130,6 +158,7 @@ package final class IndexBuild {
             for place in 0..<values.count {
                 let start = arena.append(values[place])
                 entries.append(start..<arena.byteCount)
+                entryByteCount += arena.byteCount - start + engineKey.count + Self.entryOverheadByteCount
             }
             if values.hasArrays { notes.insert(.hasArrays) }
             if values.hasCutValues { notes.insert(.hasCutValues) }
@@ -154,7 +183,9 @@ package final class IndexBuild {
         let unique = index.definition.isUnique ? [KeyLatches.stripe(of: UInt64(index.id))] : []
         try store.engine.latches.withLatches(stripes) { () throws(DocumentError) in
             try store.uniqueLatches.withLatches(unique) { () throws(DocumentError) in
-                if collection.isDropped || index.state != .building { return }
+                // An entry that is written after the index was dropped would never be removed.
+                guard !collection.isDropped, index.state == .building, collection.indexes.contains(where: { $0 === index })
+                else { return }
                 batch.removeAll()
                 // A write to one of these documents takes its position in the log before it releases the latch. So none of them
                 // has changed if the newest position is still that of the scan.

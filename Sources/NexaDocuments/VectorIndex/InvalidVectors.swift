@@ -94,8 +94,10 @@ package final class InvalidVectorCount {
 
     private func scan() throws(StorageError) -> Bool {
         let documents: EngineIterator = try iterator()
-        for _ in 0..<Self.stepDocumentCount {
+        var byteCount: Int = 0
+        for _ in 0..<Self.stepDocumentCount where byteCount < VectorScan.stepByteCountMax {
             guard documents.isValid else { return true }
+            byteCount += documents.value.count
             if isInvalid(UnsafeRawBufferPointer(rebasing: documents.value.dropFirst())) {
                 result.count += 1
                 if result.firstID == nil { result.firstID = DocumentWorker.documentKey(documents.key).text }

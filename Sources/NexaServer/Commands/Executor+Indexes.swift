@@ -48,7 +48,7 @@ extension Executor {
         guard let index = collection.indexes.first(where: { $0.definition.name == definition.name }), !collection.isDropped else {
             throw Catalog.noSuchIndex(definition.name, collection)
         }
-        node.indexes.wake()
+        if index.state == .building { node.indexes.wake() }
         if index.state != .ready, waits {
             return .work(LongWork(.index(AwaitedIndex(index: .values(index), collection: collection, deadline: deadline))))
         }

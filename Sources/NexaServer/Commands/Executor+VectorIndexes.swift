@@ -31,7 +31,7 @@ extension Executor {
         let lsn = try create(definition, in: collection, operation)
         guard let index = collection.vectorIndexes.first(where: { $0.definition.name == definition.name }), !collection.isDropped
         else { throw Catalog.noSuchIndex(definition.name, collection) }
-        node.indexes.wake()
+        node.indexes.wake(for: index)
         if waits, isPending(index, of: collection) {
             return .work(LongWork(.index(AwaitedIndex(index: .vectors(index), collection: collection, deadline: deadline))))
         }

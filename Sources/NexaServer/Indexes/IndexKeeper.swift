@@ -19,6 +19,7 @@ package final class IndexKeeper: Sendable {
     private let store: DocumentStore
     private let gate: ReplicationGate
     private let logger: Logger
+    private let running: RunningOperations
     private let vectors: VectorKeeper
     private let condition = NexaCondition()
     // Guarded by `condition`.
@@ -32,6 +33,7 @@ package final class IndexKeeper: Sendable {
     /// A request that waits for the end of a build.
     private struct Waiter {
         let index: Index
+        let collection: Collection
         /// In `MonotonicClock`.
         let deadline: UInt64
         let tell: @Sendable () -> Void
@@ -39,11 +41,12 @@ package final class IndexKeeper: Sendable {
 
     private static let waiterCountMax = 10_000
 
-    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger) {
+    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations = RunningOperations()) {
         self.store = store
         self.gate = gate
         self.logger = logger
-        vectors = VectorKeeper(store, gate: gate, logger: logger)
+        self.running = running
+        vectors = VectorKeeper(store, gate: gate, logger: logger, running: running)
     }
 
     func start() {
@@ -70,21 +73,23 @@ package final class IndexKeeper: Sendable {
             hasNews = true
             condition.signal()
         }
-        vectors.wake()
     }
+
+    /// A vector index was created.
+    func wake(for index: VectorIndex) { vectors.wake(for: index) }
 
     /// Calls `tell` once, on any thread, when the index is built, has failed or is gone, or at `deadline`. False: too many wait already.
     func tellWhenBuilt(_ id: UInt32, deadline: UInt64, _ tell: @escaping @Sendable () -> Void) -> Bool {
-        if let (collection, index) = store.catalog.vectorIndexes().first(where: { $0.index.id == id }) {
+        if let (collection, index) = store.catalog.view.vectorIndex(id: id) {
             return vectors.tellWhenBuilt(index, of: collection, deadline: deadline, tell)
         }
-        guard let index = store.catalog.buildingIndexes().first(where: { $0.id == id }) else {
+        guard let (collection, index) = store.catalog.view.index(id: id), index.state == .building else {
             tell()
             return true
         }
         return condition.withLock {
             guard waiters.count < Self.waiterCountMax else { return false }
-            waiters.append(Waiter(index: index, deadline: deadline, tell: tell))
+            waiters.append(Waiter(index: index, collection: collection, deadline: deadline, tell: tell))
             // The build may have ended before the waiter was in the list: check once more.
             hasNews = true
             condition.signal()
@@ -103,18 +108,18 @@ package final class IndexKeeper: Sendable {
     /// Whether searches will use clusters of a vector index soon and do not have them yet.
     func isBuilding(_ index: VectorIndex, of collection: Collection) -> Bool { vectors.isBuilding(index, of: collection) }
 
-    /// - Parameter building: The indexes that are still there to be built; nil: only what the indexes say themselves.
-    private func tellWaiters(building: [Index]? = nil) {
+    private func tellWaiters() {
         let due = condition.withLock { () -> [Waiter] in
             guard !waiters.isEmpty else { return [] }
             let now = MonotonicClock.nanoseconds()
             func isDue(_ waiter: Waiter) -> Bool {
-                if waiter.deadline <= now || waiter.index.state != .building { return true }
-                return building.map { !$0.contains { $0 === waiter.index } } ?? false
+                waiter.deadline <= now || waiter.index.state != .building || waiter.collection.isDropped
+                    || !waiter.collection.indexes.contains { $0 === waiter.index }
             }
-            let due = waiters.filter(isDue)
-            if !due.isEmpty { waiters.removeAll(where: isDue) }
-            return due
+            // One pass: a waiter that becomes due meanwhile must not be removed without being told.
+            let first: Int = waiters.partition(by: isDue)
+            defer { waiters.removeSubrange(first...) }
+            return Array(waiters[first...])
         }
         for waiter in due { waiter.tell() }
     }
@@ -131,8 +136,13 @@ package final class IndexKeeper: Sendable {
                 return !isStopping
             }
             guard goesOn else { return }
-            if gate.leads { for index in store.catalog.buildingIndexes() { build(index) } }
-            tellWaiters(building: store.catalog.buildingIndexes())
+            if gate.leads {
+                for index in store.catalog.buildingIndexes().sorted(by: { $0.createdAt < $1.createdAt }) where !mustStop {
+                    build(index)
+                    tellWaiters()
+                }
+            }
+            tellWaiters()
             let now = MonotonicClock.nanoseconds()
             guard gate.leads, now &- sweptAt >= Self.restNanosecondsMax else { continue }
             sweptAt = now
@@ -165,14 +175,18 @@ package final class IndexKeeper: Sendable {
 
     private func build(_ index: Index) {
         let name = Logger.MetadataValue.string(index.definition.name)
+        guard let collection: Collection = store.catalog.view.index(id: index.id)?.collection else { return }
         do throws(DocumentError) {
             let build = try IndexBuild(store, index)
+            let job: ListedJob = ListedJob("index build", of: collection, build.memory, in: running)
             var begin = MonotonicClock.nanoseconds()
             defer { condition.withLock { progress = nil } }
             while try !build.step() {
                 condition.withLock { progress = (index.id, build.documentCount) }
                 tellWaiters()
+                job.report(documentCount: build.documentCount, build.memory)
                 if mustStop { return }
+                if build.memory.isWaiting { usleep(UInt32(ListedJob.pollNanoseconds / 1_000)) }
                 let now = MonotonicClock.nanoseconds()
                 // Flushes and compactions come first: when they fall behind, all writes have to wait.
                 if store.engine.pressure > 0.5 { usleep(2_000) }

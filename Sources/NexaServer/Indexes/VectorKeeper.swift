@@ -24,21 +24,34 @@ final class VectorKeeper: Sendable {
         let tell: @Sendable () -> Void
     }
 
-    private typealias Jobs = (upkeep: VectorIndexUpkeep, count: InvalidVectorCount)
+    /// The work on one index. Confined to the keeper's thread.
+    private final class Jobs {
+        let upkeep: VectorIndexUpkeep
+        let count: InvalidVectorCount
+        var listed: ListedJob?
+
+        init(_ store: DocumentStore, _ collection: Collection, _ index: VectorIndex) {
+            upkeep = VectorIndexUpkeep(store, collection, index)
+            count = InvalidVectorCount(store, collection, index)
+        }
+    }
 
     private let store: DocumentStore
     private let gate: ReplicationGate
     private let logger: Logger
+    private let running: RunningOperations
     private let condition = NexaCondition()
     // Guarded by `condition`.
     nonisolated(unsafe) private var isStopping = false
-    nonisolated(unsafe) private var hasNews = false
+    /// Ids of the indexes that were created or awaited since the last round.
+    nonisolated(unsafe) private var woken: Set<UInt32> = []
     nonisolated(unsafe) private var thread: NexaThread?
     nonisolated(unsafe) private var waiters: [Waiter] = []
     /// Documents that the build of an index has passed.
     nonisolated(unsafe) private var progress: [UInt32: Int] = [:]
 
-    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger) {
+    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations) {
+        self.running = running
         self.store = store
         self.gate = gate
         self.logger = logger
@@ -60,9 +73,9 @@ final class VectorKeeper: Sendable {
         condition.withLock { waiters = [] }
     }
 
-    func wake() {
+    func wake(for index: VectorIndex) {
         condition.withLock {
-            hasNews = true
+            woken.insert(index.id)
             condition.signal()
         }
     }
@@ -82,7 +95,7 @@ final class VectorKeeper: Sendable {
         condition.withLock {
             guard waiters.count < Self.waiterCountMax else { return false }
             waiters.append(Waiter(index: index, collection: collection, deadline: deadline, tell: tell))
-            hasNews = true
+            woken.insert(index.id)
             condition.signal()
             return true
         }
@@ -102,39 +115,58 @@ final class VectorKeeper: Sendable {
         for (waiter, isDue) in zip(all, due) where isDue { waiter.tell() }
     }
 
+    /// A round gives one turn to each index that has work. All indexes are visited only once per `restNanoseconds`, so the cost of
+    /// a round does not depend on the number of idle ones.
     private func run() {
-        var upkeeps: [ObjectIdentifier: Jobs] = [:]
+        var all: [UInt32: Jobs] = [:]
+        var active: Set<UInt32> = []
         var epoch = store.engine.epoch
         var growth = CollectionGrowth(store.engine)
         let cache = VectorCacheUpkeep(store, now: MonotonicClock.nanoseconds())
+        var visitedAt: UInt64 = 0
         var isIdle = true
         while true {
             let goesOn = condition.withLock {
-                if !isStopping && !hasNews && isIdle { _ = condition.wait(nanoseconds: restNanoseconds) }
-                hasNews = false
+                if !isStopping && woken.isEmpty && isIdle {
+                    _ = condition.wait(nanoseconds: min(restNanoseconds, active.isEmpty ? .max : ListedJob.pollNanoseconds))
+                }
+                active.formUnion(woken)
+                woken = []
                 return !isStopping
             }
             guard goesOn else { return }
             isIdle = work(cache)
-            let indexes = gate.leads ? store.catalog.vectorIndexes() : []
-            if epoch != store.engine.epoch || indexes.isEmpty { upkeeps.removeAll() }
+            if epoch != store.engine.epoch || !gate.leads { all.removeAll() }
             epoch = store.engine.epoch
-            let known = upkeeps
-            upkeeps.removeAll()
-            growth.look(at: indexes.map(\.collection))
-            for (collection, index) in indexes {
-                let jobs: Jobs =
-                    known[ObjectIdentifier(index)]
-                    ?? (VectorIndexUpkeep(store, collection, index), InvalidVectorCount(store, collection, index))
-                // A collection that is being filled gets its clusters when it has them to stay.
-                let mayTrain = !growth.isFast(collection) || isAwaited(index)
-                let results: [Result] = [work(jobs.count, index, collection), work(jobs.upkeep, mayTrain: mayTrain)]
-                if !results.contains(.failed) {
-                    upkeeps[ObjectIdentifier(index)] = jobs
-                    if results.contains(.busy) { isIdle = false }
+            if !gate.leads {
+                active = []
+            } else if MonotonicClock.nanoseconds() &- visitedAt >= Self.restNanoseconds {
+                visitedAt = MonotonicClock.nanoseconds()
+                let indexes = store.catalog.vectorIndexes()
+                growth.look(at: indexes.map(\.collection))
+                active = Set(indexes.map(\.index.id)).union(all.keys)
+            }
+            // One training at a time: each holds a large grant, and sharing the thread would only make all of them hold it longer.
+            var trainedID: UInt32? = active.first { all[$0]?.upkeep.isTraining == true }
+            var unfinished: Set<UInt32> = []
+            for id in active {
+                guard let (collection, index) = store.catalog.view.vectorIndex(id: id) else {
+                    all[id] = nil
+                    condition.withLock { progress[id] = nil }
+                    continue
                 }
+                let jobs: Jobs = all[id].flatMap { $0.upkeep.index === index ? $0 : nil } ?? Jobs(store, collection, index)
+                // A collection that is being filled gets its clusters when it has them to stay.
+                let mayTrain: Bool = (trainedID ?? id) == id && (!growth.isFast(collection) || isAwaited(index))
+                let results: [Result] = [work(jobs.count, index, collection), work(jobs, collection, mayTrain: mayTrain)]
+                all[id] = results.contains(.failed) ? nil : jobs
+                if results.contains(.failed) || results == [.idle, .idle] { continue }
+                unfinished.insert(id)
+                if jobs.upkeep.isTraining { trainedID = id }
+                if results.contains(.busy) { isIdle = false }
                 tellWaiters()
             }
+            active = unfinished
             tellWaiters()
         }
     }
@@ -152,7 +184,7 @@ final class VectorKeeper: Sendable {
         return true
     }
 
-    private enum Result { case idle, busy, failed }
+    private enum Result { case idle, busy, waitingForMemory, failed }
 
     /// One time slice of the count of an index's invalid vectors.
     private func work(_ count: InvalidVectorCount, _ index: VectorIndex, _ collection: Collection) -> Result {
@@ -178,13 +210,15 @@ final class VectorKeeper: Sendable {
     }
 
     /// One turn of an index.
-    private func work(_ upkeep: VectorIndexUpkeep, mayTrain: Bool) -> Result {
+    private func work(_ jobs: Jobs, _ collection: Collection, mayTrain: Bool) -> Result {
+        let upkeep: VectorIndexUpkeep = jobs.upkeep
         let name = Logger.MetadataValue.string(upkeep.index.definition.name)
         let begin = MonotonicClock.nanoseconds()
         let before = upkeep.index.current?.id
-        defer { note(upkeep) }
+        defer { note(jobs, collection) }
         do throws(DocumentError) {
             while try !upkeep.step(mayTrain: mayTrain) {
+                if upkeep.memory.isWaiting { return .waitingForMemory }
                 if let current = upkeep.index.current, current.id != before {
                     logger.notice(
                         "vector index built",
@@ -205,10 +239,21 @@ final class VectorKeeper: Sendable {
         }
     }
 
-    private func note(_ upkeep: VectorIndexUpkeep) {
-        var count: Int?
-        if case .building(let documentCount) = upkeep.activity { count = documentCount }
-        condition.withLock { progress[upkeep.index.id] = count }
+    private func note(_ jobs: Jobs, _ collection: Collection) {
+        func list(_ kind: String, _ documentCount: Int) {
+            if jobs.listed?.kind != kind { jobs.listed = ListedJob(kind, of: collection, jobs.upkeep.memory, in: running) }
+            jobs.listed?.report(documentCount: documentCount, jobs.upkeep.memory)
+        }
+        var builtCount: Int?
+        switch jobs.upkeep.activity {
+        case .training(let documentCount): list("vector training", documentCount)
+        case .building(let documentCount):
+            list("vector index build", documentCount)
+            builtCount = documentCount
+        case .none: jobs.listed = nil
+        case .folding: break
+        }
+        condition.withLock { progress[jobs.upkeep.index.id] = builtCount }
     }
 
     private func isAwaited(_ index: VectorIndex) -> Bool { condition.withLock { waiters.contains { $0.index === index } } }

@@ -9,6 +9,7 @@ final class MatchBuild {
     private let snapshot: Snapshot
     private let rows: MatchRows
     private let context: WorkContext
+    private var memory: MemoryReservation
     private var scan: MatchScan
 
     /// `changes` has begun to watch the collection.
@@ -16,6 +17,7 @@ final class MatchBuild {
         _ store: DocumentStore, _ filter: CachedFilter, _ forms: CachedMatches.Forms, _ changes: ChangedKeys, _ share: CacheShare
     ) throws(DocumentError) {
         context = WorkContext(store.memory, .committed)
+        memory = MemoryReservation(context, for: "The filter cache")
         self.filter = filter
         self.share = share
         self.changes = changes
@@ -37,6 +39,9 @@ final class MatchBuild {
         }
         // The rows are not counted in the share, so they must not grow beyond what is left of it.
         guard rows.byteCount <= share.capacity - share.byteCount else { return .noRoom }
+        // The cache is optional, so it takes only memory that no request waits for. The rows exist twice while they grow.
+        guard memory.tryGrow(to: 2 * rows.byteCount) else { return .noRoom }
+        try context.settle()
         guard outcome == .done else { return .paused }
         let editor = MatchEditor(rows.forms, filter.found.table, share)
         guard editor.replace([], by: rows) else { return .noRoom }

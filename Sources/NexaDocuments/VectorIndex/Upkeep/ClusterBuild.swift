@@ -10,6 +10,8 @@ import NexaWire
 /// or on a new leader, it goes on there. Confined to one thread.
 final class ClusterBuild {
     private static let batchByteCountMax = 1 << 20
+    /// The batch, which one block may take beyond its limit, and the block that is being written.
+    static let byteCountMax: Int = 2 * (batchByteCountMax + ClusterBlockWriter.byteCountMax)
     /// See `IndexBuild`.
     private static let iteratorDocumentCountMax = 1 << 16
 
@@ -64,8 +66,10 @@ final class ClusterBuild {
     private func scan() throws(DocumentError) -> Bool {
         batch.removeAll()
         let documents = try openDocuments()
-        var count = 0
+        var (count, byteCount): (Int, Int) = (0, 0)
         while documents.isValid, count < store.vectorOptions.stepDocumentCount, batch.byteCount < Self.batchByteCountMax {
+            if byteCount > 4 * VectorScan.stepByteCountMax { break }
+            byteCount += documents.value.count
             let key = DocumentWorker.documentKey(documents.key)
             guard let document = DocumentView(key: key, value: documents.value, lsn: documents.lsn) else {
                 throw QueryCursor.damage(key)

@@ -30,6 +30,12 @@ final class ClusterFold {
         writer = ClusterBlockWriter(try clusters.centroids(reader))
     }
 
+    /// An estimate of the memory for a cluster: its newer entries in buffers that double, and one block in the writer and in
+    /// the batch.
+    static func byteCount(entryCount: Int, _ table: CentroidTable) -> Int {
+        2 * entryCount * (table.codeByteCount + 128) + 2 * ClusterBlockWriter.byteCountMax
+    }
+
     /// Folds the newer entries of a cluster, or the first of very many, and answers how many are left.
     func fold(_ cluster: UInt32) throws(DocumentError) -> Int {
         // Between two folds nothing of the engine is kept in memory.

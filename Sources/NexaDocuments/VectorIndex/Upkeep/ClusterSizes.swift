@@ -40,6 +40,8 @@ final class ClusterSizes: Sendable {
 
     func vectorCount(at place: Int) -> Int { Int(max(0, cells[place].vectorCount.load(ordering: .relaxed))) }
 
+    func entryCount(at place: Int) -> Int { Int(max(0, cells[place].entryCount.load(ordering: .relaxed))) }
+
     /// A cluster has got so many vectors more (or less), and so many newer entries.
     func change(at place: Int, vectors: Int, entries: Int) {
         let count = cells[place].vectorCount.wrappingAdd(Int32(truncatingIfNeeded: vectors), ordering: .relaxed).newValue
@@ -83,7 +85,7 @@ final class ClusterSizes: Sendable {
 
     /// Newer entries that wait to be folded.
     var waitingCount: Int {
-        (0..<cellCount).reduce(0) { $0 + Int(max(0, cells[$1].entryCount.load(ordering: .relaxed))) }
+        (0..<cellCount).reduce(0) { $0 + entryCount(at: $1) }
     }
 }
 

@@ -7,11 +7,9 @@ import NexaWire
 ///
 ///     sample of the vectors ──► centres of the pages ──► centres within each page ──► depths of searches
 ///
-/// Its memory is that of the sample and of the centroids. Confined to one thread.
+/// Its memory is that of the sample and of the centroids (`TrainingPlan`). Confined to one thread.
 final class ClusterTraining {
     private static let roundCount = 10
-    /// Vectors for each cluster of which a training learns.
-    private static let clusterSampleCount = 64
 
     /// A page has at most so many times the clusters of the others. Their number decides how long a step takes.
     private static let pageClusterFactor = 8
@@ -28,6 +26,7 @@ final class ClusterTraining {
     private let definition: VectorIndexDefinition
     private let options: VectorIndexOptions
     private let sample: TrainingSample
+    private let clusterCountMax: Int
     private let seed: UInt64
     private var random: TrainingRandom
     private var phase: Phase
@@ -43,9 +42,13 @@ final class ClusterTraining {
     let documentCount: Int
     /// Vectors in the collection.
     var vectorCount: Int { sample.vectorCount }
+    /// Documents that both scans have read.
+    private(set) var scannedCount: Int = 0
 
-    init(_ store: DocumentStore, _ collection: Collection, _ definition: VectorIndexDefinition, documentCount: Int, seed: UInt64)
-    {
+    init(
+        _ store: DocumentStore, _ collection: Collection, _ definition: VectorIndexDefinition, _ plan: TrainingPlan,
+        documentCount: Int, seed: UInt64
+    ) {
         self.store = store
         self.collection = collection
         self.definition = definition
@@ -54,27 +57,28 @@ final class ClusterTraining {
         self.seed = seed
         options = store.vectorOptions
         random = TrainingRandom(state: seed)
-        let clusterCount = documentCount / options.clusterVectorCount(dimensions: definition.dimensions) + 1
-        sample = TrainingSample(
-            definition, options, countMax: Self.clusterSampleCount * max(clusterCount, 64), seed: random.next())
+        clusterCountMax = plan.clusterCountMax
+        sample = TrainingSample(definition, capacity: plan.sampleCount, seed: random.next())
     }
 
     /// Whether there are enough vectors for clusters. None is left in the sample if all are so short that their direction is lost.
     var hasEnoughVectors: Bool { vectorCount >= options.vectorCountMin && sample.count > 0 }
 
     /// Does the next piece; true when `result` is there, or when there are too few vectors.
-    func step() throws(DocumentError) -> Bool {
+    /// A piece ends early once `isStopped`, and then the training has to be discarded.
+    func step(unless isStopped: () -> Bool) throws(DocumentError) -> Bool {
         switch phase {
         case .sampling(let scan):
+            defer { scannedCount = scan.documentCount }
             guard try scan.step(sample.offer) else { return false }
             if !hasEnoughVectors { return true }
-            sample.rotate(seed: seed)
+            sample.rotate(seed: seed, unless: isStopped)
             if !hasEnoughVectors { return true }
-            makePages()
+            makePages(unless: isStopped)
             phase = .pages(done: 0)
             return false
         case .pages(let done) where done < pageStarts.count - 1:
-            makeClusters(of: done)
+            makeClusters(of: done, unless: isStopped)
             phase = .pages(done: done + 1)
             return false
         case .pages:
@@ -83,26 +87,28 @@ final class ClusterTraining {
             phase = .calibrating(VectorScan(store, collection, definition), DepthCalibration(table, sample.queries))
             return false
         case .calibrating(let scan, let calibration):
+            let before: Int = scan.documentCount
+            defer { scannedCount += scan.documentCount - before }
             guard try scan.step(calibration.take) else { return false }
-            depths = calibration.depths()
-            return true
+            depths = calibration.depths(unless: isStopped)
+            return !isStopped()
         }
     }
 
-    private func makePages() {
-        let room = options.centroidByteCountMax / sample.dimensions
+    private func makePages(unless isStopped: () -> Bool) {
         let wanted = vectorCount / options.clusterVectorCount(dimensions: definition.dimensions)
-        clusterCount = max(1, min(wanted, room, sample.count, 1 << 20))
+        clusterCount = max(1, min(wanted, clusterCountMax, sample.count))
         let pageCount = max(1, Int(Double(clusterCount).squareRoot().rounded()))
         let all = ContiguousArray((0..<Int32(sample.count)))
         // Pages need no more than this to be found.
         let few = min(all.count, pageCount * 256)
         let some = (0..<few).map { Int32($0 * all.count / few) }
         var learning = KMeans(sample, some[...], centreCount: pageCount, random)
-        for _ in 0..<Self.roundCount { learning.move(learning.assign()) }
+        learning.refine(roundCount: Self.roundCount, unless: isStopped)
         var whole = KMeans(sample, ArraySlice(all), centreCount: pageCount, random)
         whole.take(learning.centres)
-        let counts = whole.assign()
+        let counts = whole.assign(unless: isStopped)
+        if isStopped() { return }
         pageStarts = [0]
         for count in counts { pageStarts.append(pageStarts.last! + count) }
         var places = pageStarts
@@ -117,7 +123,7 @@ final class ClusterTraining {
         }
     }
 
-    private func makeClusters(of page: Int) {
+    private func makeClusters(of page: Int, unless isStopped: () -> Bool) {
         let range = pageStarts[page]..<pageStarts[page + 1]
         guard !range.isEmpty else { return }
         let share = Double(range.count) * Double(clusterCount) / Double(members.count)
@@ -125,7 +131,7 @@ final class ClusterTraining {
         let countMax = min(range.count, Self.pageClusterFactor * (pageStarts.count - 1), Int(UInt16.max))
         let count = min(max(1, Int(share.rounded())), countMax)
         var clusters = KMeans(sample, ArraySlice(members[range]), centreCount: count, random)
-        for _ in 0..<Self.roundCount { clusters.move(clusters.assign()) }
+        clusters.refine(roundCount: Self.roundCount, unless: isStopped)
         centres[page] += clusters.centres
     }
 

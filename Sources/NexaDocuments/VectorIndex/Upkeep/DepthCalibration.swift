@@ -68,12 +68,13 @@ final class DepthCalibration {
         return heap.count == countMax ? heap[0].distance : .infinity
     }
 
-    /// The depths, once all vectors were taken.
-    func depths() -> SearchDepths {
+    /// The depths, once all vectors were taken. Once `isStopped`, they are of no use.
+    func depths(unless isStopped: () -> Bool) -> SearchDepths {
         var counts = SearchDepths.neighbourCounts.map { _ in [Int](repeating: 0, count: table.clusterCount) }
         var ranks = [Int](repeating: 0, count: table.clusterCount)
         var distances: [Float] = []
         for (query, found) in zip(queries, neighbours) where table.prepareQuery(query.floats, into: vector) {
+            if isStopped() { return .unmeasured }
             distances.removeAll(keepingCapacity: true)
             table.forEachDistance(vector) { distances.append($1) }
             for (rank, place) in distances.indices.sorted(by: { distances[$0] < distances[$1] }).enumerated() {

@@ -42,8 +42,17 @@ struct KMeans: ~Copyable {
         for place in 0..<dimensions { centres[centre * dimensions + place] = Float(row[place]) * scale }
     }
 
-    /// Assigns each member to its nearest centre, and answers how many have each.
-    mutating func assign() -> ContiguousArray<Int> {
+    /// Lloyd's algorithm. Once `isStopped`, the centres are of no use.
+    mutating func refine(roundCount: Int, unless isStopped: () -> Bool) {
+        for _ in 0..<roundCount {
+            let counts: ContiguousArray<Int> = assign(unless: isStopped)
+            if isStopped() { return }
+            move(counts)
+        }
+    }
+
+    /// Assigns each member to its nearest centre, and returns how many each has. Once `isStopped`, both are incomplete.
+    mutating func assign(unless isStopped: () -> Bool) -> ContiguousArray<Int> {
         var largest: Float = 0
         for value in centres { largest = max(largest, abs(value)) }
         let scale = largest / 127
@@ -71,6 +80,7 @@ struct KMeans: ~Copyable {
                     withUnsafeTemporaryAllocation(of: Int32.self, capacity: centreCount) { dots in
                         withUnsafeTemporaryAllocation(of: Float.self, capacity: centreCount) { orders in
                             for place in 0..<members.count {
+                                if place & 255 == 0, isStopped() { return }
                                 let member = Int(members[members.startIndex + place])
                                 nexa_codes_dots(
                                     sample.rows + member * dimensions, quantised.baseAddress!, centreCount, dimensions,

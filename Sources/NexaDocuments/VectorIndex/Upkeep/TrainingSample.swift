@@ -23,10 +23,10 @@ final class TrainingSample {
     private let floats: UnsafeMutablePointer<Float>
     private var random: TrainingRandom
 
-    init(_ definition: VectorIndexDefinition, _ options: VectorIndexOptions, countMax: Int, seed: UInt64) {
+    init(_ definition: VectorIndexDefinition, capacity: Int, seed: UInt64) {
         self.definition = definition
         dimensions = CentroidTable.codeDimensions(definition.dimensions, definition.metric)
-        capacity = max(1, min(countMax, options.sampleByteCountMax / dimensions))
+        self.capacity = capacity
         rows = .allocate(capacity: capacity * dimensions)
         scales = .allocate(capacity: capacity)
         floats = .allocate(capacity: dimensions)
@@ -64,12 +64,13 @@ final class TrainingSample {
         return place < capacity ? place : nil
     }
 
-    /// Turns all vectors into the space of the centroids.
-    func rotate(seed: UInt64) {
+    /// Turns all vectors into the space of the centroids. Once `isStopped`, the sample is of no use.
+    func rotate(seed: UInt64, unless isStopped: () -> Bool) {
         let rotated = UnsafeMutablePointer<Float>.allocate(capacity: dimensions)
         defer { rotated.deallocate() }
         var kept = 0
         for place in 0..<count {
+            if place & 63 == 0, isStopped() { return }
             let row = rows + place * dimensions
             for number in 0..<definition.dimensions { floats[number] = Float(row[number]) * scales[place] }
             if definition.metric == .dot { shorten(floats) }

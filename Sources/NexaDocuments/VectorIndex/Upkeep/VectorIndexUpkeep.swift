@@ -10,7 +10,9 @@ import NexaWire
 /// on with the work.
 package final class VectorIndexUpkeep {
     package enum Activity: Sendable {
-        case none, training, folding
+        case none, folding
+        /// Documents that this training has read, in two scans.
+        case training(documentCount: Int)
         /// Documents that this build has passed.
         case building(documentCount: Int)
     }
@@ -21,12 +23,18 @@ package final class VectorIndexUpkeep {
 
     package private(set) var activity = Activity.none
     package let index: VectorIndex
+    /// Of the training, the build or the fold that runs. While it is waiting, steps do nothing.
+    package let memory: JobMemory
     private let store: DocumentStore
     private let collection: Collection
     private var training: (work: ClusterTraining, begin: UInt64)?
     private var build: ClusterBuild?
     private var survey: (work: ClusterSurvey, clusters: VectorClusters)?
     private var fold: ClusterFold?
+    /// The cluster whose fold waits for memory.
+    private var duePlace: Int?
+    /// The memory of the training or build that runs.
+    private var heldByteCount: Int = 0
     private var rebuild = RebuildPolicy()
     private var folded: VectorClusters?
     /// The clusters whose `ClusterSizes` are right: those of an earlier leadership of this node are not.
@@ -36,16 +44,26 @@ package final class VectorIndexUpkeep {
         self.store = store
         self.collection = collection
         self.index = index
+        memory = JobMemory(store.memory, for: "The vector index")
     }
+
+    /// It has the memory of a training, or waits for it.
+    package var isTraining: Bool {
+        if case .training = activity { true } else { training != nil }
+    }
+
+    private func isDropped() -> Bool { collection.isDropped || !collection.vectorIndexes.contains { $0 === index } }
 
     /// Does the next piece of work; true when there is none at the moment. `mayTrain`: a training may begin.
     package func step(mayTrain: Bool = true) throws(DocumentError) -> Bool {
+        guard !isDropped() else { return rest() }
+        if memory.isWaiting { return false }
         activity = .none
-        guard !collection.isDropped, collection.vectorIndexes.contains(where: { $0 === index }) else { return true }
         if let survey {
             if try survey.work.step() {
                 self.survey = nil
                 rebuild = RebuildPolicy()
+                duePlace = nil
                 countedID = survey.clusters.id
                 if survey.clusters === index.next { try store.catalog.finishClusters(survey.clusters, of: index) }
             }
@@ -56,36 +74,70 @@ package final class VectorIndexUpkeep {
                 survey = (try ClusterSurvey(store, current), current)
                 return false
             }
-            if let place = sizes.takeDue() {
+            if let place = duePlace.take() ?? sizes.takeDue() {
                 activity = .folding
                 try foldCluster(at: place, of: current, sizes)
                 return false
             }
         }
+        fold = nil
         if let next = index.next {
             try buildClusters(next)
             return false
         }
         if let training {
-            activity = .training
-            if try training.work.step() { try finish(training.work, since: training.begin) }
+            activity = .training(documentCount: training.work.scannedCount)
+            if try training.work.step(unless: isDropped) { try finish(training.work, since: training.begin) }
             return false
         }
-        guard mayTrain, let documentCount = wantedTraining() else { return true }
+        guard mayTrain, let documentCount = wantedTraining() else { return rest() }
+        let plan: TrainingPlan = TrainingPlan(
+            index.definition, store.vectorOptions, documentCount: documentCount,
+            byteCountMax: store.memory.policy.requestByteCountMax)
+        activity = .training(documentCount: 0)
+        guard try reserve(plan.byteCount) else { return false }
+        heldByteCount = plan.byteCount
         training = (
             ClusterTraining(
-                store, collection, index.definition, documentCount: documentCount,
+                store, collection, index.definition, plan, documentCount: documentCount,
                 seed: store.vectorOptions.seed ?? .random(in: 0 ... .max)), MonotonicClock.nanoseconds()
         )
         return false
     }
 
+    /// False: it waits for the memory, and has freed all that it held.
+    private func reserve(_ byteCount: Int) throws(DocumentError) -> Bool {
+        if try memory.reserve(byteCount) { return true }
+        free()
+        return false
+    }
+
+    private func free() {
+        training = nil
+        build = nil
+        fold = nil
+        heldByteCount = 0
+    }
+
+    private func rest() -> Bool {
+        activity = .none
+        free()
+        memory.release()
+        return true
+    }
+
     private func foldCluster(at place: Int, of clusters: VectorClusters, _ sizes: ClusterSizes) throws(DocumentError) {
+        let table = try clusters.centroids(store.engine.makeReader())
+        let byteCount: Int = ClusterFold.byteCount(entryCount: sizes.entryCount(at: place), table)
+        // A training or build is not given up for a fold, which is short and then has no grant of its own.
+        if heldByteCount == 0, try !reserve(byteCount) {
+            duePlace = place
+            return
+        }
         if fold == nil || folded !== clusters {
             fold = try ClusterFold(store, collection, index, clusters)
             folded = clusters
         }
-        let table = try clusters.centroids(store.engine.makeReader())
         let cluster = place == table.clusterCount ? CentroidTable.outside : table.cluster(at: place)
         sizes.folded(at: place, leaving: try fold!.fold(cluster))
     }
@@ -95,17 +147,21 @@ package final class VectorIndexUpkeep {
         if let known = self.build, known.clusters === next {
             build = known
         } else {
+            activity = .building(documentCount: 0)
+            guard try reserve(ClusterBuild.byteCountMax) else { return }
+            heldByteCount = ClusterBuild.byteCountMax
             build = try ClusterBuild(store, collection, index, next)
             self.build = build
         }
         activity = .building(documentCount: build.documentCount)
         guard try build.step() else { return }
-        self.build = nil
+        free()
+        memory.release()
         survey = (try ClusterSurvey(store, next), next)
     }
 
     private func finish(_ work: ClusterTraining, since begin: UInt64) throws(DocumentError) {
-        training = nil
+        free()
         guard work.hasEnoughVectors else {
             let now = MonotonicClock.nanoseconds()
             let missingCount = max(0, store.vectorOptions.vectorCountMin - work.vectorCount)

@@ -2,8 +2,11 @@ import NexaStorage
 
 /// One pass over the vectors of a collection that belong in an index, in steps and past the block cache. Confined to one thread.
 final class VectorScan {
-    private static let stepDocumentCount = 2048
+    private static let stepDocumentCount = 512
+    /// The bytes of documents after which a step ends.
+    static let stepByteCountMax: Int = 1 << 20
 
+    private(set) var documentCount: Int = 0
     private let definition: VectorIndexDefinition
     private let documents: EngineIterator
     private let vector = IndexedVector()
@@ -20,8 +23,11 @@ final class VectorScan {
     func step(_ body: (UnsafeRawBufferPointer, UnsafePointer<Float>) -> Void) throws(DocumentError) -> Bool {
         if !hasBegun { try DocumentError.mapping { () throws(StorageError) in try documents.seekToFirst() } }
         hasBegun = true
-        for _ in 0..<Self.stepDocumentCount {
+        var byteCount: Int = 0
+        for _ in 0..<Self.stepDocumentCount where byteCount < Self.stepByteCountMax {
             guard documents.isValid else { return true }
+            byteCount += documents.value.count
+            documentCount += 1
             let document = UnsafeRawBufferPointer(rebasing: documents.value.dropFirst())
             vector.gather(definition.path.find(in: document) ?? .none, definition)
             if vector.isVector { body(documents.key, vector.floats) }
