@@ -13,44 +13,50 @@ package struct CollectionStatistics: Sendable, Equatable {
 package final class StatisticsScan {
     package let context: WorkContext
     /// The position that the scan reads.
-    package var lsn: LSN { scans.first?.lsn ?? atLeast }
+    package var lsn: LSN { snapshot.lsn }
     /// One entry for each collection of the request, complete once a step answered `done`.
     package private(set) var statistics: [CollectionStatistics]
 
-    private let atLeast: LSN
+    private let engine: Engine
+    private let snapshot: Snapshot
+    private let collections: [Collection]
     private let deadline: UInt64?
-    private let scans: [CollectionScan]
+    private var memory: MemoryReservation
     private var current = 0
+    /// Of the current collection.
+    private var scan: CollectionScan?
 
     init(_ engine: Engine, _ collections: [Collection], atLeast: LSN, deadline: UInt64?, _ context: WorkContext) {
         self.context = context
-        self.atLeast = atLeast
+        self.engine = engine
+        self.collections = collections
         self.deadline = deadline
+        snapshot = engine.makeSnapshot(atLeast: atLeast)
+        memory = MemoryReservation(context, for: "The statistics")
         statistics = collections.map { _ in CollectionStatistics() }
-        var lsn = atLeast
-        scans = collections.map { collection in
-            let scan = CollectionScan(engine, collection, atLeast: lsn)
-            lsn = scan.lsn
-            return scan
-        }
     }
 
     /// Scans on within the budget's time; never `full`.
     package func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(context)
-        while current < scans.count {
-            if let documents = try scans[current].stand() {
+        try memory.grow(to: collections.count * (MemoryLayout<CollectionStatistics>.stride + 8))
+        while current < collections.count {
+            let scan: CollectionScan =
+                self.scan ?? CollectionScan(snapshot, engine.makeReader(), collections[current], range: KeyRange())
+            self.scan = scan
+            if let documents = try scan.stand() {
                 while documents.isValid {
                     let byteCount = documents.value.count
                     if try clock.isTimeUp(after: byteCount, context) { return .paused }
                     statistics[current].documentCount += 1
                     statistics[current].byteCount += documents.key.count - Collection.prefixByteCount + byteCount
-                    try scans[current].advance(documents)
+                    try scan.advance(documents)
                 }
             }
-            scans[current].park()
+            self.scan = nil
             current += 1
+            if current < collections.count, try clock.look(context) { return .paused }
         }
         return .done
     }

@@ -26,6 +26,8 @@ final class ExactVectorSearch {
         let outcome = try matches.each(&clock, context) { (document) throws(DocumentError) in
             guard let vector = reader.vector(of: document) else { return nil }
             for target in targets { try target.offer(document, vector) }
+            // `clock` counts a document once, however many targets score and copy it.
+            if targets.count > 16 { try context.check() }
             return nil
         }
         if outcome == .done { matches.park() }

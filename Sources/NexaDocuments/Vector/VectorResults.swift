@@ -28,6 +28,7 @@ struct VectorResults: ~Copyable {
 
     mutating func removeAll() {
         memory.byteCount -= documents.byteCount
+        memory.resultCount -= heap.count
         heap.removeAll()
         documents = HeldDocuments()
     }
@@ -45,13 +46,15 @@ struct VectorResults: ~Copyable {
     private mutating func take(_ document: DocumentView, _ score: Double) throws(DocumentError) {
         precondition(!score.isNaN, "every two vectors have a score")
         let slot = heap.count < capacity ? heap.count : heap[0].slot
+        if heap.count < capacity { memory.resultCount += 1 }
         try reserve(documents.prepare(slot, for: document))
         documents.put(document, in: slot)
         heap.insert(Entry(score: score, slot: slot), keeping: capacity) { Self.isWorse($0, $1, documents) }
     }
 
     private mutating func reserve(_ needed: Int) throws(DocumentError) {
-        if !memory.hasRoom(for: needed) && documents.wastedByteCount > 0 {
+        let wasted: Int = documents.wastedByteCount
+        if wasted > (memory.hasRoom(for: needed) ? max(64 << 10, documents.byteCount / 2) : 0) {
             memory.byteCount -= documents.byteCount
             documents.compact()
             memory.byteCount += documents.byteCount
@@ -63,6 +66,7 @@ struct VectorResults: ~Copyable {
                     + "set a smaller 'limit' or 'skip'")
         }
         memory.byteCount += needed
+        try memory.reserve()
     }
 
     // MARK: Order
@@ -83,10 +87,34 @@ struct VectorResults: ~Copyable {
 
 /// The memory for the results of one request, which may have several vectors. Confined to one thread.
 final class ResultMemory {
+    /// A result's slot and heap entry.
+    private static let resultByteCount: Int = HeldDocuments.slotByteCount + 16
+    /// A target's objects and the first buffer of its documents.
+    private static let targetByteCount: Int = 5 << 10
+
+    /// The limit of the documents.
     let byteCountMax: Int
     fileprivate var byteCount = 0
+    fileprivate var resultCount: Int = 0
+    private var queryByteCount: Int = 0
+    private var reservation: MemoryReservation
 
-    init(byteCountMax: Int) { self.byteCountMax = byteCountMax }
+    init(byteCountMax: Int, _ context: WorkContext) {
+        self.byteCountMax = byteCountMax
+        reservation = MemoryReservation(context, for: "The vector search")
+    }
+
+    /// Reserves the memory of the targets themselves.
+    func reserve(targetCount: Int, dimensions: Int) throws(DocumentError) {
+        queryByteCount = targetCount * (4 * dimensions + Self.targetByteCount)
+        try reserve()
+    }
+
+    /// The results are in buffers that grow by doubling.
+    @inline(__always)
+    fileprivate func reserve() throws(DocumentError) {
+        try reservation.grow(to: queryByteCount + 2 * (byteCount + resultCount * Self.resultByteCount))
+    }
 
     fileprivate func hasRoom(for count: Int) -> Bool { byteCount + count <= byteCountMax }
 }

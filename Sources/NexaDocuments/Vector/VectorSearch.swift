@@ -36,6 +36,8 @@ package final class VectorSearch {
     private var way: Way
     /// What was done before the search went over to a scan.
     private var abandoned: VectorIndexSearch?
+    /// Targets whose results are sorted; nil while documents are scored.
+    private var sortedCount: Int?
 
     /// `other`: a search whose state is read, too.
     init(
@@ -53,7 +55,7 @@ package final class VectorSearch {
         let field = try VectorFieldName(spec.field)
         let snapshot = other?.source.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let presence = Presence(of: collection, store.clock)
-        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, presence)
+        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, presence, context)
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
         if field.isDefault, let expected = collection.vectorDimensions {
             guard expected == reader.dimensions else { throw VectorField.mismatch(expected: expected, actual: reader.dimensions) }
@@ -62,7 +64,7 @@ package final class VectorSearch {
         }
         source = VectorSource(
             store: store, collection: collection, filter: filter, presence: presence, snapshot: snapshot, vectorReader: reader,
-            mayBlock: spec.mayBlock)
+            mayBlock: spec.mayBlock, context: context)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
@@ -105,9 +107,16 @@ package final class VectorSearch {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(context)
         if limit == 0 { return .done }
-        guard try step(&clock) == .done else { return .paused }
-        for target in targets { target.finish() }
-        noteMiss()
+        if sortedCount == nil {
+            guard try step(&clock) == .done else { return .paused }
+            noteMiss()
+            sortedCount = 0
+        }
+        while let next: Int = sortedCount, next < targets.count {
+            if next > 0, try clock.look(context) { return .paused }
+            targets[next].finish()
+            sortedCount = next + 1
+        }
         return .done
     }
 
@@ -169,6 +178,10 @@ package final class VectorSearch {
     }
     /// The larger, the nearer: see `VectorMetric`.
     package func score(at index: Int, of target: Int = 0) -> Double { targets[target].results.score(at: skip + index) }
+    /// Bytes of a result's document as stored.
+    package func documentByteCount(at index: Int, of target: Int) -> Int {
+        targets[target].results.document(at: skip + index).bytes.count
+    }
     /// Appends the document of a result in the shape of the spec.
     package func appendDocument(at index: Int, of target: Int = 0, to output: OutputBytes) {
         targets[target].results.document(at: skip + index).append(to: output, shape: shape)

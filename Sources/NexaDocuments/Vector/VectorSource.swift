@@ -10,6 +10,7 @@ struct VectorSource {
     let vectorReader: VectorReader
     /// The disk may be waited for; if not, `wouldBlock` is thrown where it is needed.
     let mayBlock: Bool
+    let context: WorkContext
 
     /// Every document of the collection is among them.
     var isWhole: Bool { filter.matchesEverything && presence == nil }

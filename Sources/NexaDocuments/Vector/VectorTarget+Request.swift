@@ -8,9 +8,9 @@ extension VectorTarget {
     static func targets(
         of spec: VectorSearchSpec, _ field: VectorFieldName, _ store: DocumentStore, _ collection: Collection,
         _ snapshot: Snapshot,
-        _ presence: Presence?
+        _ presence: Presence?, _ context: WorkContext
     ) throws(DocumentError) -> [VectorTarget] {
-        let memory = ResultMemory(byteCountMax: spec.resultByteCountMax)
+        let memory = ResultMemory(byteCountMax: spec.resultByteCountMax, context)
         func target(_ query: VectorQuery, ownKey: [UInt8]? = nil) -> VectorTarget {
             let results = VectorResults(capacity: spec.limit + (spec.limit > 0 ? spec.skip : 0), memory)
             return VectorTarget(query, results, scoreMin: spec.scoreMin, ownKey: ownKey)
@@ -22,7 +22,7 @@ extension VectorTarget {
                 if !field.isDefault { try collection.checkIndexed(VectorField.judge(value, VectorBuffer()), at: field.path) }
                 throw error
             }
-        case .vectors(let list): return try queries(in: list, spec.metric).map { target($0) }
+        case .vectors(let list): return try queries(in: list, spec.metric, memory).map { target($0) }
         case .like(let key):
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + Array(key)
@@ -49,7 +49,9 @@ extension VectorTarget {
             details: [.init("field", "like")])
     }
 
-    private static func queries(in list: UnsafeRawBufferPointer, _ metric: VectorMetric) throws(DocumentError) -> [VectorQuery] {
+    private static func queries(in list: UnsafeRawBufferPointer, _ metric: VectorMetric, _ memory: ResultMemory)
+        throws(DocumentError) -> [VectorQuery]
+    {
         func refusal(_ what: String) -> DocumentError {
             DocumentError(.badRequest, what, details: [.init("field", "vectors")])
         }
@@ -63,6 +65,7 @@ extension VectorTarget {
             do throws(DocumentError) { queries.append(try VectorQuery(value, metric: metric)) } catch {
                 throw refusal("Element \(place) of 'vectors': \(error.message)")
             }
+            if place == 0 { try memory.reserve(targetCount: count, dimensions: queries[0].dimensions) }
             guard queries[place].dimensions == queries[0].dimensions else {
                 throw refusal(
                     "Element \(place) of 'vectors' has \(queries[place].dimensions) dimensions, and the first one has "

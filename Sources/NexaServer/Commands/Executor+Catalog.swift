@@ -8,10 +8,16 @@ import NexaWire
 extension Executor {
     // MARK: Lists
 
+    /// An event loop sorts no more names than this.
+    private static let inlineNameCountMax: Int = 1_000
+    /// A name's entries in the arrays that are sorted.
+    private static let listedNameByteCount: Int = 32
+
     func listDatabases(_ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         // Before the catalog's view is taken: this may wait for a position, and the view is as new as what is visible.
         _ = try readPosition(call)
         let view = node.store.catalog.view
+        if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .wouldBlock }
         var names = view.databaseNames
         if !session.isUnlimited, let user = session.principal?.user { names.removeAll { !Authorization.shows($0, to: user) } }
         let mark = begin(.success, call, lsn: view.lsn, output)
@@ -31,7 +37,12 @@ extension Executor {
         let database = requestedDatabase(session)
         _ = try readPosition(call)
         let view = node.store.catalog.view
-        let names = view.collections(of: database)?.map(\.name) ?? []
+        let count: Int = view.collectionCount(of: database)
+        if !mayBlock, count > Self.inlineNameCountMax { throw .wouldBlock }
+        var memory: MemoryReservation = MemoryReservation(worker.context, for: "The list of collections")
+        try memory.grow(to: count * Self.listedNameByteCount)
+        let names: [String] = try view.collections(of: database, worker.context).map(\.name)
+        try memory.grow(to: count * Self.listedNameByteCount + 2 * names.reduce(0) { $0 + $1.utf8.count + 2 })
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(3)
         output.writeString("database")
@@ -173,7 +184,9 @@ extension Executor {
         _ = try fields.text(.database)
         let database = requestedDatabase(session)
         let position = try readPosition(call)
-        guard let collections = node.store.catalog.view.collections(of: database) else { throw Catalog.noSuchDatabase(database) }
+        guard let collections = node.store.catalog.view.unsortedCollections(of: database) else {
+            throw Catalog.noSuchDatabase(database)
+        }
         let scan = worker.makeStatistics(collections, atLeast: position, deadline: try deadline(call))
         return .work(LongWork(.statistics(scan, database: database, collection: nil)))
     }

@@ -69,6 +69,11 @@ extension Executor {
     func answerSearch(
         _ search: VectorSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
+        var memory: MemoryReservation = MemoryReservation(worker.context, for: "The result")
+        let byteCount: Int = min(responseByteCount(of: search), node.limits.frameByteCountMax)
+        // The response exists twice while it is copied to its connection.
+        try memory.grow(to: 2 * byteCount)
+        if byteCount > 64 << 10 { output.reserve(byteCount) }
         let mark = begin(.success, call, lsn: search.lsn, output)
         let isPlain = session.dialect == .plain
         if !isPlain {
@@ -76,7 +81,10 @@ extension Executor {
             output.writeString("results")
         }
         if search.hasVectorList { output.writeArrayHeader(search.targetCount) }
-        for target in 0..<search.targetCount { write(search, target, isPlain: isPlain, output) }
+        for target in 0..<search.targetCount {
+            if target > 0 { try search.context.check() }
+            try write(search, target, isPlain: isPlain, mark, output)
+        }
         if !isPlain {
             output.writeString("count")
             output.writeInt(search.hasVectorList ? search.targetCount : search.resultCount)
@@ -85,8 +93,21 @@ extension Executor {
         end(mark, session, output)
     }
 
+    /// A little more than the response takes. A key is in a result twice: as its id, and in its document.
+    private func responseByteCount(of search: VectorSearch) -> Int {
+        var byteCount: Int = 1 << 10
+        for target in 0..<search.targetCount {
+            for index in 0..<search.resultCount(of: target) {
+                byteCount += search.documentByteCount(at: index, of: target) + 2 * search.key(at: index, of: target).count + 96
+            }
+        }
+        return byteCount
+    }
+
     /// The list of results for one vector.
-    private func write(_ search: VectorSearch, _ target: Int, isPlain: Bool, _ output: OutputBytes) {
+    private func write(
+        _ search: VectorSearch, _ target: Int, isPlain: Bool, _ mark: FrameMark, _ output: OutputBytes
+    ) throws(DocumentError) {
         let count = search.resultCount(of: target)
         output.writeArrayHeader(count)
         for index in 0..<count {
@@ -97,6 +118,7 @@ extension Executor {
             output.writeDouble(search.score(at: index, of: target))
             output.writeString("document")
             search.appendDocument(at: index, of: target, to: output)
+            try checkSize(mark, output)
         }
     }
 
@@ -196,6 +218,8 @@ package final class ExplainedSearch {
     /// What the search took, without the exact one.
     private(set) var milliseconds = 0.0
     private var isSearched = false
+    /// Targets whose results are compared, their exact results, and those of them that the search has found.
+    private var compared: (targetCount: Int, all: Int, found: Int) = (0, 0, 0)
 
     init(_ search: VectorSearch, _ exact: VectorSearch?, _ collection: Collection, isFiltered: Bool) {
         self.isFiltered = isFiltered
@@ -210,20 +234,23 @@ package final class ExplainedSearch {
             isSearched = true
             milliseconds = Double((MonotonicClock.nanoseconds() &- begin) / 1000) / 1000
         }
-        return try exact?.step(budget: budget) ?? .done
+        guard let exact else { return .done }
+        guard try exact.step(budget: budget) == .done else { return .paused }
+        let start: UInt64 = MonotonicClock.nanoseconds()
+        while compared.targetCount < exact.targetCount {
+            let target: Int = compared.targetCount
+            let keys = Set((0..<search.resultCount(of: target)).map { Array(search.key(at: $0, of: target)) })
+            let count: Int = exact.resultCount(of: target)
+            let found: Int = (0..<count).count { keys.contains(Array(exact.key(at: $0, of: target))) }
+            compared = (target + 1, compared.all + count, compared.found + found)
+            if MonotonicClock.nanoseconds() - start > budget.nanoseconds { return .paused }
+        }
+        return .done
     }
 
     /// The share of the exact results that the search has found; 1 if there are none.
     var recall: Double? {
-        guard let exact else { return nil }
-        var (found, all) = (0, 0)
-        for target in 0..<exact.targetCount {
-            let keys = Set((0..<search.resultCount(of: target)).map { Array(search.key(at: $0, of: target)) })
-            for index in 0..<exact.resultCount(of: target) where keys.contains(Array(exact.key(at: index, of: target))) {
-                found += 1
-            }
-            all += exact.resultCount(of: target)
-        }
-        return all == 0 ? 1 : Double(found) / Double(all)
+        guard exact != nil else { return nil }
+        return compared.all == 0 ? 1 : Double(compared.found) / Double(compared.all)
     }
 }

@@ -9,6 +9,8 @@ import NexaWire
 package final class VectorKeyScan {
     static let filter = MessagePackValue.map([.init("vector", ["$exists": true])]).encoded()
     private static let projection = MessagePackValue.map([.init("_id", 1)]).encoded()
+    /// What a document takes in the response beyond its bytes in `page`.
+    private static let documentOverheadByteCount: Int = 17
 
     let database: String
     private let collections: [Collection]
@@ -16,6 +18,8 @@ package final class VectorKeyScan {
     private let deadline: UInt64?
     private var index = 0
     private var cursor: QueryCursor?
+    /// Covers the entries, the response and its copy. Made by the first step.
+    private var memory: MemoryReservation?
     /// `{_id}` of each document that was found in this collection.
     private let page = OutputBytes()
     private var count = 0
@@ -34,6 +38,8 @@ package final class VectorKeyScan {
 
     /// RESULT_TOO_LARGE as soon as the answer is known to have more than `limit` bytes.
     package func step(_ worker: DocumentWorker, budget: StepBudget, limit: Int) throws(DocumentError) -> StepOutcome {
+        if memory == nil { memory = MemoryReservation(worker.context, for: "The list of vectors") }
+        let begin: UInt64 = MonotonicClock.nanoseconds()
         while index < collections.count {
             if cursor == nil { cursor = try open(collections[index], worker) }
             guard let cursor else { break }
@@ -41,6 +47,8 @@ package final class VectorKeyScan {
             count += found
             // In the answer a document takes at least as many bytes as in `page`.
             if entries.byteCount + page.byteCount > limit { throw Executor.resultTooLarge(limit) }
+            let byteCount: Int = min(entries.byteCount + page.byteCount + count * Self.documentOverheadByteCount, limit)
+            try memory!.grow(to: 8 * collections.count + 3 * byteCount)
             guard outcome == .done else { return .paused }
             lsn = max(lsn, cursor.lsn)
             if count > 0 { try addEntry(collections[index], limit) }
@@ -48,7 +56,9 @@ package final class VectorKeyScan {
             count = 0
             self.cursor = nil
             index += 1
+            if index < collections.count, MonotonicClock.nanoseconds() - begin > budget.nanoseconds { return .paused }
         }
+        page.removeAll(keepingCapacity: false)
         return .done
     }
 
@@ -106,7 +116,7 @@ extension Executor {
         _ = try fields.text(.database)
         let database = requestedDatabase(session)
         let position = try readPosition(call)
-        let collections = node.store.catalog.view.collections(of: database) ?? []
+        let collections = try node.store.catalog.view.collections(of: database, worker.context)
         return .work(
             LongWork(
                 .vectors(

@@ -29,7 +29,7 @@ final class CandidateDocuments {
     private var place = 0
 
     init(_ source: VectorSource) {
-        candidates = ClusterCandidates(collectionID: source.collection.id)
+        candidates = ClusterCandidates(collectionID: source.collection.id, source.context)
         filter = source.filter
         presence = source.presence
         lsn = source.snapshot.lsn

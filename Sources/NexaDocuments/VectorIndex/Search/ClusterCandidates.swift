@@ -20,14 +20,23 @@ struct ClusterCandidates: ~Copyable {
     private var heap: ContiguousArray<Candidate> = []
     private var keys = ByteArena(capacity: 8 << 10)
     private let prefix: UInt32
+    private var memory: MemoryReservation
 
     /// `collectionID`: in front of the keys of documents.
-    init(collectionID: UInt32) {
+    init(collectionID: UInt32, _ context: WorkContext) {
+        memory = MemoryReservation(context, for: "The vector search")
         prefix = collectionID.bigEndian
         heap.reserveCapacity(64)
     }
 
     var count: Int { heap.count }
+    var context: WorkContext { memory.context }
+
+    /// Reserves twice the memory of the candidates, which covers the next doubling. Call it after each block.
+    @inline(__always)
+    mutating func reserve() throws(DocumentError) {
+        try memory.grow(to: 2 * (keys.byteCount + heap.count * MemoryLayout<Candidate>.stride))
+    }
 
     /// Begins a collection of the vectors up to `limit`: of the nearest `countMax`, or for nil of all.
     mutating func begin(countMax: Int?, limit: Float = .infinity) {

@@ -92,6 +92,7 @@ final class ClusterReader {
         guard let cached = cached ?? cache?.block(of: cluster, at: lsn) else { return try readStored(cluster, keys, &candidates) }
         defer { withExtendedLifetime(cached) {} }
         try take(cached.block, cluster, keys, &candidates)
+        try candidates.reserve()
         return cached.block.count * table.codeByteCount
     }
 
@@ -116,7 +117,10 @@ final class ClusterReader {
             let value = entries.value
             byteCount += value.count
             // A cluster of several blocks is too large for the cache.
-            if byteCount >= ClusterBlockWriter.byteCountMax { isCopied = false }
+            if byteCount >= ClusterBlockWriter.byteCountMax {
+                isCopied = false
+                try candidates.context.check()
+            }
             switch ClusterKey.part(entries.key) {
             case .entry(let documentKey):
                 guard let entry = ClusterEntry(value, codeByteCount: codeByteCount) else { throw damage(cluster) }
@@ -132,6 +136,7 @@ final class ClusterReader {
                 if isCopied { try forEachVector(in: block, cluster) { copy?.add(from: block, at: $0, isOutside: isOutside) } }
             case nil: throw damage(cluster)
             }
+            try candidates.reserve()
             try move(entries) { () throws(StorageError) in try entries.next() }
         }
         if isCopied, let writer = copy.take() {

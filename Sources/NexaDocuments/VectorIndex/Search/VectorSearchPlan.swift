@@ -103,7 +103,7 @@ struct VectorSearchPlan {
         let hasCodes = cachedMatches(.codes) != nil
         guard choice.readsFilterKeys, !hasCodes || choice.isEstimated else { return nil }
         let countMax = hasCodes ? choice.narrowCountMax + 1 : .max
-        return try takeScan(source).indexScan.map { FilterKeys($0, countMax: countMax) }
+        return try takeScan(source).indexScan.map { FilterKeys($0, countMax: countMax, source.context) }
     }
 }
 
