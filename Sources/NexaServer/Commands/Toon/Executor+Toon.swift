@@ -11,7 +11,10 @@ package final class ToonQuery {
     let isExport: Bool
     private let cursor: QueryCursor
     private let page = OutputBytes()
-    private var documentCount = 0
+    private var isCollected: Bool = false
+    private var memory: MemoryReservation
+    fileprivate var documentCount: Int = 0
+    fileprivate var text = ToonDocuments()
 
     /// EXPORT_TOON takes at most this many documents.
     static let exportCountMax = 10_000
@@ -20,23 +23,35 @@ package final class ToonQuery {
         self.cursor = cursor
         self.collection = collection
         self.isExport = isExport
+        memory = MemoryReservation(cursor.context, for: "The TOON text")
     }
 
     var lsn: LSN { cursor.lsn }
 
     func step(budget: StepBudget, limit: Int) throws(DocumentError) -> StepOutcome {
-        let (count, outcome) = try cursor.next(into: page, budget: budget)
-        documentCount += count
-        if page.byteCount > limit { throw Executor.resultTooLarge(limit) }
-        return outcome
+        if !isCollected {
+            let (count, outcome) = try cursor.next(into: page, budget: budget)
+            documentCount += count
+            if page.byteCount > limit { throw Executor.resultTooLarge(limit) }
+            try reserve()
+            guard outcome == .done else { return .paused }
+            isCollected = true
+        }
+        let start = MonotonicClock.nanoseconds()
+        while true {
+            let isDone = try text.writeBatch(of: page.bytes, limit: limit, cursor.context)
+            try reserve()
+            if isDone { break }
+            if MonotonicClock.nanoseconds() - start >= budget.nanoseconds { return .paused }
+        }
+        page.removeAll(keepingCapacity: false)
+        return .done
     }
 
-    /// The documents found, decoded.
-    func documents() -> [MessagePackValue] {
-        let list = OutputBytes(capacity: page.byteCount + 8)
-        list.writeArrayHeader(documentCount)
-        list.append(page.bytes)
-        return (try? MessagePackValue(decoding: list.bytes))?.arrayValue ?? []
+    /// The larger buffer counts twice: it is copied when it grows, and the text also into the response.
+    private func reserve() throws(DocumentError) {
+        let (documents, lines) = (page.byteCount, text.lines.byteCount)
+        try memory.grow(to: documents + lines + max(documents, lines))
     }
 }
 
@@ -49,7 +64,7 @@ extension Executor {
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
             _ = try CompiledFilter.compile(spec.filter)
             let names = requestedNames(session)
-            try answerToon([], names, isExport: isExport, lsn: engine.visibleLSN, call, session, output)
+            try answerToon(ToonDocuments(), count: 0, names, isExport: isExport, lsn: engine.visibleLSN, call, session, output)
             return .answered(hold: 0, commitCount: 0)
         }
         let cursor = try worker.makeQuery(collection, spec)
@@ -58,25 +73,25 @@ extension Executor {
 
     func answerToon(_ query: ToonQuery, _ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) {
         let names = (database: query.collection.database, collection: query.collection.name)
-        try answerToon(query.documents(), names, isExport: query.isExport, lsn: query.lsn, call, session, output)
+        try answerToon(
+            query.text, count: query.documentCount, names, isExport: query.isExport, lsn: query.lsn, call, session, output)
     }
 
     private func answerToon(
-        _ documents: [MessagePackValue], _ names: (database: String, collection: String), isExport: Bool, lsn: LSN, _ call: Call,
+        _ documents: borrowing ToonDocuments, count: Int, _ names: (database: String, collection: String), isExport: Bool,
+        lsn: LSN, _ call: Call,
         _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
-        let limit = node.limits.frameByteCountMax
-        let count = MessagePackValue.int(Int64(documents.count))
-        var parts: [MessagePackValue.Entry] = [
-            .init("collection", .string(names.collection)), .init("documents", .array(documents)), .init("count", count),
-        ]
-        if isExport { parts.append(.init("exported_at", .double(TimeOfDay.now().fractionalSeconds))) }
-        guard var text = TOONText.write(.map(parts), byteCountMax: limit) else { throw Self.resultTooLarge(limit) }
-        // The older form of an empty list, which every reader takes: existing programs look for it.
-        if documents.isEmpty { text.replace("\ndocuments: []\n", with: "\ndocuments[0]:\n", maxReplacements: 1) }
-        let list = MessagePackValue.array(documents)
-        let jsonSize = PythonJSON.characterCount(isExport ? list : ["documents": list])
-        let toonSize = text.unicodeScalars.count
+        var head = Array((TOONText.write(["collection": .string(names.collection)]) ?? "").utf8)
+        // Without documents this is the older form of an empty array, which existing programs look for.
+        head += "\ndocuments[\(count)]".utf8
+        head += documents.header
+        var last: [MessagePackValue.Entry] = [.init("count", .int(Int64(count)))]
+        if isExport { last.append(.init("exported_at", .double(TimeOfDay.now().fractionalSeconds))) }
+        let tail = Array(("\n" + (TOONText.write(.map(last)) ?? "")).utf8)
+        let wrapperSize = isExport ? 0 : #"{"documents": }"#.utf8.count
+        let jsonSize = wrapperSize + 2 + documents.jsonCharacterCount + 2 * max(0, count - 1)
+        let toonSize = ToonDocuments.characterCount(head + tail) + documents.characterCount
         let reduction = jsonSize == 0 ? 0 : (Double(jsonSize - toonSize) / Double(jsonSize) * 1_000).rounded() / 10
         var statistics: [MessagePackValue.Entry] = [
             .init("json_size", .int(Int64(jsonSize))), .init("toon_size", .int(Int64(toonSize))),
@@ -84,11 +99,24 @@ extension Executor {
         ]
         if isExport { statistics.append(.init("estimated_cost_savings", .string("about \(reduction)% fewer tokens"))) }
         let mark = begin(.success, call, lsn: lsn, output)
-        MessagePackValue.map([
-            .init("database", .string(names.database)), .init("collection", .string(names.collection)),
-            .init("format", "TOON"), .init("data", .string(text)), .init("count", count),
-            .init("token_stats", .map(statistics)),
-        ]).encode(into: output)
+        output.writeMapHeader(6)
+        output.writeString("database")
+        output.writeString(names.database)
+        output.writeString("collection")
+        output.writeString(names.collection)
+        output.writeString("format")
+        output.writeString("TOON")
+        output.writeString("data")
+        let byteCount = head.count + documents.lines.byteCount + tail.count
+        output.reserve(byteCount + 512)
+        output.writeStringHeader(byteCount)
+        output.append(head)
+        output.append(documents.lines.bytes)
+        output.append(tail)
+        output.writeString("count")
+        output.writeInt(count)
+        output.writeString("token_stats")
+        MessagePackValue.map(statistics).encode(into: output)
         try checkSize(mark, output)
         end(mark, session, output)
     }
