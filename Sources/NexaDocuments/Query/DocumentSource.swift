@@ -28,9 +28,12 @@ protocol SourceDocuments {
     /// There is no document at this place, and the caller has to `advance`. This occurs only in sources that look up documents
     /// one by one.
     var isPassed: Bool { get }
+    /// The work since the last call, beyond reading the document, as bytes for `StepClock`.
+    func takeWork() -> Int
 }
 
 extension EngineIterator: SourceDocuments {
     @inline(__always) var isPassed: Bool { false }
+    @inline(__always) func takeWork() -> Int { 0 }
     @inline(__always) var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(key) }
 }

@@ -5,7 +5,7 @@ import NexaWire
 /// The documents that entries of indexes lead to, at one snapshot, each once, in the order of the entries.
 ///
 /// A document with several entries is returned at the first of them that the scan reads. The document itself tells which one that
-/// is, so the scan need not remember the documents that it has returned. Confined to one thread at a time.
+/// is, so the scan need not remember the documents that it has returned (but see `WideDocuments`). Confined to one thread at a time.
 final class IndexScan: DocumentSource, SourceDocuments {
     let snapshot: Snapshot
     private let engine: Engine
@@ -42,6 +42,9 @@ final class IndexScan: DocumentSource, SourceDocuments {
     private var batchCountMax: Int
     private var document: StoredValue?
     private lazy var values = IndexValues()
+    private var context: WorkContext?
+    private var wide: WideDocuments?
+    private var workByteCount: Int = 0
     /// Entries that were read.
     private(set) var entryCount = 0
 
@@ -62,6 +65,13 @@ final class IndexScan: DocumentSource, SourceDocuments {
         order = IntervalOrder(runs[0], count: count)
     }
 
+    /// Lets the scan use work memory where that makes it faster.
+    @inline(__always)
+    func using(_ context: WorkContext) -> IndexScan {
+        if self.context == nil { self.context = context }
+        return self
+    }
+
     // MARK: The document
 
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
@@ -69,6 +79,11 @@ final class IndexScan: DocumentSource, SourceDocuments {
     var isPassed: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(batch.documentKey) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
+
+    func takeWork() -> Int {
+        defer { workByteCount = 0 }
+        return workByteCount
+    }
 
     // MARK: Walking
 
@@ -99,7 +114,16 @@ final class IndexScan: DocumentSource, SourceDocuments {
             preparedCount -= 1
             document = try findDocument()
         } catch { throw DocumentError(error) }
-        if try isRepeated() { document = nil }
+        guard mayRepeat else { return }
+        if wide?.contains(batch.documentKey) == true {
+            workByteCount += value.count
+            document = nil
+        } else if try isRepeated() {
+            document = nil
+            guard values.count >= WideDocuments.entryCountMin, let context else { return }
+            if wide == nil { wide = WideDocuments(context) }
+            wide!.insert(batch.documentKey)
+        }
     }
 
     /// Prepares the look-up of the next documents: reads them together if their keys follow each other, or else loads them into
@@ -272,7 +296,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
     var mayRepeat: Bool { runs.count > 1 || runs[run].mayRepeat }
 
     private func isRepeated() throws(DocumentError) -> Bool {
-        guard mayRepeat, let document,
+        guard let document,
             let view = DocumentView(key: .none, value: document.bytes, lsn: document.lsn)
         else { return false }
         for earlier in runs[..<run] where try firstEntry(of: view, in: earlier) != nil { return true }
@@ -283,6 +307,8 @@ final class IndexScan: DocumentSource, SourceDocuments {
     /// The place in `values` of the document's first entry that a run meets.
     private func firstEntry(of document: DocumentView, in run: IndexRun) throws(DocumentError) -> Int? {
         try values.load(document.bytes, run.index)
+        // Encoding and sorting an entry takes about as long as reading a few hundred bytes.
+        workByteCount += document.bytes.count + 256 * values.count
         return (0..<values.count).first { run.meets(values[$0]) }
     }
 

@@ -96,7 +96,7 @@ struct MatchScan {
     ) throws(DocumentError) -> StepOutcome {
         switch source {
         case .collection(let scan): try each(in: scan, &clock, context, body)
-        case .index(let scan): try each(in: scan, &clock, context, body)
+        case .index(let scan): try each(in: scan.using(context), &clock, context, body)
         }
     }
 
@@ -136,7 +136,7 @@ struct MatchScan {
         let isCertain = !plan.isFiltered
         while documents.isValid {
             let value = documents.value
-            if try clock.isTimeUp(after: value.count, context) { return .paused }
+            if try clock.isTimeUp(after: value.count + documents.takeWork(), context) { return .paused }
             if documents.isPassed {
                 try source.advance(documents)
                 continue
