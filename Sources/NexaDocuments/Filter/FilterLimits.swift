@@ -14,7 +14,7 @@ package struct FilterLimits: Sendable {
     var refusesOperatorsInLists = true
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10
-    /// Patterns of one filter. Each may take `patternMemoryMax`, so together they may take as much memory as a sort.
+    /// Patterns of one filter. Each may take `patternMemoryMax`.
     package var patternCountMax = 16
     /// The most memory for the program of a pattern and the states that matching keeps. A program that is close to the limit
     /// still has room for its states; without it, each match would allocate, and take twenty times as long.

@@ -37,13 +37,15 @@ package final class DistinctQuery {
     private var buffer: OutputBytes?
     private let values: DistinctValues
     private let deadline: UInt64?
+    private var memory: MemoryReservation
 
     init(_ store: DocumentStore, _ collection: Collection, _ spec: DistinctSpec, _ context: WorkContext) throws(DocumentError) {
         self.context = context
         path = try FieldPath(request: spec.field, field: "field")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape)
+        var memory = MemoryReservation(context, for: "The filter")
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
         computed = ComputedFields(path: path.text).intersection(filter.availableFields)
-        values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax)
+        values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, context)
         deadline = spec.deadline
         engine = store.engine
         var request = MatchRequest()
@@ -51,6 +53,7 @@ package final class DistinctQuery {
         request.distinctPath = path
         request.atLeast = spec.atLeast
         matches = try MatchScan(store, collection, filter, request)
+        self.memory = memory
     }
 
     /// Scans on within the budget's time; never `full`.
@@ -70,8 +73,8 @@ package final class DistinctQuery {
     }
 
     /// Appends the values as a list.
-    package func appendValues(to output: OutputBytes) {
+    package func appendValues(to output: OutputBytes) throws(DocumentError) {
         output.writeArrayHeader(values.count)
-        values.append(to: output)
+        try values.append(to: output)
     }
 }

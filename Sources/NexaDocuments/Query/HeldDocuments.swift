@@ -1,6 +1,6 @@
 import NexaStorage
 
-/// Copies of documents in numbered slots, for those who keep the best of many: sorts and vector searches.
+/// Copies of documents in numbered slots, for a search that keeps the best of many.
 ///
 ///     arena   | key flags document | key flags document | ...
 ///

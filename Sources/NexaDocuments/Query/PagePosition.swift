@@ -48,28 +48,29 @@ struct PagePosition {
         DocumentError(.badRequest, "'page' \(what)", details: [.init("field", "page")])
     }
 
-    /// The token of a page; `write` adds the value of each field of the sort.
-    static func token(
-        _ fingerprint: UInt64, key: UnsafeRawBufferPointer, valueCount: Int = 0, _ write: (Int, OutputBytes) -> Void = { _, _ in }
-    ) -> [UInt8] {
+    /// The token of a page that ended with this key; `value` returns each sort value.
+    static func token(_ fingerprint: UInt64, key: UnsafeRawBufferPointer, valueCount: Int, _ value: (Int) -> SortValue) -> [UInt8]
+    {
         let token = OutputBytes(capacity: 64 + key.count)
         token.writeArrayHeader(2 + valueCount)
         token.writeUInt(fingerprint)
         token.writeString(bytes: key)
-        for index in 0..<valueCount { write(index, token) }
-        return withExtendedLifetime(token) { Array(token.bytes) }
-    }
-
-    /// The token of a page that ended with `document`.
-    static func token(_ fingerprint: UInt64, behind document: DocumentView, _ sortKeys: [SortSpec.Key]) -> [UInt8] {
-        token(fingerprint, key: document.key, valueCount: sortKeys.count) { index, token in
-            let value = sortKeys[index].path.sortValue(in: document.bytes, descending: sortKeys[index].isDescending)
+        for index in 0..<valueCount {
+            let value = value(index)
             token.writeArrayHeader(value.isEmptyArray ? 0 : 1)
             switch value {
             case .emptyArray: break
             case .missing: token.writeNil()
             case .value(let bytes): token.append(bytes)
             }
+        }
+        return withExtendedLifetime(token) { Array(token.bytes) }
+    }
+
+    /// The token of a page that ended with `document`.
+    static func token(_ fingerprint: UInt64, behind document: DocumentView, _ sortKeys: [SortSpec.Key]) -> [UInt8] {
+        token(fingerprint, key: document.key, valueCount: sortKeys.count) {
+            sortKeys[$0].path.sortValue(in: document.bytes, descending: sortKeys[$0].isDescending)
         }
     }
 

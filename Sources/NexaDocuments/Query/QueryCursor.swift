@@ -4,11 +4,11 @@ import NexaWire
 /// A running query: a scan of the key range that the filter implies, the filter on stored bytes, and what comes out of it.
 ///
 ///     scan ──► filter ──┬─► skip, limit ──► projection ──► output        (no sort: streams as it scans)
-///                       ├─► sort buffer ──► skip ──► projection ──► output  (sort: collects first, bounded)
+///                       ├─► sort ──► skip ──► projection ──► output         (sort: collects first, may spill)
 ///                       └─► count                                          (limit 0)
 ///
-/// Memory is bounded: nothing is kept without a sort, `sortByteCountMax` with one. Work is bounded by the budget of each step,
-/// which one thread at a time runs; between steps the cursor may change threads.
+/// Without a sort, no document is kept. Work is bounded by the budget of each step, which one thread at a time runs; between
+/// steps the cursor may change threads.
 package final class QueryCursor {
     private enum Mode {
         case streaming, counting, collecting, popping
@@ -52,7 +52,7 @@ package final class QueryCursor {
     /// Where the page begins.
     private let start: PagePosition?
     private let sortByteCountMax: Int
-    /// Of a page that streams: the token of the next one, once this one is full.
+    /// Of a page: the token of the next one, once this one is full.
     private var endToken: [UInt8] = []
     private let projection: Projection?
     private let shape: DocumentShape
@@ -60,13 +60,16 @@ package final class QueryCursor {
     private let limit: Int
     private var skip: Int
     private var mode: Mode
-    private var sorted: SortBuffer?
+    private var sorter: ExternalSort?
+    /// Covers the compiled filter, its bounds and the projection.
+    private var memory: MemoryReservation
 
     init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, _ context: WorkContext) throws(DocumentError) {
         self.context = context
         guard spec.skip >= 0 else { throw Self.negative("skip") }
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape)
+        var memory = MemoryReservation(context, for: "The filter")
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
         projection = try Projection.compile(spec.projection, shape: spec.shape)
         shape = spec.shape
         deadline = spec.deadline
@@ -91,6 +94,7 @@ package final class QueryCursor {
         request.atLeast = spec.atLeast
         request.start = start
         matches = try MatchScan(store, collection, filter, request)
+        self.memory = memory
         engine = store.engine
         self.start = start
         sortByteCountMax = spec.sortByteCountMax
@@ -109,9 +113,9 @@ package final class QueryCursor {
     private func beginSorting() {
         // Of a page, one more: it tells whether there is another page.
         let capacity = saturatingSum(saturatingSum(limit, skip), isPage ? 1 : 0)
-        sorted = SortBuffer(
-            spec: SortSpec(keys: sortKeys), computing: matches.filter.availableFields, behind: start, capacity: capacity,
-            byteCountMax: sortByteCountMax)
+        sorter = ExternalSort(
+            SortSpec(keys: sortKeys), computing: matches.filter.availableFields, behind: start, capacity: capacity,
+            byteCountMax: sortByteCountMax, context)
         mode = .collecting
     }
 
@@ -189,27 +193,43 @@ package final class QueryCursor {
     private func collect(
         into output: OutputBytes, _ budget: StepBudget, _ clock: inout StepClock
     ) throws(DocumentError) -> StepOutcome {
-        let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
-            try sorted!.offer(view)
-            return nil
+        let sorter = sorter!
+        while true {
+            guard try resume(sorter, &clock) else { return .paused }
+            let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
+                try sorter.offer(view)
+                return sorter.isPending ? .full : nil
+            }
+            if outcome == .paused { return .paused }
+            if outcome == .done { break }
         }
-        guard outcome == .done else { return outcome }
         matches.park()
-        sorted!.finish()
+        sorter.finish()
         mode = .popping
         return try pop(into: output, budget, &clock)
+    }
+
+    private func resume(_ sorter: ExternalSort, _ clock: inout StepClock) throws(DocumentError) -> Bool {
+        try sorter.resume { (byteCount) throws(DocumentError) in try clock.isTimeUp(after: byteCount, context) }
     }
 
     private func pop(
         into output: OutputBytes, _ budget: StepBudget, _ clock: inout StepClock
     ) throws(DocumentError) -> StepOutcome {
+        guard let sorter else { return .done }
+        guard try resume(sorter, &clock) else { return .paused }
         let room = OutputRoom(budget, output, returnedCount)
-        while returnedCount < limit, let view = sorted!.popBest() {
-            if skip > 0 { skip -= 1 } else { emit(view, to: output) }
+        while returnedCount < limit, let record = sorter.current {
+            if skip > 0 { skip -= 1 } else { emit(record.document, to: output) }
+            if isPage, returnedCount == limit {
+                endToken = PagePosition.token(fingerprint, key: record.key, valueCount: record.valueCount, record.value)
+            }
+            try sorter.advance()
             if room.isUsedUp(output, returnedCount) { return .full }
-            if try clock.isTimeUp(after: view.bytes.count, context) { return .paused }
+            if try clock.isTimeUp(after: record.bytes.count, context) { return .paused }
         }
-        if isPage, returnedCount == limit { nextPage = sorted!.pageToken(fingerprint) }
+        if isPage, sorter.current != nil { nextPage = endToken }
+        self.sorter = nil
         return .done
     }
 

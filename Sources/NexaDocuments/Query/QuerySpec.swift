@@ -33,8 +33,8 @@ package struct QuerySpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
-    /// The most memory for a sort.
-    package var sortByteCountMax = 64 << 20
+    /// A sort spills above this even if work memory is plentiful. For tests.
+    package var sortByteCountMax: Int = .max
 
     package init() {}
 }

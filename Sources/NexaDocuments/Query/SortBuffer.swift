@@ -158,23 +158,6 @@ struct SortBuffer: ~Copyable {
         return DocumentView(key: held.key, bytes: bytes, flags: held.flags, lsn: held.lsn)
     }
 
-    /// The token of a page that ended with what `popBest` answered last; nil if nothing is left behind it.
-    mutating func pageToken(_ fingerprint: UInt64) -> [UInt8]? {
-        if heap.isEmpty { return nil }
-        let document = documents.bytes(lastPopped)
-        return PagePosition.token(
-            fingerprint, key: documents.key(lastPopped), valueCount: spec.keys.count
-        ) { index, token in
-            let value = values[lastPopped * spec.keys.count + index]
-            token.writeArrayHeader(value.kind == .emptyArray ? 0 : 1)
-            switch value.kind {
-            case .emptyArray: break
-            case .missing: token.writeNil()
-            case .value: token.append(UnsafeRawBufferPointer(rebasing: document[value.offset..<value.offset + value.byteCount]))
-            }
-        }
-    }
-
     // MARK: Order
 
     private func isCandidate(_ document: DocumentView, behind start: PagePosition) -> Bool {

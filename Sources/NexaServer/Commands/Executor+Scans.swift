@@ -222,7 +222,7 @@ extension Executor {
             writeEnvelope(collection, fieldCount: 4, output)
         }
         output.writeString("values")
-        query.appendValues(to: output)
+        try query.appendValues(to: output)
         output.writeString("count")
         output.writeInt(query.valueCount)
         try checkSize(mark, output)

@@ -17,7 +17,7 @@ struct DistinctTests {
                 let query = try test.worker.makeDistinct(things, spec)
                 while try query.step(budget: StepBudget()) != .done {}
                 let output = OutputBytes()
-                query.appendValues(to: output)
+                try query.appendValues(to: output)
                 return try output.values().first?.arrayValue ?? []
             }
         }

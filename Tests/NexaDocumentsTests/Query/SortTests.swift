@@ -76,12 +76,17 @@ struct SortTests {
         }
     }
 
-    @Test func memoryOfASortIsBoundedAndALimitIsTheWayOut() throws {
+    @Test func aSortSpillsBeyondItsMemory() throws {
         let pad = MessagePackValue.string(String(repeating: "p", count: 1000))
         let (test, things) = try make((0..<3000).map { ["v": .int(Int64($0 * 7919 % 3000)), "pad": pad] })
-        let error = errorOf { _ = try test.query(sort: "v", in: things) { $0.sortByteCountMax = 1 << 20 } }
-        #expect(error?.code == .resultTooLarge)
-        #expect(error?.message.contains("limit") == true)
+        for byteCountMax in [1 << 20, 20 << 10] {
+            let all = try test.query(sort: "v", in: things) { $0.sortByteCountMax = byteCountMax }
+            #expect(all.compactMap { $0["v"]?.intValue } == Array(0..<3000))
+            let part = try test.query(sort: "v", in: things) {
+                ($0.skip, $0.limit, $0.sortByteCountMax) = (2000, 5, byteCountMax)
+            }
+            #expect(part.compactMap { $0["v"]?.intValue } == Array(2000..<2005))
+        }
         let best = try test.query(sort: "-v", in: things) { ($0.limit, $0.sortByteCountMax) = (10, 1 << 20) }
         #expect(best.compactMap { $0["v"]?.intValue } == (2990...2999).reversed())
     }

@@ -59,7 +59,7 @@ extension TestStore {
                 let query = try worker.makeDistinct(collection, spec)
                 while try query.step(budget: StepBudget()) != .done {}
                 let output = OutputBytes()
-                query.appendValues(to: output)
+                try query.appendValues(to: output)
                 return try output.values().first?.arrayValue ?? []
             }
         }

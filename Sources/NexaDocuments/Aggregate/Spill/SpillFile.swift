@@ -1,56 +1,57 @@
-import CSupport
+import Glibc
 import NexaStorage
 import NexaWire
 
-/// A temporary file for the rows or groups that a stage cannot hold in memory: sorted runs, one behind the other.
+/// A temporary file for what a request cannot hold in memory: runs of records, one after the other.
 ///
-///     run = record ...        record = [u32 byte count][bytes]
+///     run = record ...        record = [u32 byte count, big-endian][bytes]
 ///
-/// The file's name is removed as soon as the file is open, so its space is free again when it is closed, also after a crash. A
-/// crash between the two leaves an empty file, which the next `SpillFile` removes.
+/// The file is unlinked as soon as it is open, so its space is freed when it is closed, also by a crash. It is closed, and stops
+/// counting against `max-temp-space`, when neither its owner nor a reader with unread records refers to it. Its pages are evicted
+/// from the page cache, which a control group charges to the node.
 final class SpillFile {
+    struct Run {
+        let range: Range<UInt64>
+        /// The size of its largest record.
+        let recordByteCountMax: Int
+    }
+
     /// The free space that is left on the disk for the log and the files of the database.
     private static let reserveByteCount: UInt64 = 256 << 20
-    private static let bufferByteCount = 1 << 20
+    private static let bufferByteCount: Int = 32 << 10
+    /// The most dirty bytes in the page cache, so that the sync of a commit never waits for more of this file.
+    private static let dirtyByteCountMax: Int = 512 << 10
+    /// All files are created under one name. A crash before the unlink thus leaves one empty file, which the next one replaces.
+    private static let creation = NexaLock()
 
-    private let context: WorkContext
-    private var reservedByteCount: Int = 0
-    private let fileSystem: any FileSystem
-    private let directory: String
+    let context: WorkContext
     private let file: any File
-    private let buffer = OutputBytes(capacity: SpillFile.bufferByteCount + 4096)
+    private var memory: MemoryReservation
+    private var buffer: OutputBytes?
+    private var reservedByteCount: Int = 0
     /// The offset in the file at which the buffer will be written.
     private var position: UInt64 = 0
-    private var runStart: UInt64 = 0
-    private(set) var runs: [Range<UInt64>] = []
+    private var dirtyStart: UInt64 = 0
+    private var recordByteCountMax: Int = 0
+    private(set) var runs: [Run] = []
 
     init(_ context: WorkContext) throws(DocumentError) {
         try context.reserveTemporary(0)
         let engine = context.accountant.engine
-        self.context = context
-        fileSystem = engine.fileSystem
-        directory = engine.layout.directory
-        let path = engine.layout.spillPath
-        do throws(StorageError) {
-            file = try Self.open(path, fileSystem)
-        } catch { throw Self.failure(error) }
-    }
-
-    private static func open(_ path: String, _ fileSystem: any FileSystem) throws(StorageError) -> any File {
-        var attempts = 0
-        while true {
-            do throws(StorageError) {
+        let (fileSystem, path) = (engine.fileSystem, engine.layout.spillPath)
+        let opened: Result<any File, StorageError> = Self.creation.withLock {
+            Result { () throws(StorageError) -> any File in
+                if fileSystem.exists(path) { try fileSystem.remove(path) }
                 let file = try fileSystem.open(path, .createNew)
-                // Fails if another thread has removed the name already. If that thread has made a file of its own by now, this
-                // removes the name of that one, which does no harm either.
-                try? fileSystem.remove(path)
+                try fileSystem.remove(path)
                 return file
-            } catch {
-                attempts += 1
-                guard attempts < 20 else { throw error }
-                try? fileSystem.remove(path)
             }
         }
+        do throws(StorageError) { file = try opened.get() } catch { throw Self.failure(error) }
+        self.context = context
+        memory = MemoryReservation(context, for: "A temporary file's buffer")
+        // Read-ahead would fill the page cache for every run of a merge.
+        advise(POSIX_FADV_RANDOM)
     }
 
     deinit {
@@ -58,103 +59,82 @@ final class SpillFile {
         context.releaseTemporary(reservedByteCount)
     }
 
-    // MARK: Writing
-
-    func append(_ record: UnsafeRawBufferPointer) throws(DocumentError) {
-        buffer.appendBE(UInt32(record.count))
-        buffer.append(record)
-        if buffer.byteCount >= Self.bufferByteCount { try flush() }
-    }
-
-    /// Ends a run, which consists of the records since the end of the last one.
-    func endRun() throws(DocumentError) {
-        try flush()
-        runs.append(runStart..<position)
-        runStart = position
-    }
-
-    private func flush() throws(DocumentError) {
-        let free = fileSystem.freeByteCount(directory)
-        guard free == 0 || free > Self.reserveByteCount + UInt64(buffer.byteCount) else {
-            throw DocumentError(
-                .resultTooLarge,
-                "The pipeline needs more memory than it may have, and there is too little room on the disk for the rest")
-        }
-        try context.reserveTemporary(buffer.byteCount)
-        reservedByteCount += buffer.byteCount
-        do throws(StorageError) { try file.write(buffer.bytes, at: position) } catch { throw Self.failure(error) }
-        let end = position + UInt64(buffer.byteCount)
-        // Hands each piece to the disk at once, so that the sync of a commit never has to wait for many bytes of this file.
-        file.writeBack(position..<end)
-        position = end
-        buffer.removeAll()
+    private func advise(_ advice: Int32) {
+        if let file = file as? PosixFile { _ = posix_fadvise(file.fileDescriptor, 0, 0, advice) }
     }
 
     private static func failure(_ error: StorageError) -> DocumentError {
         DocumentError(.storageFailed, "A temporary file: \(error)")
     }
 
+    // MARK: Writing
+
+    /// If it throws `wouldBlock`, nothing was appended.
+    func append(_ record: UnsafeRawBufferPointer) throws(DocumentError) {
+        try memory.grow(to: Self.bufferByteCount)
+        let buffer = buffer ?? OutputBytes(capacity: Self.bufferByteCount)
+        self.buffer = buffer
+        recordByteCountMax = max(recordByteCountMax, record.count)
+        if buffer.byteCount + 4 + record.count > Self.bufferByteCount { try flush() }
+        buffer.appendBE(UInt32(record.count))
+        if 4 + record.count <= Self.bufferByteCount { return buffer.append(record) }
+        try flush()
+        for start in stride(from: 0, to: record.count, by: Self.dirtyByteCountMax) {
+            if start > 0 { try context.check() }
+            try write(UnsafeRawBufferPointer(rebasing: record[start...].prefix(Self.dirtyByteCountMax)))
+        }
+    }
+
+    /// Ends a run, which consists of the records since the end of the last one, and frees the buffer.
+    func endRun() throws(DocumentError) {
+        try flush()
+        runs.append(Run(range: (runs.last?.range.upperBound ?? 0)..<position, recordByteCountMax: recordByteCountMax))
+        recordByteCountMax = 0
+        buffer = nil
+        memory.shrink()
+    }
+
+    private func flush() throws(DocumentError) {
+        guard let buffer, !buffer.isEmpty else { return }
+        try write(buffer.bytes)
+        buffer.removeAll()
+    }
+
+    private func write(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
+        if position == dirtyStart { try checkFreeSpace() }
+        try context.reserveTemporary(bytes.count)
+        reservedByteCount += bytes.count
+        do throws(StorageError) { try file.write(bytes, at: position) } catch { throw Self.failure(error) }
+        position += UInt64(bytes.count)
+        guard position - dirtyStart >= UInt64(Self.dirtyByteCountMax) else { return }
+        file.writeBack(dirtyStart..<position)
+        advise(POSIX_FADV_DONTNEED)
+        dirtyStart = position
+    }
+
+    private func checkFreeSpace() throws(DocumentError) {
+        let engine = context.accountant.engine
+        let free = engine.fileSystem.freeByteCount(engine.layout.directory)
+        guard free != 0, free <= Self.reserveByteCount + UInt64(2 * Self.dirtyByteCountMax) else { return }
+        throw DocumentError(
+            .resultTooLarge,
+            "The request spills to disk, and temporary files must leave \(Self.reserveByteCount >> 20) MiB of the data "
+                + "directory's disk free",
+            details: [.init("limit", .int(Int64(Self.reserveByteCount)))])
+    }
+
     // MARK: Reading
 
-    /// Readers for all runs, which share `byteCount` of memory.
-    func makeReaders(byteCount: Int) -> [SpillReader] {
-        runs.map { SpillReader(file, $0, byteCount: max(4096, min(256 << 10, byteCount / runs.count))) }
-    }
-}
-
-/// Reads the records of one run.
-final class SpillReader {
-    private let file: any File
-    private var position: UInt64
-    private let end: UInt64
-    private var buffer: UnsafeMutableRawBufferPointer
-    /// The bytes in the buffer that were read from the file and are still to be returned as records.
-    private var unread = 0..<0
-    /// The current record, valid until `next`; nil before the first `next` and behind the last record.
-    private(set) var record: UnsafeRawBufferPointer?
-
-    fileprivate init(_ file: any File, _ range: Range<UInt64>, byteCount: Int) {
-        self.file = file
-        position = range.lowerBound
-        end = range.upperBound
-        buffer = .allocate(byteCount: byteCount, alignment: 16)
+    /// Readers for all runs. Each reserves its buffer when it is first read. `byteCount` is a hint: their size together.
+    func makeReaders(byteCount: Int = 0) -> [SpillReader] {
+        runs.map { SpillReader(self, $0, byteCount: min(byteCount, MemoryReservation.spillFloorByteCount) / runs.count) }
     }
 
-    deinit { buffer.deallocate() }
-
-    /// Moves on to the next record, the first time to the first one.
-    func next() throws(DocumentError) {
-        guard !unread.isEmpty || position < end else {
-            record = nil
-            return
-        }
-        try need(4)
-        let count = Int(
-            UInt32(bigEndian: UnsafeRawBufferPointer(buffer).loadUnaligned(fromByteOffset: unread.lowerBound, as: UInt32.self)))
-        try need(4 + count)
-        let start = unread.lowerBound + 4
-        record = UnsafeRawBufferPointer(rebasing: buffer[start..<start + count])
-        unread = start + count..<unread.upperBound
-    }
-
-    /// Reads until at least `count` bytes are in the buffer.
-    private func need(_ count: Int) throws(DocumentError) {
-        if unread.count >= count { return }
-        let left = unread.count
-        let larger = count > buffer.count ? UnsafeMutableRawBufferPointer.allocate(byteCount: count, alignment: 16) : buffer
-        if left > 0 { memmove(larger.baseAddress!, buffer.baseAddress! + unread.lowerBound, left) }
-        if larger.baseAddress != buffer.baseAddress {
-            buffer.deallocate()
-            buffer = larger
-        }
-        let wanted = Int(min(UInt64(buffer.count - left), end - position))
-        let target = UnsafeMutableRawBufferPointer(rebasing: buffer[left..<left + wanted])
-        var readCount = 0
-        do throws(StorageError) { readCount = try file.read(into: target, at: position) } catch {
-            throw DocumentError(.storageFailed, "A temporary file: \(error)")
-        }
-        position += UInt64(readCount)
-        unread = 0..<left + readCount
-        guard unread.count >= count else { throw DocumentError(.storageFailed, "A temporary file ends too early") }
+    /// Fills `target`.
+    func read(into target: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DocumentError) {
+        let count: Int
+        do throws(StorageError) { count = try file.read(into: target, at: offset) } catch { throw Self.failure(error) }
+        guard count == target.count else { throw DocumentError(.storageFailed, "A temporary file is truncated") }
+        advise(POSIX_FADV_DONTNEED)
     }
 }
