@@ -125,6 +125,14 @@ package final class WorkContext: @unchecked Sendable {
         releaseGrant(keeping: Self.steps(usedByteCount))
     }
 
+    /// Counts the response of finished work, which waits for room in its connection, until the next `finish`. The bytes exist
+    /// already, so this cannot fail; other requests wait for them instead.
+    package func retain(response byteCount: Int) {
+        floor = byteCount
+        let (held, total) = (memoryByteCount, Self.steps(usedByteCount))
+        if total > held, accountant.grow(from: held, to: total, nil) { granted.store(total, ordering: .relaxed) }
+    }
+
     private func cover(_ total: Int, _ need: GrantPolicy.Need) -> Bool {
         let held = memoryByteCount
         if total <= max(held, Self.allowanceByteCount) { return true }

@@ -14,12 +14,12 @@ struct BodyAccount: ~Copyable {
 
     init(_ node: NodeContext) { self.node = node }
 
-    deinit { node.bufferedByteCount.wrappingSubtract(byteCount, ordering: .relaxed) }
+    deinit { if byteCount > 0 { node.buffers.add(-byteCount) } }
 
     /// Counts a body that has grown to `byteCount`; false: the limit is exceeded.
     mutating func grow(to byteCount: Int) -> Bool {
         guard byteCount > Self.smallByteCount else { return true }
-        node.bufferedByteCount.wrappingAdd(byteCount - self.byteCount, ordering: .relaxed)
+        node.buffers.add(byteCount - self.byteCount)
         self.byteCount = byteCount
         return !node.buffersAreFull
     }

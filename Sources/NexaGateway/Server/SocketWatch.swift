@@ -32,8 +32,8 @@ final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
         node.http.sent(byteCount)
         guard byteCount > BodyAccount.smallByteCount else { return context.write(data, promise: promise) }
         let taken = promise ?? context.eventLoop.makePromise()
-        node.bufferedByteCount.wrappingAdd(byteCount, ordering: .relaxed)
-        taken.futureResult.whenComplete { [node] _ in node.bufferedByteCount.wrappingSubtract(byteCount, ordering: .relaxed) }
+        node.buffers.add(byteCount)
+        taken.futureResult.whenComplete { [node] _ in node.buffers.add(-byteCount) }
         context.write(data, promise: taken)
     }
 

@@ -45,7 +45,7 @@ struct StatusReport {
                 .init("subscriptions", .int(Int64(node.changes.counters.subscriptionCount.load(ordering: .relaxed)))),
                 .init("subscription_lag_records", .uint(node.changes.lag)),
                 .init("requests", .uint(counters.requestCount)),
-                .init("buffered_bytes", .int(Int64(node.bufferedByteCount.load(ordering: .relaxed)))),
+                .init("buffered_bytes", .int(Int64(node.buffers.byteCount))),
                 .init("operations", .int(Int64(node.running.all.count))),
                 .init("work_memory", workMemoryValue),
                 .init("engine", engineValue),

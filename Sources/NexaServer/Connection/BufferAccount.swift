@@ -1,8 +1,6 @@
 /// One connection's share in the node-wide count of buffered bytes, kept in coarse steps: connections that buffer less than a
 /// step never touch the shared counter.
 
-import Synchronization
-
 struct BufferAccount {
     static let stepByteCount = 64 << 10
     private var steps = 0
@@ -15,7 +13,7 @@ struct BufferAccount {
     mutating func update(_ byteCount: Int, in node: NodeContext) {
         let now = byteCount / Self.stepByteCount
         guard now != steps else { return }
-        node.bufferedByteCount.wrappingAdd((now - steps) * Self.stepByteCount, ordering: .relaxed)
+        node.buffers.add((now - steps) * Self.stepByteCount)
         steps = now
     }
 }

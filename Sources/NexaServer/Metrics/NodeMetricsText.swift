@@ -100,7 +100,11 @@ extension NodeContext {
         text.sample("nexadb_logins_total", "result=\"delayed\"", UInt64(logIns.delayed))
         text.gauge("nexadb_connections", "Connections open.", connectionCount.load(ordering: .relaxed))
         text.gauge("nexadb_streams", "Streams open.", streamCount.load(ordering: .relaxed))
-        text.gauge("nexadb_buffered_bytes", "Requests and answers buffered.", bufferedByteCount.load(ordering: .relaxed))
+        text.gauge("nexadb_buffered_bytes", "Requests and answers buffered.", buffers.byteCount)
+        text.gauge("nexadb_buffer_waiters", "Requests and responses that wait for room in max-buffers.", buffers.waiterCount)
+        text.counter(
+            "nexadb_connections_evicted_total", "Connections closed because they stalled while others waited for max-buffers.",
+            UInt64(buffers.evictionCount))
     }
 
     private func writeChanges(_ text: inout PrometheusText) {

@@ -31,6 +31,7 @@ package final class NodeContext: Sendable {
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
     package let changes: ChangeFeed
+    package let buffers: BufferBudget
     package let running = RunningOperations()
     package let http = HTTPCounters()
     package let startedAt: TimeOfDay
@@ -38,8 +39,6 @@ package final class NodeContext: Sendable {
 
     /// Connections open now, over all loops.
     package let connectionCount = Atomic<Int>(0)
-    /// Bytes of requests and answers buffered now, over all loops, in steps of `BufferAccount.stepByteCount`.
-    package let bufferedByteCount = Atomic<Int>(0)
     /// Streams open now.
     package let streamCount = Atomic<Int>(0)
     /// No new requests are taken.
@@ -70,6 +69,9 @@ package final class NodeContext: Sendable {
         indexes = IndexKeeper(store, gate: gate, logger: logger)
         indexAdvisor = IndexAdvisor(logger: logger)
         limits = ConnectionLimits(configuration)
+        buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
+            engine.lendCache($0)
+        }
         changes = ChangeFeed(store, gate: gate, isClustered: replication != nil, logger: logger)
         startedAt = .now()
         startedNanoseconds = MonotonicClock.nanoseconds()
@@ -91,7 +93,7 @@ package final class NodeContext: Sendable {
 
     /// Whether all buffers together are above their limit: only small connections are read then.
     package var buffersAreFull: Bool {
-        bufferedByteCount.load(ordering: .relaxed) > configuration.bufferByteCountMax.value
+        buffers.isTight
     }
 
     /// A new set of counters that `/metrics` sums up with the others.

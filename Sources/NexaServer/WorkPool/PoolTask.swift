@@ -46,7 +46,12 @@ package final class PoolTask: @unchecked Sendable {
     let context: WorkContext
     /// Its entry in LIST_OPERATIONS; nil for a point request.
     var operation: RunningOperation?
-    private var payload: UnsafeMutableRawBufferPointer
+    private var payload: UnsafeRawBufferPointer
+    /// Owns `payload` if that is still in the buffer in which it arrived; nil: the task has allocated it.
+    private var storage: ByteBuffer?
+    /// Room in the node's buffers for a large payload, and for a large `output`.
+    var inputClaim: BufferClaim?
+    var outputClaim: BufferClaim?
     /// The payload is still compressed; inflated it has `payloadByteCount`.
     private var isCompressed: Bool
     /// The payload could not be inflated: what follows on the connection is not to be trusted.
@@ -75,7 +80,9 @@ package final class PoolTask: @unchecked Sendable {
     var isParked = false
     /// It is in the accountant's queue.
     var isWaitingForMemory = false
-    /// Ends that wait at the deadline.
+    /// It waits for one of its claims: to be submitted, or to deliver the output of a turn.
+    var roomWait: (kind: BufferBudget.Kind, turn: Turn?)?
+    /// Ends either wait at the deadline.
     var memoryTimer: Scheduled<Void>?
     /// Its next turn spools the stream instead of making a chunk.
     var spools = false
@@ -102,7 +109,7 @@ package final class PoolTask: @unchecked Sendable {
     init(
         type: MessageType, requestID: UInt32?, wantsToken: Bool, payload: UnsafeRawBufferPointer,
         inflatedByteCount: Int? = nil, isValidated: Bool, session: Session, floor: LSN, streamID: UInt64, arrival: UInt64,
-        accountant: MemoryAccountant
+        accountant: MemoryAccountant, storage: ByteBuffer? = nil
     ) {
         self.type = type
         self.requestID = requestID
@@ -117,11 +124,20 @@ package final class PoolTask: @unchecked Sendable {
         isCompressed = inflatedByteCount != nil
         lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
         context = WorkContext(accountant, lane == .work ? .restartable : .inline)
-        self.payload = .allocate(byteCount: payload.count, alignment: 16)
-        self.payload.copyMemory(from: payload)
+        self.storage = storage
+        self.payload = payload
+        guard storage == nil else { return }
+        let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: payload.count, alignment: 16)
+        copy.copyMemory(from: payload)
+        self.payload = UnsafeRawBufferPointer(copy)
     }
 
-    deinit { payload.deallocate() }
+    deinit { freePayload() }
+
+    private func freePayload() {
+        if storage == nil { payload.deallocate() }
+        storage = nil
+    }
 
     /// Bytes held for the client's request, once it is inflated.
     let payloadByteCount: Int
@@ -253,14 +269,14 @@ package final class PoolTask: @unchecked Sendable {
     private func inflate() throws(DocumentError) {
         let inflated = UnsafeMutableRawBufferPointer.allocate(byteCount: payloadByteCount, alignment: 16)
         do throws(WireError) {
-            try FrameInflater.inflate(UnsafeRawBufferPointer(payload), into: inflated)
+            try FrameInflater.inflate(payload, into: inflated)
         } catch {
             inflated.deallocate()
             isBroken = true
             throw DocumentError(error)
         }
-        payload.deallocate()
-        payload = inflated
+        freePayload()
+        payload = UnsafeRawBufferPointer(inflated)
         isCompressed = false
     }
 
@@ -268,7 +284,7 @@ package final class PoolTask: @unchecked Sendable {
     private func begin(_ executor: Executor) -> Turn? {
         executor.task = operation == nil ? nil : self
         let outcome = executor.execute(
-            type: type, requestID: requestID, wantsToken: wantsToken, payload: UnsafeRawBufferPointer(payload),
+            type: type, requestID: requestID, wantsToken: wantsToken, payload: payload,
             isValidated: isValidated, session: &session, floor: floor, wait: wait, into: output)
         executor.task = nil
         isValidated = true
