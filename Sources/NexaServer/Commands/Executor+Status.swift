@@ -36,10 +36,8 @@ struct StatusReport {
                 .init("data_dir", .string(node.configuration.dataDirectory)),
                 .init("durability", .string(node.configuration.durability == .disk ? "disk" : "os")),
                 .init("default_write_concern", .string(DefaultWriteConcern.fixed(node.defaultWriteConcern).text)),
-                .init("databases", .int(Int64(catalog.databaseNames.count))),
-                .init(
-                    "collections", .int(Int64(catalog.databaseNames.reduce(0) { $0 + (catalog.collections(of: $1)?.count ?? 0) }))
-                ),
+                .init("databases", .int(Int64(catalog.databaseCount))),
+                .init("collections", .int(Int64(catalog.collectionCount))),
                 .init("connections", .int(Int64(node.connectionCount.load(ordering: .relaxed)))),
                 .init("streams", .int(Int64(node.streamCount.load(ordering: .relaxed)))),
                 .init("subscriptions", .int(Int64(node.changes.counters.subscriptionCount.load(ordering: .relaxed)))),

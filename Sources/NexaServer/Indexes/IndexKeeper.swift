@@ -41,7 +41,7 @@ package final class IndexKeeper: Sendable {
 
     private static let waiterCountMax = 10_000
 
-    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations = RunningOperations()) {
+    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations) {
         self.store = store
         self.gate = gate
         self.logger = logger

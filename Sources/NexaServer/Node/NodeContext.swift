@@ -66,7 +66,7 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
-        indexes = IndexKeeper(store, gate: gate, logger: logger)
+        indexes = IndexKeeper(store, gate: gate, logger: logger, running: running)
         indexAdvisor = IndexAdvisor(logger: logger)
         limits = ConnectionLimits(configuration)
         buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
