@@ -47,7 +47,11 @@ package final class EngineIterator {
         var tombstones: [RangeTombstoneSet] = []
         for slot in view.memTables where !slot.table.isEmpty {
             children.append(slot.table.makeIterator())
-            tombstones.append(slot.table.rangeTombstones)
+            tombstones.append(
+                (lowerBound ?? []).withUnsafeBytes { lower in
+                    guard let upperBound else { return slot.table.rangeTombstones(from: lower, below: nil) }
+                    return upperBound.withUnsafeBytes { slot.table.rangeTombstones(from: lower, below: $0) }
+                })
         }
         for level in 0..<Version.levelCount {
             var readers: [TableReader] = []

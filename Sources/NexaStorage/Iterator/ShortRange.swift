@@ -74,7 +74,7 @@ package final class ShortRange {
         for table in view.tables {
             beginSource()
             let isRead = table._withUnsafeGuaranteedRef { table in
-                if Self.meets(table.rangeTombstones, lower, upper) { return false }
+                if Self.meets(table.rangeTombstones(from: lower, below: upper), lower, upper) { return false }
                 table.forEach(from: lower, below: upper) { take($0) }
                 return true
             }

@@ -87,11 +87,20 @@ package final class MemTable: @unchecked Sendable {
 
     /// The newest range tombstone with an LSN of at most `lsn` that covers `key`; 0 when none does. One load when there are none.
     package func coveringTombstone(_ key: UnsafeRawBufferPointer, at lsn: LSN) -> LSN {
-        tombstones.isEmpty ? 0 : tombstones.set.covering(key, at: lsn)
+        if tombstones.isEmpty { return 0 }
+        return tombstones.set { isBelow(key, $0.end) && !isBelow(key, $0.start) }.covering(key, at: lsn)
     }
 
     /// The range tombstones inserted so far.
-    package var rangeTombstones: RangeTombstoneSet { tombstones.isEmpty ? .empty : tombstones.set }
+    package var rangeTombstones: RangeTombstoneSet { tombstones.isEmpty ? .empty : tombstones.set { _ in true } }
+
+    /// At least those that meet `lower..<upper`. Nil: no upper bound.
+    func rangeTombstones(from lower: UnsafeRawBufferPointer, below upper: UnsafeRawBufferPointer?) -> RangeTombstoneSet {
+        if tombstones.isEmpty { return .empty }
+        return tombstones.set { tombstone in
+            isBelow(lower, tombstone.end) && (upper.map { isBelow(tombstone.start, $0) } ?? true)
+        }
+    }
 
     /// Walks the point entries, also those that are inserted behind its position while it walks.
     package func makeIterator() -> InternalIterator { MemTableIterator(self, list: list) }
