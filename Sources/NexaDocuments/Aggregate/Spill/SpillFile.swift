@@ -26,6 +26,7 @@ final class SpillFile {
 
     let context: WorkContext
     private let file: any File
+    private let isCached: Bool
     private var memory: MemoryReservation
     private var buffer: OutputBytes?
     private var reservedByteCount: Int = 0
@@ -35,7 +36,8 @@ final class SpillFile {
     private var recordByteCountMax: Int = 0
     private(set) var runs: [Run] = []
 
-    init(_ context: WorkContext) throws(DocumentError) {
+    /// `isCached`: pages stay in the page cache once they are written back, for a file that is read repeatedly and at random.
+    init(_ context: WorkContext, isCached: Bool = false) throws(DocumentError) {
         try context.reserveTemporary(0)
         let engine = context.accountant.engine
         let (fileSystem, path) = (engine.fileSystem, engine.layout.spillPath)
@@ -49,6 +51,7 @@ final class SpillFile {
         }
         do throws(StorageError) { file = try opened.get() } catch { throw Self.failure(error) }
         self.context = context
+        self.isCached = isCached
         memory = MemoryReservation(context, for: "A temporary file's buffer")
         // Read-ahead would fill the page cache for every run of a merge.
         advise(POSIX_FADV_RANDOM)
@@ -100,7 +103,8 @@ final class SpillFile {
         buffer.removeAll()
     }
 
-    private func write(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
+    /// Appends bytes without framing or buffering. Other files use it only instead of `append`.
+    func write(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
         if position == dirtyStart { try checkFreeSpace() }
         try context.reserveTemporary(bytes.count)
         reservedByteCount += bytes.count
@@ -108,7 +112,7 @@ final class SpillFile {
         position += UInt64(bytes.count)
         guard position - dirtyStart >= UInt64(Self.dirtyByteCountMax) else { return }
         file.writeBack(dirtyStart..<position)
-        advise(POSIX_FADV_DONTNEED)
+        if !isCached { advise(POSIX_FADV_DONTNEED) }
         dirtyStart = position
     }
 
@@ -135,6 +139,6 @@ final class SpillFile {
         let count: Int
         do throws(StorageError) { count = try file.read(into: target, at: offset) } catch { throw Self.failure(error) }
         guard count == target.count else { throw DocumentError(.storageFailed, "A temporary file is truncated") }
-        advise(POSIX_FADV_DONTNEED)
+        if !isCached { advise(POSIX_FADV_DONTNEED) }
     }
 }
