@@ -172,7 +172,7 @@ extension NexaClient {
         do { try await Task.sleep(for: left) } catch { throw .cancelled }
     }
 
-    private func timeOver(isInDoubt: Bool, _ host: String) -> NexaError {
+    func timeOver(isInDoubt: Bool, _ host: String) -> NexaError {
         let budget = configuration.timeout.map { "\($0)" } ?? "its limit"
         guard isInDoubt else { return NexaError(.timeout, "\(host) did not answer within \(budget)") }
         return NexaError(
@@ -182,7 +182,7 @@ extension NexaClient {
 
 extension NexaError {
     /// The same error; if the node does not know `type`, the message says so.
-    fileprivate func naming(_ type: MessageType) -> NexaError {
+    func naming(_ type: MessageType) -> NexaError {
         guard code == "UNKNOWN_TYPE" else { return self }
         return NexaError(kind, "The node is too old for this call: it does not know \(type.name)", code: code, details: details)
     }

@@ -103,11 +103,28 @@ package final class Topology: Sendable {
             if let refusal = refusal() { throw refusal }
             let now = NIODeadline.now().uptimeNanoseconds
             guard now < limit else {
-                throw selectionFailure(need, within: .nanoseconds(Int64(clamping: limit &- min(limit, began))))
+                throw selectionFailure(need.description, within: .nanoseconds(Int64(clamping: limit &- min(limit, began))))
             }
             // A node does not announce a change of its role. No connected node is suitable, so ask them all.
             refreshRoles()
             await sleep(need, until: min(limit, now &+ 100_000_000))
+        }
+    }
+
+    /// Like `acquire`, for exactly the node `host`. An unknown host is not added: it could belong to another cluster.
+    func acquire(node host: HostAddress, deadline: UInt64) async throws(NexaError) -> Connection {
+        let began: UInt64 = NIODeadline.now().uptimeNanoseconds
+        let limit: UInt64 = min(deadline, began &+ UInt64(configuration.serverSelectionTimeout.nanoseconds))
+        start()
+        while true {
+            if let refusal = refusal() { throw refusal }
+            if let connection = state.withLockedValue({ $0.nodes.first { $0.host == host }?.connections.first }) {
+                return connection
+            }
+            guard NIODeadline.now().uptimeNanoseconds < limit else {
+                throw selectionFailure("\(host)", within: .nanoseconds(Int64(clamping: limit &- min(limit, began))))
+            }
+            do { try await Task.sleep(for: .milliseconds(20)) } catch { throw .cancelled }
         }
     }
 
@@ -120,7 +137,7 @@ package final class Topology: Sendable {
         }
     }
 
-    private func selectionFailure(_ need: Need, within time: Duration) -> NexaError {
+    private func selectionFailure(_ need: String, within time: Duration) -> NexaError {
         let hosts = state.withLockedValue { state in
             state.nodes.map { node in
                 let what =

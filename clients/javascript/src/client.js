@@ -8,7 +8,7 @@
  */
 
 const { EventEmitter } = require('node:events');
-const { parseAddress, formatHost, INSECURE } = require('./address');
+const { parseAddress, readHost, formatHost, INSECURE } = require('./address');
 const { defaults, checkOptions: checkClientOptions } = require('./options');
 const { targetsOf, greetingOf, tlsSettings } = require('./settings');
 const { Dispatcher } = require('./dispatcher');
@@ -34,6 +34,8 @@ const WITHOUT_COLLECTION = new Set([
   Type.BATCH_WRITE,
   Type.PING,
   Type.STATUS,
+  Type.LIST_OPERATIONS,
+  Type.KILL_OPERATION,
   Type.LIST_DATABASES,
   Type.LIST_COLLECTIONS,
   Type.CREATE_DATABASE,
@@ -45,6 +47,8 @@ const WITHOUT_COLLECTION = new Set([
   Type.LIST_USERS,
   Type.CHANGE_PASSWORD,
 ]);
+
+const nodeOptions = new Set(['signal', 'timeoutMS']);
 
 class NexaClient extends EventEmitter {
   #targets;
@@ -327,6 +331,32 @@ class NexaClient extends EventEmitter {
     return this.#read('status', Type.STATUS, undefined, options, [], () => {});
   }
 
+  /**
+   * The running operations of one node: `options.node` (`host:port` of a node of the cluster), by default the leader.
+   * @returns {Promise<object>} `operations` (oldest first, each with its `node`), `truncated` and `memory`
+   */
+  async listOperations(options = none) {
+    checkOptions(options, nodeOptions, ['node']);
+    const operation = this.#nodeOperation('listOperations', Type.LIST_OPERATIONS, options.node, options, () => {});
+    operation.result = (answer) => ({
+      ...answer,
+      operations: answer.operations.map((entry) => ({ ...entry, node: operation.host.address })),
+    });
+    return await this.#open().run(operation);
+  }
+
+  /** Kills an entry of `listOperations` on its node. Resolves to false if the operation has already ended. */
+  async killOperation(entry, options = none) {
+    checkOptions(options, nodeOptions, []);
+    if (entry?.id === undefined || typeof entry.node !== 'string') {
+      throw new ValidationError('The operation must be an entry of listOperations, with id and node');
+    }
+    const fill = (writer) => writer.value('operation', entry.id);
+    const operation = this.#nodeOperation('killOperation', Type.KILL_OPERATION, entry.node, options, fill);
+    operation.result = (answer) => answer.killed === true;
+    return await this.#open().run(operation);
+  }
+
   // Indexes
 
   /**
@@ -495,6 +525,13 @@ class NexaClient extends EventEmitter {
     operation.readPreference = options.readPreference ?? this.options.readPreference;
     operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;
     return this.#finish(operation, options);
+  }
+
+  #nodeOperation(name, type, node, options, fill) {
+    const operation = this.#readOperation(name, type, undefined, options, fill);
+    operation.readPreference = 'primary';
+    if (node !== undefined) operation.node = formatHost(readHost(checkText(node, 'node')));
+    return operation;
   }
 
   #write(name, type, collection, options, more, fill, result, absent = null) {

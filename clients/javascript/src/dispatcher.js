@@ -423,7 +423,7 @@ class Dispatcher {
 
   selectionError(operation, isOver) {
     const hosts = this.topology.describe();
-    const wanted = operation.isWrite || operation.needsPrimary ? 'primary' : operation.readPreference;
+    const wanted = operation.isWrite || operation.needsPrimary ? 'primary' : operation.node ?? operation.readPreference;
     const list = hosts.map(({ address, role, error }) => `${address} (${role}${error ? `: ${error.message}` : ''})`).join(', ');
     const within = isOver ? 'the time of the operation' : `${this.settings.serverSelectionTimeoutMS} ms`;
     const message = `No node for ${operation.name} (${wanted}) within ${within}: ${list}`;

@@ -47,6 +47,8 @@ class Operation {
     /** Receives the chunks of a stream; null: they are gathered. */
     this.stream = null;
     this.readPreference = 'primary';
+    /** The `host:port` of the only node that may serve it, or null. */
+    this.node = null;
     this.maxStalenessMS = 0;
     this.signal = undefined;
     /** How long the node may work on a request that returns how far it came; 0 for other requests. */

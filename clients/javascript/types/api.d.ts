@@ -418,6 +418,34 @@ export interface UserRights {
   databases?: Record<string, 'read' | 'write'>;
 }
 
+export interface RunningOperation {
+  id: number;
+  /** The `host:port` of the node on which it runs. */
+  node: string;
+  type: string;
+  user: string | null;
+  client: string | null;
+  database: string | null;
+  collection: string | null;
+  age_ms: number;
+  state: string;
+  plan: string | null;
+  memory_bytes: number;
+  temporary_bytes: number;
+  documents_examined: number;
+  documents_returned: number;
+  /** The time left until it times out. */
+  timeout_ms: number | null;
+}
+
+export interface OperationList {
+  /** Oldest first. */
+  operations: RunningOperation[];
+  /** Whether there are more operations than the 1,000 listed. */
+  truncated: boolean;
+  memory: { limit_bytes: number; granted_bytes: number; waiting: number; temporary_bytes: number; temporary_limit_bytes: number | null };
+}
+
 export interface HostDescription { address: string; role: string; features: string[]; error: NexaError | null }
 
 // -------------------------------------------------------------------------------------------------------------------- client
@@ -488,6 +516,10 @@ export class NexaClient {
   dropDatabase(database: string, options?: WriteOptions): Promise<AnyDocument | null>;
   databaseStats(options?: ReadOptions): Promise<AnyDocument>;
   status(options?: ReadOptions): Promise<AnyDocument>;
+  /** The running operations of one node: `node` (`host:port` of a node of the cluster), by default the leader. */
+  listOperations(options?: Pick<CommonOptions, 'signal' | 'timeoutMS'> & { node?: string }): Promise<OperationList>;
+  /** Kills an entry of `listOperations` on its node; false if the operation has already ended. */
+  killOperation(operation: Pick<RunningOperation, 'id' | 'node'>, options?: Pick<CommonOptions, 'signal' | 'timeoutMS'>): Promise<boolean>;
   createUser(username: string, password: string, options?: WriteOptions & UserRights): Promise<AnyDocument>;
   alterUser(username: string, options?: WriteOptions & UserRights & { newPassword?: string; newAPIKey?: boolean }): Promise<AnyDocument>;
   deleteUser(username: string, options?: WriteOptions): Promise<AnyDocument | null>;

@@ -42,6 +42,8 @@ declare namespace NexaClient {
   export import BatchOperation = api.BatchOperation;
   export import BatchResult = api.BatchResult;
   export import UserRights = api.UserRights;
+  export import RunningOperation = api.RunningOperation;
+  export import OperationList = api.OperationList;
   export import HostDescription = api.HostDescription;
   export import Collection = api.Collection;
   export import UpdateResult = api.UpdateResult;

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from .._core.arguments import document_of, named
+from .._core.arguments import document_of, documents_of, named
 from .._core.engine import Engine
 from .._core.frames import Request
+from ..errors import invalid
+from ..options import text_of
 from ..types import Document
+from ..uri import parse_address
 from .runner import Runner
 
 
@@ -22,6 +25,22 @@ class AsyncAdministration:
     async def status(self) -> Document:
         """The status of the node."""
         return await self._map(Request.STATUS)
+
+    async def list_operations(self, node: str | None = None) -> Document:
+        """The running operations of one node: `host:port` of a node of the cluster, by default the leader.
+
+        The result has `operations` (oldest first, each with its `node`), `truncated` and `memory`.
+        """
+        address = await self._runner.leader() if node is None else _node_address(node)
+        result = await self._on_node(address, Request.LIST_OPERATIONS, None)
+        return {**result, "operations": [{**each, "node": address} for each in documents_of(result.get("operations"))]}
+
+    async def kill_operation(self, operation: Mapping[str, Any]) -> bool:
+        """Kills an entry of `list_operations` on its node. False if the operation has already ended."""
+        if not isinstance(operation, Mapping) or "id" not in operation or "node" not in operation:
+            raise invalid("the operation must be an entry of list_operations, with 'id' and 'node'", "operation")
+        result = await self._on_node(_node_address(operation["node"]), Request.KILL_OPERATION, {"operation": operation["id"]})
+        return result.get("killed") is True
 
     async def list_databases(self) -> list[str]:
         return list((await self._map(Request.LIST_DATABASES))["databases"])
@@ -90,3 +109,14 @@ class AsyncAdministration:
     ) -> Document:
         call = self._engine.call(kind, collection, (), fields, database=database, names=())
         return document_of(self._engine.result(await self._runner.run(call)))
+
+    async def _on_node(self, address: str, kind: Request, fields: Mapping[str, Any] | None) -> Document:
+        call = self._engine.call(kind, None, (), fields, preference=address, names=())
+        return document_of(self._engine.result(await self._runner.run(call)))
+
+
+def _node_address(node: object) -> str:
+    address = parse_address(node) if isinstance(node, str) else None
+    if address is None:
+        raise invalid("the node must be given as 'host:port'", "node")
+    return text_of(address)

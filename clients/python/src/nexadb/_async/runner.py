@@ -17,6 +17,7 @@ from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.topology import Server
 from ..errors import AuthenticationError, ClosedError, ConfigurationError, NexaError
+from ..options import text_of
 from ..types import Document
 from .connection import Connection, Expired, Sink
 from .plain import submit_read
@@ -59,6 +60,14 @@ class Runner:
         now = clock()
         call.deadline = self.engine.deadline(None, now)
         await self.pool.select(call, now)
+
+    async def leader(self) -> str:
+        """The `host:port` of the leader, or of a node without a cluster."""
+        call = self.engine.call(Request.PING, None, preference="primary")
+        now = clock()
+        call.deadline = self.engine.deadline(None, now)
+        connection = await self.pool.select(call, now)
+        return text_of(connection.server.address)
 
     async def close(self) -> None:
         if self._pool is not None and not self._pool.is_here:

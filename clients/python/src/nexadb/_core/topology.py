@@ -162,10 +162,13 @@ class Topology:
     # Decisions
 
     def choose(self, preference: str) -> Server | None:
+        """`preference` is a read preference, or the `host:port` of the only node that will do."""
         ready = [each for each in self.servers.values() if each.is_ready]
         leader = max((each for each in ready if each.leads), key=lambda each: each.info.epoch if each.info else 0, default=None)
         if preference == "primary":
             return leader
+        if ":" in preference:
+            return next((each for each in ready if text_of(each.address) == preference), None)
         if preference == "primaryPreferred":
             return leader or self._nearest(ready)
         if preference == "nearest":
@@ -238,7 +241,7 @@ class Topology:
 
     def is_preferred_missing(self, preference: str) -> bool:
         """Whether a better node may be found when more nodes are known."""
-        if preference == "primary" or len(self.servers) < 2:
+        if preference == "primary" or ":" in preference or len(self.servers) < 2:
             return False
         return any(each.failures == 0 and not each.is_ready and each.info is None for each in self.servers.values())
 

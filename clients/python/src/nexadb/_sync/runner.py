@@ -17,6 +17,7 @@ from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.topology import Server
 from ..errors import AuthenticationError, ClosedError, NexaError
+from ..options import text_of
 from ..types import Document
 from .alone import read_alone
 from .connection import Connection, Expired, Sink
@@ -65,6 +66,14 @@ class Runner:
         now = clock()
         call.deadline = self.engine.deadline(None, now)
         self.pool.select(call, now)
+
+    def leader(self) -> str:
+        """The `host:port` of the leader, or of a node without a cluster."""
+        call = self.engine.call(Request.PING, None, preference="primary")
+        now = clock()
+        call.deadline = self.engine.deadline(None, now)
+        connection = self.pool.select(call, now)
+        return text_of(connection.server.address)
 
     def close(self) -> None:
         with self.engine.lock:
