@@ -18,8 +18,10 @@ package final class BlockingSocket {
         self.endpoint = endpoint
     }
 
-    deinit {
-        if descriptor >= 0 { close(descriptor) }
+    deinit { disconnect() }
+
+    func disconnect() {
+        if descriptor >= 0 { close(releaseDescriptor()) }
     }
 
     /// Connects with TLS. `TLSBridge` gives a descriptor that carries the decrypted bytes, so the rest works as without TLS.

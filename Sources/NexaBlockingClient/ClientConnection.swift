@@ -276,6 +276,7 @@ package final class ClientConnection {
     /// any more.
     func violated(_ what: String) -> ClientError {
         isBroken = true
+        socket.disconnect()
         return .protocolViolation(what)
     }
 
@@ -283,13 +284,14 @@ package final class ClientConnection {
         guard !isBroken else { throw .disconnected(operation: "using a connection", reason: "it failed before") }
     }
 
-    /// Runs `body`; when it fails the connection cannot be used any more.
+    /// Runs `body`; when it fails the connection is closed, which cancels its requests on the node.
     private func guarded<R>(_ body: () throws(ClientError) -> R) throws(ClientError) -> R {
         try expectUsable()
         do throws(ClientError) {
             return try body()
         } catch {
             isBroken = true
+            socket.disconnect()
             throw error
         }
     }

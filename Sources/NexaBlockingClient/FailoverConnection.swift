@@ -5,7 +5,8 @@ import NexaWire
 ///
 /// In a cluster it stays with the first node until a write is refused or the node fails. Then it
 /// retries on the leader for up to the time limit of a request. Writes carry an `op_id`, so they
-/// are executed once. Confined to one thread.
+/// are executed once. A read that times out on a responsive node is not retried: it would only
+/// repeat the load. Confined to one thread.
 package final class FailoverConnection {
     private let topology: Topology
     private let notify: (String) -> Void
@@ -30,6 +31,9 @@ package final class FailoverConnection {
         return current
     }
 
+    /// The user has interrupted the last request.
+    package var isCancelled: Bool { current.isCancelled }
+
     /// From now on, Ctrl-C cancels requests.
     package func heed(_ interruption: Interruption) {
         self.interruption = interruption
@@ -47,7 +51,7 @@ package final class FailoverConnection {
     package func request(_ type: MessageType, _ payload: MessagePackValue = .map([])) throws(ClientError) -> Reply {
         let payload: MessagePackValue = addingOperationID(type, payload)
         return try retrying(
-            isIdempotent: !type.isWrite || payload["op_id"] != nil, concernDeadline: Self.concernDeadline(payload)
+            isRead: !type.isWrite, hasOperationID: payload["op_id"] != nil, concernDeadline: Self.concernDeadline(payload)
         ) { connection throws(ClientError) in
             if type == .batchWrite { try Self.checkGuards(payload, connection) }
             return try connection.request(type, payload)
@@ -68,7 +72,7 @@ package final class FailoverConnection {
         _ payload: MessagePackValue, type: MessageType = .query, _ body: (MessagePackValue) -> Void
     ) throws(ClientError) -> Int {
         var count: Int = 0
-        return try retrying(isIdempotent: true, hasOutput: count > 0) { connection throws(ClientError) in
+        return try retrying(isRead: true, hasOutput: count > 0) { connection throws(ClientError) in
             try connection.query(payload, type: type) { document in
                 count += 1
                 body(document)
@@ -95,18 +99,29 @@ package final class FailoverConnection {
 
     /// - Parameter hasOutput: Whether a part of the result was delivered, so that the request cannot start again.
     private func retrying<R>(
-        isIdempotent: Bool, concernDeadline: ContinuousClock.Instant? = nil, hasOutput: @autoclosure () -> Bool = false,
+        isRead: Bool, hasOperationID: Bool = false, concernDeadline: ContinuousClock.Instant? = nil,
+        hasOutput: @autoclosure () -> Bool = false,
         _ body: (ClientConnection) throws(ClientError) -> R
     ) throws(ClientError) -> R {
+        let isIdempotent: Bool = isRead || hasOperationID
         var deadline: ContinuousClock.Instant?
         var mayLogIn: Bool = topology.hasCredentials
         // Reported in preference to a later refusal, which would suggest that nothing was written.
         var unknownOutcome: ClientError?
         while true {
             let failure: ClientError
+            var wasSent: Bool = false
+            var isFrozen: Bool = false
             do throws(ClientError) {
                 let connection: ClientConnection = try usable()
-                connection.shouldStopWaiting = isIdempotent ? topology.failoverCheck(for: connection) : nil
+                let check: (() -> Bool)? = isIdempotent ? topology.failoverCheck(for: connection) : nil
+                connection.shouldStopWaiting = check.map { check in
+                    {
+                        isFrozen = check()
+                        return isFrozen
+                    }
+                }
+                wasSent = true
                 return try body(connection)
             } catch {
                 failure = error
@@ -118,6 +133,7 @@ package final class FailoverConnection {
                 continue
             }
             guard topology.isClustered else { throw failure }
+            if case .timedOut = failure, isRead, wasSent, !isFrozen, topology.responds(current.endpoint) { throw failure }
             switch (failure, failure.code) {
             case (_, "NOT_LEADER"), (_, "SHUTTING_DOWN"), (.cannotConnect, _): break
             case (.disconnected, _), (.timedOut, _), (_, "WRITE_CONCERN_TIMEOUT"):

@@ -131,7 +131,7 @@ package final class Topology: Sendable {
     }
 
     /// Sends no credentials: a refusal proves as much, and costs the node no password hash.
-    private func responds(_ endpoint: Endpoint) -> Bool {
+    func responds(_ endpoint: Endpoint) -> Bool {
         var options: ClientConnection.Options = options
         (options.username, options.password, options.connectTimeout) = (nil, nil, Self.livenessTimeout)
         do throws(ClientError) {

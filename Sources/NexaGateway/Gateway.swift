@@ -181,6 +181,8 @@ extension Exchange {
         case (.users, _): try await listUsers()
         case (.user(let name), .put): try await changeUser(name)
         case (.user(let name), _): try await deleteUser(name)
+        case (.operations, _): try await listOperations()
+        case (.operation(let id), _): try await killOperation(id)
         }
     }
 }

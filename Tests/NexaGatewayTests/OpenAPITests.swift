@@ -14,7 +14,7 @@ import Testing
         [
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
-            .status, .statistics, .openAPI,
+            .status, .statistics, .openAPI, .operations, .operation(id: "1"),
         ]
         + [target, targetInDatabase].flatMap { target -> [Route] in
             [.collection(target), .document(target, id: "i"), .index(target, name: "n")]
@@ -41,6 +41,8 @@ import Testing
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"
+        case .operations: "/operations"
+        case .operation: "/operations/{id}"
         case .live: "/health/live"
         case .ready: "/health/ready"
         case .health: "/health"

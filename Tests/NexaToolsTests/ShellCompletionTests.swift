@@ -58,7 +58,7 @@ import Testing
 
     @Test func offersWhatGoesOnWithTheWord() {
         #expect(candidates("db.users.find({age: {$g") == ["$gt", "$gte"])
-        #expect(candidates("show ") == ["collections", "databases", "users"])
+        #expect(candidates("show ") == ["collections", "databases", "operations", "users"])
         #expect(candidates("db.").contains("users") && candidates("db.").contains("createCollection"))
         #expect(!candidates("db.").contains("odd-name"), "it needs quotes")
         #expect(candidates("db[\"").contains("odd-name"))

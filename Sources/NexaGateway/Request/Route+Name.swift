@@ -27,6 +27,8 @@ extension Route {
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"
+        case .operations: "/operations"
+        case .operation: "/operations/{id}"
         case .live: "/health/live"
         case .ready: "/health/ready"
         case .health: "/health"

@@ -48,6 +48,8 @@ package enum Route: Equatable, Sendable {
     case users
     case newUser
     case user(String)
+    case operations
+    case operation(id: String)
     case live, ready, health, metrics, status, statistics, openAPI
 
     /// Why a path has no route.
@@ -86,6 +88,8 @@ package enum Route: Equatable, Sendable {
         case ("auth", 2) where path[1] == "login": .logIn
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
+        case ("operations", 1): .operations
+        case ("operations", 2): .operation(id: path[1])
         case ("health", 1): .health
         case ("health", 2) where path[1] == "live": .live
         case ("health", 2) where path[1] == "ready": .ready
@@ -129,9 +133,9 @@ package enum Route: Equatable, Sendable {
         case .index: [.delete]
         case .action, .logIn, .newUser: [.post]
         case .databases, .users: [.get, .head, .post]
-        case .database: [.delete]
+        case .database, .operation: [.delete]
         case .user: [.put, .delete]
-        case .databaseStatistics, .live, .ready, .health, .metrics, .status, .statistics, .openAPI: [.get, .head]
+        case .databaseStatistics, .operations, .live, .ready, .health, .metrics, .status, .statistics, .openAPI: [.get, .head]
         }
     }
 }

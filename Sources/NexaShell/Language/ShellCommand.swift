@@ -9,6 +9,8 @@ package enum ShellCommand: Equatable {
     case showDatabases
     case showCollections
     case showUsers
+    case showOperations
+    case killOperation(UInt64)
     case currentDatabase
     case use(String)
     /// Shows the next documents of the last find.

@@ -28,6 +28,12 @@ extension ShellParser {
         case "stats", "getCollectionNames":
             try expectAtMost(0, arguments, of: word)
             return word == "stats" ? .databaseStats : .showCollections
+        case "currentOp":
+            try expectAtMost(0, arguments, of: word)
+            return .showOperations
+        case "killOp":
+            try expectAtMost(1, arguments, of: word)
+            return .killOperation(UInt64(try number(arguments)))
         default: throw unknown("method of a database", word, among: ShellWords.databaseMethods, at: start)
         }
     }

@@ -74,8 +74,9 @@ package struct ShellParser {
         case "dbs", "databases": return .showDatabases
         case "collections", "tables": return .showCollections
         case "users": return .showUsers
+        case "operations": return .showOperations
         case let word?: throw unknown("list", word, among: ShellWords.showable, at: start)
-        case nil: throw scanner.problem("show databases, show collections, or show users", at: start)
+        case nil: throw scanner.problem("show databases, show collections, show users, or show operations", at: start)
         }
     }
 

@@ -3,11 +3,13 @@ import NexaWire
 /// The words of the shell's language, for the parser, for completion, and for suggestions after a misspelt word.
 package enum ShellWords {
     package static let commands = ["db", "exit", "help", "it", "ping", "quit", "show", "status", "use"]
-    package static let showable = ["collections", "databases", "users"]
+    package static let showable = ["collections", "databases", "operations", "users"]
     package static let dotCommands = [
         "exit", "help", "max_staleness", "mode", "output", "quit", "read", "read_concern", "timer",
     ]
-    package static let databaseMethods = ["createCollection", "dropDatabase", "getCollection", "getCollectionNames", "stats"]
+    package static let databaseMethods = [
+        "createCollection", "currentOp", "dropDatabase", "getCollection", "getCollectionNames", "killOp", "stats",
+    ]
     package static let collectionMethods = [
         "aggregate", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne", "distinct", "drop",
         "dropIndex", "find", "findOne", "findOneAndDelete", "findOneAndReplace", "findOneAndUpdate", "get", "getIndexes",

@@ -24,13 +24,14 @@ package enum HelpText {
         db.users.createIndex({email: 1}, {unique: true})   getIndexes()   dropIndex
         db.users.aggregate([{$group: {_id: "$city", n: {$sum: 1}}}])
         db.users.stats()   db.users.drop()
+        show operations   db.killOp(ID)               what runs on the node
         ping | status | it (more of the last find) | exit
         .mode box|json|jsonl|csv|csv-raw|line|markdown   .timer on|off
         .read FILE   .output FILE   .help TOPIC
         READ {collection: "users", key: "KEY"}        any message by its name
 
-        Topics: changes, filters, indexes, keys, modes, reads, values,
-        vectors.
+        Topics: changes, filters, indexes, keys, modes, operations, reads,
+        values, vectors.
         It looks like the MongoDB shell and is not JavaScript.
         """
 
@@ -102,6 +103,16 @@ package enum HelpText {
             .mode markdown  tables of Markdown
             .output FILE    results go to the file; .output alone: back again
             .timer on       says how long each statement took
+            """
+        ),
+        (
+            "operations",
+            """
+            show operations, db.currentOp()   requests, streams and background jobs
+                on the connected node, oldest first
+            db.killOp(ID)                     ends one with the error CANCELLED
+
+            Admins see and kill all operations, other users their own.
             """
         ),
         (

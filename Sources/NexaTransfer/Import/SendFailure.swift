@@ -19,7 +19,7 @@ package enum SendFailure: Equatable {
             case "NOT_LEADER":
                 let leader = refusal.payload["leader"]?.stringValue.flatMap { Endpoint(parsing: $0) }
                 self = leader.map { .elsewhere($0) } ?? .again
-            case "OVERLOADED", "TIMEOUT", "WRITE_CONCERN_TIMEOUT", "SHUTTING_DOWN", "CANCELLED": self = .again
+            case "OVERLOADED", "TIMEOUT", "WRITE_CONCERN_TIMEOUT", "SHUTTING_DOWN": self = .again
             default: self = .final
             }
         }

@@ -115,6 +115,11 @@ extension ShellSession {
             if let id = answer["upserted_id"] { shown.append(.init("upserted_id", id)) }
             next = answer["next"]
             if next == nil { return try show(.map(shown)) }
+            // The node responds to CANCEL with its progress, as it does at its time limit.
+            if connection.isCancelled {
+                _ = try show(.map(shown + [.init("done", .bool(false))]))
+                throw ClientError.refused(Refusal(payload: ["code": "CANCELLED", "error": "The request was cancelled"]))
+            }
         }
     }
 

@@ -22,7 +22,7 @@ extension ShellSession {
         } catch let code as ExitCode {
             throw code
         } catch let error as ClientError {
-            Self.tell(error, text)
+            if error.code == "CANCELLED", connection.isCancelled { Console.note("cancelled") } else { Self.tell(error, text) }
             throw ToolExit.code(for: error)
         } catch let failure as Failure {
             throw Self.told(failure)
@@ -34,7 +34,6 @@ extension ShellSession {
 
     private static func tell(_ error: ClientError, _ text: String) {
         guard case .refused(let refusal) = error else { return Console.complain(TerminalText.visible(error.description)) }
-        if refusal.code == "CANCELLED" { return Console.note("cancelled") }
         Console.complain(TerminalText.visible(refusal.description))
         // Shows the position of the operator, path or field that the node's error names.
         let words = ["operator", "path", "field"].compactMap { refusal.payload[$0]?.stringValue }

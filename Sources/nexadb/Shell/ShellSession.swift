@@ -90,6 +90,8 @@ struct ShellSession {
         case .showDatabases: try showNames(try connection.request(.listDatabases).payload, "databases")
         case .showCollections: try showNames(try send(.listCollections), "collections")
         case .showUsers: try showUsers(try connection.request(.listUsers).payload)
+        case .showOperations: try showOperations()
+        case .killOperation(let id): try killOperation(id)
         case .databaseStats: try show(try send(.getDatabaseStats))
         case .dropDatabase(let options): try show(try send(.dropDatabase, [], options))
         case .createCollection(let name, let options):
