@@ -39,10 +39,14 @@ package final class JobMemory {
         }
     }
 
+    func shrink(to byteCount: Int) {
+        reservation.shrink(to: byteCount)
+        context.finish()
+    }
+
     func release() {
         leaveQueue()
-        reservation.shrink()
-        context.finish()
+        shrink(to: 0)
     }
 
     private func leaveQueue() {

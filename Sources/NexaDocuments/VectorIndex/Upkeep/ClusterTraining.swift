@@ -26,7 +26,7 @@ final class ClusterTraining {
     private let definition: VectorIndexDefinition
     private let options: VectorIndexOptions
     private let sample: TrainingSample
-    private let clusterCountMax: Int
+    private let plan: TrainingPlan
     private let seed: UInt64
     private var random: TrainingRandom
     private var phase: Phase
@@ -57,8 +57,13 @@ final class ClusterTraining {
         self.seed = seed
         options = store.vectorOptions
         random = TrainingRandom(state: seed)
-        clusterCountMax = plan.clusterCountMax
+        self.plan = plan
         sample = TrainingSample(definition, capacity: plan.sampleCount, seed: random.next())
+    }
+
+    /// The memory that the rest of the training needs.
+    var byteCount: Int {
+        if case .calibrating = phase { plan.byteCount - plan.sampleByteCount } else { plan.byteCount }
     }
 
     /// Whether there are enough vectors for clusters. None is left in the sample if all are so short that their direction is lost.
@@ -82,6 +87,8 @@ final class ClusterTraining {
             phase = .pages(done: done + 1)
             return false
         case .pages:
+            sample.freeRows()
+            members = []
             let (header, pages) = result()
             guard let table = CentroidTable(header, pages: pages) else { preconditionFailure("every page has a cluster") }
             phase = .calibrating(VectorScan(store, collection, definition), DepthCalibration(table, sample.queries))
@@ -97,7 +104,7 @@ final class ClusterTraining {
 
     private func makePages(unless isStopped: () -> Bool) {
         let wanted = vectorCount / options.clusterVectorCount(dimensions: definition.dimensions)
-        clusterCount = max(1, min(wanted, clusterCountMax, sample.count))
+        clusterCount = max(1, min(wanted, plan.clusterCountMax, sample.count))
         let pageCount = max(1, Int(Double(clusterCount).squareRoot().rounded()))
         let all = ContiguousArray((0..<Int32(sample.count)))
         // Pages need no more than this to be found.

@@ -63,6 +63,7 @@ struct KMeans: ~Copyable {
             return counts
         }
         let (dimensions, centreCount, sample, members) = (dimensions, centreCount, sample, members)
+        let (rows, scales): (UnsafeMutablePointer<Int8>, UnsafeMutablePointer<Float>) = (sample.rows, sample.scales)
         centres.withUnsafeBufferPointer { centres in
             quantised.withUnsafeMutableBufferPointer { quantised in
                 squares.withUnsafeMutableBufferPointer { squares in
@@ -83,10 +84,10 @@ struct KMeans: ~Copyable {
                                 if place & 255 == 0, isStopped() { return }
                                 let member = Int(members[members.startIndex + place])
                                 nexa_codes_dots(
-                                    sample.rows + member * dimensions, quantised.baseAddress!, centreCount, dimensions,
+                                    rows + member * dimensions, quantised.baseAddress!, centreCount, dimensions,
                                     dots.baseAddress!)
                                 nexa_codes_order(
-                                    dots.baseAddress!, squares.baseAddress!, centreCount, sample.scales[member], scale,
+                                    dots.baseAddress!, squares.baseAddress!, centreCount, scales[member], scale,
                                     orders.baseAddress!)
                                 var nearest = 0
                                 for centre in 1..<max(1, centreCount) where orders[centre] < orders[nearest] { nearest = centre }

@@ -13,8 +13,9 @@ struct TrainingPlan {
     /// Rows of the sample.
     let sampleCount: Int
     let clusterCountMax: Int
-    /// The peak of the whole training.
+    /// The peak of the whole training, and the part of it that the calibration no longer needs.
     let byteCount: Int
+    let sampleByteCount: Int
 
     init(_ definition: VectorIndexDefinition, _ options: VectorIndexOptions, documentCount: Int, byteCountMax: Int) {
         let dimensions: Int = CentroidTable.codeDimensions(definition.dimensions, definition.metric)
@@ -25,11 +26,13 @@ struct TrainingPlan {
             min(
                 Self.clusterSampleCount * max(wanted, 64), options.sampleByteCountMax / dimensions,
                 byteCountMax / 8 * 3 / rowByteCount))
-        // The factor leaves room for documents that are written before the scan begins.
-        clusterCountMax = max(1, min(2 * wanted, min(options.centroidByteCountMax, byteCountMax / 20) / dimensions, 1 << 20))
+        // The margin leaves room for documents that are written before the scan begins.
+        clusterCountMax = max(
+            1, min(wanted + wanted / 8 + 1, min(options.centroidByteCountMax, byteCountMax / 20) / dimensions, 1 << 20))
         let queryByteCount: Int = 5 * dimensions + Self.queryOverheadByteCount
+        sampleByteCount = sampleCount * rowByteCount
         byteCount =
-            sampleCount * rowByteCount + Self.centroidCopyCount * clusterCountMax * dimensions
+            sampleByteCount + Self.centroidCopyCount * clusterCountMax * dimensions
             + DepthCalibration.queryCountMax(dimensions: dimensions) * queryByteCount
     }
 }

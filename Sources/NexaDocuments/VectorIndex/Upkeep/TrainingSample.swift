@@ -13,8 +13,8 @@ final class TrainingSample {
     /// Numbers of a vector: those of its centroid.
     let dimensions: Int
     /// The vectors as bytes, one behind the other, each in units of its scale.
-    let rows: UnsafeMutablePointer<Int8>
-    let scales: UnsafeMutablePointer<Float>
+    private(set) var rows: UnsafeMutablePointer<Int8>
+    private(set) var scales: UnsafeMutablePointer<Float>
     /// A second, small sample with all digits.
     private(set) var queries: [DepthCalibration.Query] = []
 
@@ -38,6 +38,13 @@ final class TrainingSample {
         rows.deallocate()
         scales.deallocate()
         floats.deallocate()
+    }
+
+    /// Frees `rows` and `scales`, which must not be used afterwards. The counts and the queries stay.
+    func freeRows() {
+        rows.deallocate()
+        scales.deallocate()
+        (rows, scales) = (.allocate(capacity: 1), .allocate(capacity: 1))
     }
 
     /// Takes the vector of the document with this key, by chance.

@@ -87,6 +87,10 @@ package final class VectorIndexUpkeep {
         }
         if let training {
             activity = .training(documentCount: training.work.scannedCount)
+            if training.work.byteCount < heldByteCount {
+                heldByteCount = training.work.byteCount
+                memory.shrink(to: heldByteCount)
+            }
             if try training.work.step(unless: isDropped) { try finish(training.work, since: training.begin) }
             return false
         }
