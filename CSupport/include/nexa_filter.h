@@ -121,10 +121,13 @@ typedef enum {
     NEXA_FILTER_UNFINISHED
 } nexa_filter_verdict;
 
-/* Where an evaluation is continued. With leaf == 0 it starts anew, and the other fields are not read. */
+/* Where an evaluation is continued. With leaf == 0 it starts anew, and `elements` is not read. */
 typedef struct {
     uint32_t leaf;
     uint64_t elements[NEXA_FILTER_ELEM_MATCH_MAX]; /* judged elements of each ELEM_MATCH node around the leaf */
+    /* NULL, or called with `context` after every 1,024 values of one leaf. True abandons the leaf: the verdict is then void. */
+    bool (*is_interrupted)(void *context);
+    void *context;
 } nexa_filter_place;
 
 /* As nexa_filter_matches, in pieces. Continues at *place until the verdict is known, or until the leaves evaluated in this call

@@ -13,6 +13,8 @@ typedef struct {
     const nexa_filter *filter;
     const nexa_filter_node *node;
     const uint8_t *end; /* of the document */
+    const nexa_filter_place *place;
+    uint32_t tested; /* values so far */
 } leaf;
 
 static inline bool is_nan(const mp_number *n) {
@@ -170,8 +172,14 @@ static bool test_missing(const leaf *l) {
     }
 }
 
+/* Counts a value: an array may have millions. */
+static inline bool is_interrupted(leaf *l) {
+    return ++l->tested % 1024 == 0 && l->place->is_interrupted != NULL && l->place->is_interrupted(l->place->context);
+}
+
 static bool visit(void *context, const uint8_t *value, bool by_index) {
-    const leaf *const l = context;
+    leaf *const l = context;
+    if (is_interrupted(l)) return true;
     if (value == NULL) return test_missing(l);
     if (mp_kind[*value] != MP_ARRAY || by_index || l->node->op == NEXA_FILTER_SIZE) return test(l, value);
     mp_head h;
@@ -179,7 +187,7 @@ static bool visit(void *context, const uint8_t *value, bool by_index) {
     const uint8_t *e = h.body;
     for (uint64_t i = 0; i < h.len; i++) {
         if (e == NULL || e >= l->end) return false;
-        if (test(l, e)) return true;
+        if (test(l, e) || is_interrupted(l)) return true;
         e = mp_next(e, l->end);
     }
     return test(l, value);
@@ -298,7 +306,7 @@ static nexa_filter_verdict evaluate_leaf(evaluation *e, uint32_t index) {
         e->work = e->work > work ? e->work - work : 0;
     }
     if (node->op == NEXA_FILTER_ELEM_MATCH) return find_element(e, index);
-    leaf l = {e->filter, node, e->end};
+    leaf l = {e->filter, node, e->end, e->place, 0};
     const mp_walk w = {e->filter->pool, e->end, visit, &l};
     return walk(e, node, &w) ? NEXA_FILTER_YES : NEXA_FILTER_NO;
 }
@@ -338,12 +346,14 @@ static nexa_filter_verdict run(
 bool nexa_filter_matches(const nexa_filter *filter, const void *doc, size_t len) {
     nexa_filter_place place;
     place.leaf = 0;
+    place.is_interrupted = NULL;
     return run(filter, doc, len, SUBJECT_DOCUMENT, UINT64_MAX, &place) == NEXA_FILTER_YES;
 }
 
 bool nexa_filter_matches_field(const nexa_filter *filter, const void *value, size_t len) {
     nexa_filter_place place;
     place.leaf = 0;
+    place.is_interrupted = NULL;
     return run(filter, value, len, SUBJECT_FIELD, UINT64_MAX, &place) == NEXA_FILTER_YES;
 }
 

@@ -196,3 +196,9 @@ def test_documents_with_many_index_entries_are_returned_once(link, name):
     fill(link, name, [{"_id": "a", "v": list(range(5, 40_000))}, {"_id": "b", "v": list(range(0, 40_000, 2))}, {"_id": "c", "v": [7, 9]}])
     found = ask(link, wire.QUERY, collection=name, filters={"v": {"$gte": 3}}, hint="by_v", projection=["_id"], timeout_ms=120_000)
     assert ids(found) == ["b", "a", "c"]
+
+
+def test_the_deadline_ends_one_condition_on_a_very_large_array(link, name):
+    """It is the only condition and the only document, and takes seconds."""
+    fill(link, name, [{"v": [1] * (15 << 20)}])
+    assert link.ask(wire.COUNT, {"collection": name, "filters": {"v": {"$in": list(range(2, 20_000))}}, "timeout_ms": 200}).code == "TIMEOUT"

@@ -130,6 +130,19 @@ package final class CompiledFilter: @unchecked Sendable {
         return verdict == NEXA_FILTER_UNFINISHED ? nil : verdict == NEXA_FILTER_YES
     }
 
+    /// As `verdict`, but a condition that walks many values polls `isInterrupted`. If that returns true, the verdict is void.
+    func verdict(
+        on document: UnsafeRawBufferPointer, from place: inout FilterPlace, work: Int, isInterrupted: @escaping () -> Bool
+    ) -> Bool? {
+        var isInterrupted = isInterrupted
+        return withUnsafeMutablePointer(to: &isInterrupted) { pointer in
+            place.place.context = UnsafeMutableRawPointer(pointer)
+            place.place.is_interrupted = { $0!.assumingMemoryBound(to: (() -> Bool).self).pointee() }
+            defer { place.place.is_interrupted = nil }
+            return verdict(on: document, from: &place, work: work)
+        }
+    }
+
     private static func copy<T: BitwiseCopyable>(_ elements: [T]) -> UnsafeMutablePointer<T> {
         let memory = UnsafeMutablePointer<T>.allocate(capacity: max(1, elements.count))
         memory.initialize(from: elements, count: elements.count)

@@ -35,12 +35,31 @@ struct FilterProgress {
             return nil
         }
         while true {
-            if let isMatch = filter.verdict(on: document, from: &place, work: Self.workMax) {
+            let result =
+                try document.count <= Self.workMax
+                ? filter.verdict(on: document, from: &place, work: Self.workMax)
+                : verdict(onLarge: document, by: filter, clock, context)
+            if let isMatch = result {
                 place.reset()
                 return isMatch
             }
             if try clock.look(context) { return nil }
         }
+    }
+
+    /// One condition cannot pause, but cancellation and the deadline end it between two values.
+    @inline(never)
+    private mutating func verdict(
+        onLarge document: UnsafeRawBufferPointer, by filter: CompiledFilter, _ clock: StepClock, _ context: WorkContext
+    ) throws(DocumentError) -> Bool? {
+        var failure: DocumentError?
+        let verdict = filter.verdict(on: document, from: &place, work: Self.workMax) {
+            do throws(DocumentError) { _ = try clock.look(context) } catch { failure = error }
+            return failure != nil
+        }
+        guard let failure else { return verdict }
+        place.reset()
+        throw failure
     }
 
     /// Counts the work that regular expressions may have with the next document; true if the step should pause before it.
