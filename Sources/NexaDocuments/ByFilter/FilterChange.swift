@@ -134,7 +134,7 @@ package final class FilterChange {
         if collection.isDropped { throw DocumentWorker.dropped(collection) }
         let fresh = try MatchSearch(
             worker.store, collection, filter, sort: sort, behind: progress.lastKey, hint: spec.hint,
-            atLeast: worker.engine.appliedLSN)
+            atLeast: worker.engine.appliedLSN, context)
         lsn = max(lsn, fresh.lsn)
         search = fresh
         return fresh

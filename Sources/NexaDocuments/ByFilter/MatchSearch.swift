@@ -18,13 +18,13 @@ final class MatchSearch {
     private let filter: CompiledFilter
     private let start: PagePosition?
     private var matches: MatchScan
-    private var sorted: SortBuffer?
+    private var sorted: ExternalSort?
     private var keys: SortedKeys?
 
     /// Searches the documents behind `lastKey`; empty: all documents. `hint`: as in `QuerySpec`.
     init(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, sort: SortSpec?, behind lastKey: [UInt8],
-        hint: String?, atLeast: LSN
+        hint: String?, atLeast: LSN, _ context: WorkContext
     ) throws(DocumentError) {
         self.store = store
         self.collection = collection
@@ -44,9 +44,7 @@ final class MatchSearch {
         matches = try MatchScan(store, collection, filter, request)
         if matches.isOrdered { return }
         if let sort, !sort.isKeyOrder {
-            sorted = SortBuffer(
-                spec: sort, computing: filter.availableFields, capacity: Self.sortedCountMax,
-                byteCountMax: 2 * Self.sortedCountMax * DocumentSplice.documentByteCountMax)
+            sorted = ExternalSort(sort, computing: filter.availableFields, capacity: Self.sortedCountMax, context)
         } else {
             keys = SortedKeys(behind: lastKey)
         }
@@ -70,7 +68,7 @@ final class MatchSearch {
             found.append(view, in: collection)
             return found.count >= countMax || found.byteCount >= byteCountMax ? .full : nil
         }
-        if outcome == .done { finish(found) }
+        if outcome == .done { try finish(found) }
         return outcome
     }
 
@@ -121,10 +119,14 @@ final class MatchSearch {
     /// Releases the engine's memory between two steps.
     func park() { matches.park() }
 
-    private func finish(_ found: FoundKeys) {
-        guard sorted != nil else { return }
-        sorted!.finish()
-        while let view = sorted!.popBest() { found.append(view, in: collection) }
+    private func finish(_ found: FoundKeys) throws(DocumentError) {
+        guard let sorter = sorted else { return }
+        sorter.finish()
+        try sorter.complete()
+        while let record = sorter.current {
+            found.append(record.document, in: collection)
+            try sorter.advance()
+        }
         sorted = nil
     }
 }
