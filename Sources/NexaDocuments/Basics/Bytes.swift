@@ -49,18 +49,18 @@ struct ByteArena: ~Copyable {
 
     init(capacity: Int = 1024) {
         self.capacity = capacity
-        base = .allocate(byteCount: capacity, alignment: 16)
+        base = malloc(max(capacity, 1))
     }
 
-    deinit { base.deallocate() }
+    deinit { free(base) }
 
     /// Drops all bytes, and the memory as well if it is larger than `keeping`.
     mutating func removeAll(keeping: Int = 1 << 20) {
         byteCount = 0
         guard capacity > keeping else { return }
-        base.deallocate()
+        free(base)
         capacity = 1024
-        base = .allocate(byteCount: capacity, alignment: 16)
+        base = malloc(max(capacity, 1))
     }
 
     /// Appends `count` bytes that the caller writes at once, and answers their offset.
@@ -101,12 +101,9 @@ struct ByteArena: ~Copyable {
         if let source = bytes.baseAddress { (base + offset).copyMemory(from: source, byteCount: bytes.count) }
     }
 
+    /// `realloc` remaps a large block instead of copying it, so the bytes do not exist twice.
     private mutating func grow(_ count: Int) {
-        let larger = max(capacity * 2, byteCount + count)
-        let moved = UnsafeMutableRawPointer.allocate(byteCount: larger, alignment: 16)
-        moved.copyMemory(from: base, byteCount: byteCount)
-        base.deallocate()
-        base = moved
-        capacity = larger
+        capacity = max(capacity * 2, byteCount + count)
+        base = realloc(base, capacity)
     }
 }

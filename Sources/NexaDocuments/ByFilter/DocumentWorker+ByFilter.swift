@@ -8,6 +8,8 @@ extension DocumentWorker {
 
     /// Makes a change that the caller runs in steps. Errors that do not depend on a document are thrown here.
     package func makeFilterChange(_ collection: Collection, _ spec: FilterChangeSpec) throws(DocumentError) -> FilterChange {
+        beginWrite()
+        try budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
         return try FilterChange(collection, spec, context)
     }
@@ -36,7 +38,8 @@ extension DocumentWorker {
     func change(
         _ found: FoundKeys, of request: FilterChange, countMax: Int, isLast: Bool
     ) throws(DocumentError) -> LSN? {
-        try removingEnded(request.spec.options) { () throws(DocumentError) in
+        try request.beginBatch(self)
+        return try removingEnded(request.spec.options) { () throws(DocumentError) in
             try changeOnce(found, of: request, countMax: countMax, isLast: isLast)
         }
     }
@@ -101,7 +104,7 @@ extension DocumentWorker {
         switch spec.action {
         case .delete: return nil
         case .update:
-            let vector = try request.withUpdates(of: key) { (updates) throws(DocumentError) in updates.vectorValue }
+            let vector = try request.withUpdates(of: key, budget) { (updates) throws(DocumentError) in updates.vectorValue }
             return try checkVector(vector, in: request.collection, spec.options)
         case .replace:
             let incoming = try IncomingDocument(spec.body, usesIDField: false)
@@ -120,6 +123,7 @@ extension DocumentWorker {
         changes.removeAll()
         var appliedCount = 0
         while appliedCount < count, changes.batch.byteCount < Self.batchByteCountMax {
+            try budget.spend(2)
             let entry = found[appliedCount]
             let engineKey = found.engineKey(entry)
             let stored = try present(
@@ -149,7 +153,8 @@ extension DocumentWorker {
         _ progress: inout FilterChangeProgress
     ) throws(DocumentError) -> Bool {
         let spec = request.spec
-        if spec.answer == .before { progress.keep(stored) }
+        try budget.spend(stored.bytes.count >> 10)
+        if spec.answer == .before { try keep(stored, in: &progress) }
         let flags: DocumentFlags
         var note = ContiguousArray<UInt8>()
         switch spec.action {
@@ -157,7 +162,7 @@ extension DocumentWorker {
             try changes.delete(engineKey, in: request.collection, stored, at: nowMicroseconds)
             return true
         case .update:
-            (flags, note) = try request.withUpdates(of: stored.key) { (updates) throws(DocumentError) in
+            (flags, note) = try request.withUpdates(of: stored.key, budget) { (updates) throws(DocumentError) in
                 try updates.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
                 return (updates.flags(merging: stored.flags), updates.note)
             }
@@ -169,12 +174,20 @@ extension DocumentWorker {
             flags = incoming.flags
         }
         if changes.splice.isBody(of: stored) {
-            if spec.answer == .after { progress.keep(stored) }
+            if spec.answer == .after { try keep(stored, in: &progress) }
             return false
         }
         let place = try changes.put(engineKey, in: request.collection, replacing: stored, flags: flags, at: now, note: note)
-        if spec.answer == .after { progress.keep(changes.value(at: place)) }
+        if spec.answer == .after {
+            try budget.reserve(.versions, place.count)
+            progress.keep(changes.value(at: place))
+        }
         return true
+    }
+
+    private func keep(_ document: DocumentView, in progress: inout FilterChangeProgress) throws(DocumentError) {
+        try budget.reserve(.versions, document.bytes.count)
+        progress.keep(document)
     }
 }
 

@@ -7,7 +7,8 @@ extension DocumentWorker {
     /// written, if the search at `searched` may have missed a document that was created since, or if an index was created or
     /// dropped meanwhile: the caller has to search again.
     func upsert(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {
-        try removingEnded(request.spec.options) { () throws(DocumentError) in try upsertOnce(request, searched: searched) }
+        try request.beginBatch(self)
+        return try removingEnded(request.spec.options) { () throws(DocumentError) in try upsertOnce(request, searched: searched) }
     }
 
     private func upsertOnce(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {

@@ -31,8 +31,8 @@ package final class FilterChange {
     let projection: Projection?
     private let memory: [RequestCopy]
     private let sort: SortSpec?
-    /// The body of an update. A program that is the same for every document is compiled once.
-    private var updates = UpdateFields()
+    /// The body of an update. A program that is the same for every document is compiled once in each step.
+    private var updates: UpdateFields?
     private let isSameForAll: Bool
     private var isRead = false
     private let startKey: [UInt8]
@@ -94,6 +94,24 @@ package final class FilterChange {
             hasRecalled = true
             if try recall(worker) { return true }
         }
+        // The next step may run on another worker, and a request that waits for memory must not hold any.
+        defer {
+            updates = nil
+            worker.endWrite()
+        }
+        do throws(DocumentError) {
+            return try advance(worker, budget: budget)
+        } catch {
+            if error.isWouldBlock, context.wantedByteCount > 0 {
+                // `progress` has only what is committed, and the next search starts behind its last key.
+                search = nil
+                found.removeAll()
+            }
+            throw error
+        }
+    }
+
+    private func advance(_ worker: DocumentWorker, budget: StepBudget) throws(DocumentError) -> Bool {
         var clock = StepClock(budget, deadline: spec.deadline)
         do throws(DocumentError) {
             while true {
@@ -118,6 +136,7 @@ package final class FilterChange {
             keys[0].withUnsafeBytes(NameRules.isValidKey)
         else { return false }
         hasRecalled = true
+        defer { updates = nil }
         let searched = worker.engine.appliedLSN
         keys[0].withUnsafeBytes { found.append(key: $0, in: collection) }
         if try !share(worker, { () throws(DocumentError) in try changeFound(worker, isLast: true) }) || progress.isDone {
@@ -153,15 +172,25 @@ package final class FilterChange {
 
     // MARK: The body
 
+    /// Prepares the worker's budget for one batch.
+    func beginBatch(_ worker: DocumentWorker) throws(DocumentError) {
+        // A compiled update stays, and so does its part of the budget.
+        if updates == nil { worker.budget.begin() }
+        // A change of many documents completes its batch after the deadline, so that each repeat makes progress.
+        worker.budget.hasDeadline = !spec.isMany
+        try worker.budget.reserve(.input, spec.filter.count + spec.body.count)
+    }
+
     /// Runs `body` with the updates, compiled for the document with this key.
     func withUpdates<Result>(
-        of key: UnsafeRawBufferPointer, _ body: (inout UpdateFields) throws(DocumentError) -> Result
+        of key: UnsafeRawBufferPointer, _ budget: WriteBudget, _ body: (inout UpdateFields) throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
+        if updates == nil { (updates, isRead) = (UpdateFields(budget), false) }
         if !isRead {
-            try updates.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
+            try updates!.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
         }
-        isRead = isSameForAll && updates.usesOperators
-        return try body(&updates)
+        isRead = isSameForAll && updates!.usesOperators
+        return try body(&updates!)
     }
 
     // MARK: Batches

@@ -77,7 +77,7 @@ final class MatchSearch {
     ) throws(DocumentError) -> StepOutcome {
         if !keys!.isFinished {
             let outcome = try matches.each(&clock, context) { view in
-                keys!.add(view)
+                keys!.add(view, context)
                 return keys!.isFull ? .full : nil
             }
             switch outcome {
@@ -128,46 +128,5 @@ final class MatchSearch {
             try sorter.advance()
         }
         sorted = nil
-    }
-}
-
-/// Takes the keys of matches in any order, and gives them back in the order of keys.
-private struct SortedKeys {
-    private struct Match {
-        var key: [UInt8]
-        var lsn: LSN
-        var byteCount: Int
-    }
-
-    /// The most memory for the list. If it is not enough, the collection is scanned in the order of keys, which needs no list.
-    private static let byteCountMax = 64 << 20
-
-    private let start: [UInt8]
-    private var matches: [Match] = []
-    private var byteCount = 0
-    private(set) var isFinished = false
-
-    init(behind start: [UInt8]) { self.start = start }
-
-    var isFull: Bool { byteCount > Self.byteCountMax }
-
-    mutating func add(_ view: DocumentView) {
-        let key = Array(view.key)
-        guard start.lexicographicallyPrecedes(key) else { return }
-        matches.append(Match(key: key, lsn: view.lsn, byteCount: view.bytes.count))
-        byteCount += 64 + key.count
-    }
-
-    mutating func finish() {
-        // In descending order, because `moveNext` removes matches from the end.
-        matches.sort { $1.key.lexicographicallyPrecedes($0.key) }
-        isFinished = true
-    }
-
-    /// False: no match is left.
-    mutating func moveNext(to found: FoundKeys, in collection: Collection) -> Bool {
-        guard let match = matches.popLast() else { return false }
-        match.key.withUnsafeBytes { found.append(key: $0, in: collection, lsn: match.lsn, byteCount: match.byteCount) }
-        return true
     }
 }

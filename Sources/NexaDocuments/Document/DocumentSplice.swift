@@ -20,6 +20,11 @@ struct DocumentSplice {
         fieldCount = 0
     }
 
+    /// Frees a long list.
+    mutating func trim() {
+        if runs.capacity > 4096 { self = DocumentSplice() }
+    }
+
     /// Adds the bytes of `fieldCount` whole entries.
     @inline(__always)
     mutating func append(_ run: UnsafeRawBufferPointer, fieldCount count: Int) {

@@ -30,11 +30,21 @@ struct UpdateFields {
     private var setsOwnID = false
     /// The updates are in `program`, which can be applied to any number of documents. Listed fields can be merged into only one.
     private(set) var usesOperators = false
-    private var program = UpdateProgram()
+    private var program: UpdateProgram
     /// The operators whose fields are listed in `fields`; no bytes: there are none.
     private var listedOperators = UnsafeRawBufferPointer.none
     /// The new numbers of `$inc`.
     let sums = OutputBytes(capacity: linearCountMax * UpdateNumber.byteCountMax)
+
+    init(_ budget: WriteBudget) { program = UpdateProgram(budget: budget) }
+
+    /// Frees the memory of a large update. It has to be loaded again.
+    mutating func trim() {
+        fields.removeAll(keepingCapacity: fields.capacity <= 4096)
+        slots.removeAll(keepingCapacity: slots.capacity <= 4096)
+        note.removeAll(keepingCapacity: note.capacity <= 4096)
+        program.trim()
+    }
 
     /// Lists the fields of the map `updates` for the document of `key`, or compiles its operators. BAD_UPDATE for fields beside
     /// operators, for invalid operators, and for another `_id`. `filter` is the one that found the document, which `$` in a path
@@ -49,6 +59,12 @@ struct UpdateFields {
         usesOperators = false
         listedOperators = .none
         guard var walk = FieldWalk(updates) else { throw DocumentError(.badUpdate, "'updates' is a map of fields to set") }
+        if walk.fieldCount > 256 {
+            // Each field has up to four slots, and two runs in the splice.
+            try program.budget.reserve(.program, walk.fieldCount * (MemoryLayout<Field>.stride + 48))
+            try program.budget.spend(walk.fieldCount)
+            fields.reserveCapacity(walk.fieldCount)
+        }
         while walk.next() {
             switch walk.name.first {
             case UInt8(ascii: "$"):

@@ -4,8 +4,21 @@ import NexaWire
 /// Updates the indexes of a collection for a change of a document: removes the entries that only the old version has, and adds
 /// those that only the new one has. Entries that both have are not written.
 final class IndexChanges {
-    private let old = IndexValues()
-    private let new = IndexValues()
+    /// What `put` and `delete` do. All but the first are the passes of a coalesced batch.
+    enum Pass {
+        case write
+        /// Makes all checks and tracks unique values, but writes no entry.
+        case check
+        /// Writes only the removals from unique indexes.
+        case removeUnique
+        /// Writes the other entries, without checks.
+        case writeChecked
+    }
+
+    var pass: Pass = .write
+    private let budget: WriteBudget
+    private let old: IndexValues
+    private let new: IndexValues
     private let vectors: VectorChanges
     let unique: UniqueValues
     /// The notes that the batch writes. They hold once it is committed.
@@ -13,7 +26,10 @@ final class IndexChanges {
 
     private let engine: Engine
 
-    init(_ store: DocumentStore) {
+    init(_ store: DocumentStore, _ budget: WriteBudget) {
+        self.budget = budget
+        old = IndexValues((budget, .oldEntries))
+        new = IndexValues((budget, .newEntries))
         engine = store.engine
         unique = UniqueValues(store)
         vectors = VectorChanges()
@@ -23,6 +39,7 @@ final class IndexChanges {
 
     func removeAll() {
         unique.removeAll()
+        budget.free(.uniqueValues)
         notes.removeAll()
         isEmpty = true
     }
@@ -30,9 +47,14 @@ final class IndexChanges {
     /// Releases memory.
     func release() {
         removeAll()
-        old.removeAll()
-        new.removeAll()
+        trim()
         unique.release()
+    }
+
+    /// Frees the values of a document with large arrays.
+    func trim() {
+        old.trim()
+        new.trim()
     }
 
     /// Adds the entries of a document to `batch`, which holds the document as `value`. If this throws, the caller has to truncate
@@ -59,19 +81,28 @@ final class IndexChanges {
     ) throws(DocumentError) {
         // The bytes of the batch move as it grows, so the document is named by its offset.
         let place = value.baseAddress! - batch.bytes.baseAddress!
-        try vectors.check(UnsafeRawBufferPointer(rebasing: value[1...]), replacing: replaced?.bytes, in: collection)
+        if pass != .writeChecked {
+            try vectors.check(UnsafeRawBufferPointer(rebasing: value[1...]), replacing: replaced?.bytes, in: collection)
+        }
         for index in collection.keptIndexes {
-            try new.load(UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)]), index)
+            let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
+            if pass == .check, !index.definition.isUnique {
+                try new.check(document, index)
+                continue
+            }
+            try new.load(document, index)
             if let replaced, try index.hasEntries(of: replaced, unique.reader, in: engine.epoch) {
                 try old.load(replaced.bytes, index)
             } else {
                 old.removeAll()
             }
             try write(index, key, to: batch)
+            if pass == .check { continue }
             if new.hasArrays { note(.hasArrays, of: index, to: batch) }
             if new.hasCutValues { note(.hasCutValues, of: index, to: batch) }
         }
-        for index in collection.vectorIndexes where index.hasClusters {
+        for index in collection.vectorIndexes where index.hasClusters && pass != .check {
+            try budget.spend(64)
             let value = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
             try vectors.put(value, key, replacing: replaced?.bytes, in: index, unique, to: batch)
         }
@@ -81,14 +112,27 @@ final class IndexChanges {
     func delete(_ document: DocumentView, in collection: Collection, from batch: WriteBatch) throws(DocumentError) {
         isEmpty = false
         unique.begin()
-        for index in collection.keptIndexes {
+        for index in collection.keptIndexes where pass != .check || index.definition.isUnique {
             guard try index.hasEntries(of: document, unique.reader, in: engine.epoch) else { continue }
             try old.load(document.bytes, index)
             new.removeAll()
             try write(index, document.key, to: batch)
         }
-        for index in collection.vectorIndexes where index.hasClusters {
+        for index in collection.vectorIndexes where index.hasClusters && pass != .check {
+            try budget.spend(64)
             try vectors.put(.none, document.key, replacing: document.bytes, in: index, unique, to: batch)
+        }
+    }
+
+    /// The pass `removeUnique` for one document. `value` is its new stored value; empty if it is deleted.
+    func removeUnique(
+        of document: DocumentView, replacedBy value: UnsafeRawBufferPointer, in collection: Collection, from batch: WriteBatch
+    ) throws(DocumentError) {
+        for index: Index in collection.keptIndexes where index.definition.isUnique {
+            guard try index.hasEntries(of: document, unique.reader, in: engine.epoch) else { continue }
+            try old.load(document.bytes, index)
+            if value.isEmpty { new.removeAll() } else { try new.load(UnsafeRawBufferPointer(rebasing: value[1...]), index) }
+            try write(index, document.key, to: batch)
         }
     }
 
@@ -99,6 +143,9 @@ final class IndexChanges {
 
     private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch) throws(DocumentError) {
         let isUnique = index.definition.isUnique
+        let tracks: Bool = isUnique && (pass == .write || pass == .check)
+        let removes: Bool = pass != .check && !(isUnique && pass == .writeChecked)
+        let adds: Bool = pass == .write || pass == .writeChecked
         var (oldPlace, newPlace) = (0, 0)
         // Both are sorted.
         while oldPlace < old.count || newPlace < new.count {
@@ -106,15 +153,25 @@ final class IndexChanges {
                 oldPlace += 1
                 newPlace += 1
             } else if newPlace == new.count || (oldPlace < old.count && isBelow(old[oldPlace], new[newPlace])) {
-                if isUnique { unique.remove(old[oldPlace], in: index) }
-                IndexEntry.delete(old[oldPlace], of: documentKey, in: index, from: batch)
+                try reserve(old[oldPlace].count + documentKey.count, tracks: tracks, batch)
+                if tracks { unique.remove(old[oldPlace], in: index) }
+                if removes { IndexEntry.delete(old[oldPlace], of: documentKey, in: index, from: batch) }
                 oldPlace += 1
             } else {
-                if isUnique { try unique.add(new[newPlace], of: documentKey, in: index) }
-                IndexEntry.put(new[newPlace], of: documentKey, in: index, to: batch)
+                try reserve(new[newPlace].count + documentKey.count, tracks: tracks, batch)
+                if tracks { try unique.add(new[newPlace], of: documentKey, in: index) }
+                if adds { IndexEntry.put(new[newPlace], of: documentKey, in: index, to: batch) }
                 newPlace += 1
             }
         }
+    }
+
+    /// Call before an entry of about `byteCount` is added or removed.
+    @inline(__always)
+    private func reserve(_ byteCount: Int, tracks: Bool, _ batch: WriteBatch) throws(DocumentError) {
+        try budget.reserveRecord(batch.byteCount + byteCount)
+        try budget.spend(tracks ? 4 : 1)
+        if tracks { try budget.reserve(.uniqueValues, unique.byteCount + UniqueValues.overheadByteCount + byteCount) }
     }
 
     private func note(_ note: IndexNote, of index: Index, to batch: WriteBatch) {

@@ -24,6 +24,13 @@ final class IndexValues {
     private var isPresent = false
     private let encoding: UnsafeMutablePointer<UInt8> = .allocate(capacity: Int(NEXA_ORDER_BYTES_MAX))
 
+    /// Where the memory is reserved, for the values of a write.
+    private let budget: (owner: WriteBudget, part: WriteBudget.Part)?
+    /// An error of the budget within a callback from C.
+    private var failure: DocumentError?
+
+    init(_ budget: (owner: WriteBudget, part: WriteBudget.Part)? = nil) { self.budget = budget }
+
     deinit { encoding.deallocate() }
 
     @inline(__always)
@@ -40,6 +47,38 @@ final class IndexValues {
         hasArrays = false
     }
 
+    /// Frees the lists of a large array.
+    func trim() {
+        removeAll()
+        parts.removeAll(keepingCapacity: parts.capacity <= 4096)
+    }
+
+    /// Throws what `load` would throw. It only counts the values unless they are near a limit.
+    func check(_ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
+        let keys = index.definition.keys
+        var product: Int = 1
+        for key in keys {
+            var count: Int = 0
+            withUnsafeMutablePointer(to: &count) { counter in
+                _ = key.path.eachIndexValue(in: document, counter) { context, _, _ in
+                    context!.assumingMemoryBound(to: Int.self).pointee += 1
+                    return false
+                }
+            }
+            try budget?.owner.spend(count >> 4)
+            product = min(product * max(count, 1), Self.countMax + 1)
+        }
+        let byteCount: Int = keys.count == 1 ? 0 : 2 * product * keys.count * Int(NEXA_ORDER_BYTES_MAX)
+        if product > Self.countMax || byteCount > Self.byteCountMax { try load(document, index) }
+    }
+
+    /// Reserves the arena and `count` entries, which exist up to three times while they are sorted.
+    private func reserve(count: Int) throws(DocumentError) {
+        guard let budget else { return }
+        try budget.owner.reserve(budget.part, arena.byteCount + 3 * count * MemoryLayout<Range<Int>>.stride)
+        try budget.owner.spend(64)
+    }
+
     /// Reads the values of a stored document.
     func load(_ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
         removeAll()
@@ -49,6 +88,7 @@ final class IndexValues {
         isPresent = false
         for place in keys.indices {
             readField(keys[place], document)
+            if let error: DocumentError = failure.take() { throw error }
             if parts.count == 1 && fields.isEmpty {
                 // Its encoding lies directly behind those of the fields before it.
                 let start = entries.first?.lowerBound ?? parts[0].lowerBound
@@ -76,6 +116,11 @@ final class IndexValues {
 
     private func add(_ value: UnsafeRawPointer?, _ byteCount: Int) {
         if value != nil { isPresent = true }
+        // One value beyond the limit is enough for `combine` to refuse the document.
+        guard parts.count <= Self.countMax, failure == nil else { return }
+        if parts.count & 63 == 63 {
+            do throws(DocumentError) { try reserve(count: parts.count) } catch { failure = error }
+        }
         var isCut = false
         let count = nexa_order_encode(value, byteCount, isDescending, encoding, &isCut)
         if isCut { hasCutValues = true }
@@ -95,6 +140,7 @@ final class IndexValues {
         } else {
             var places = [Int](repeating: 0, count: fields.count)
             for _ in 0..<count {
+                if entries.count & 63 == 63 { try reserve(count: count) }
                 let start = arena.byteCount
                 for (field, place) in zip(fields, places) { _ = arena.append(copyOf: field[place]) }
                 entries.append(start..<arena.byteCount)

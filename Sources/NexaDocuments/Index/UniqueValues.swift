@@ -34,9 +34,15 @@ final class UniqueValues {
     }()
     private var holdsReader = false
 
+    /// The memory of `additions` and `states`.
+    private(set) var byteCount: Int = 0
+    /// Of one entry, beside its bytes: two arrays and a slot of a table.
+    static let overheadByteCount: Int = 128
+
     init(_ store: DocumentStore) { self.store = store }
 
     func removeAll() {
+        byteCount = 0
         if !additions.isEmpty { additions.removeAll() }
         if !states.isEmpty { states.removeAll() }
         journal.removeAll()
@@ -53,7 +59,9 @@ final class UniqueValues {
     }
 
     private func set(_ key: [UInt8], _ owner: [UInt8]?) {
-        journal.append((key, states[key]))
+        let before: [UInt8]?? = states[key]
+        if before == nil { byteCount += Self.overheadByteCount + key.count + (owner?.count ?? 0) }
+        journal.append((key, before))
         states[key] = .some(owner)
     }
 
@@ -66,7 +74,10 @@ final class UniqueValues {
     /// Notes an entry that a document gets; DUPLICATE if it is known to be taken.
     func add(_ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, in index: Index) throws(DocumentError) {
         let key = IndexEntry.withKey(values, .none, index.id) { Array($0) }
-        guard isGuarded else { return additions.append(Addition(index: index, key: key)) }
+        guard isGuarded else {
+            byteCount += Self.overheadByteCount + key.count
+            return additions.append(Addition(index: index, key: key))
+        }
         if let state = states[key] {
             if let owner = state { throw Self.duplicate(owner, index) }
         } else if !replacesAll {

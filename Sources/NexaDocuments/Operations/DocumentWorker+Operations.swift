@@ -140,6 +140,8 @@ extension DocumentWorker {
     }
 
     func repeatedBatch(_ remembered: RememberedOperation) throws(DocumentError) -> BatchResult {
+        // The decoded keys and errors, and the response.
+        try budget.reserve(.errors, 3 * remembered.outcome.count)
         var reader = MessagePackReader(remembered.outcome)
         do throws(MessagePackError) {
             guard try reader.readArrayHeader() == 2 else { throw MessagePackError(.wrongType, at: 0) }

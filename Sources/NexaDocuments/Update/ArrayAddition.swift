@@ -2,7 +2,11 @@ import NexaWire
 
 /// The operand of `$push` or `$addToSet`: one value, or `{"$each": [...]}`, for `$push` with `$position`, `$sort` and `$slice`.
 struct ArrayAddition {
-    private(set) var values: [UnsafeRawBufferPointer] = []
+    /// The values, one after the other, and their number.
+    private(set) var body: UnsafeRawBufferPointer = .none
+    private(set) var count: Int = 0
+    /// The values of `$addToSet`.
+    var distinct: ValueSet?
     /// Where the values go: from the front, or negative from the end.
     private(set) var position: Int?
     private(set) var sort: ElementOrder?
@@ -11,21 +15,21 @@ struct ArrayAddition {
 
     var onlyAppends: Bool { position == nil && sort == nil && slice == nil }
     /// Whether it can do nothing but cut the end off.
-    var onlySlices: Bool { values.isEmpty && sort == nil && (slice ?? -1) >= 0 }
+    var onlySlices: Bool { count == 0 && sort == nil && (slice ?? -1) >= 0 }
 
     init(_ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer) throws(DocumentError) {
         guard var walk = FieldWalk(operand), walk.fieldCount > 0, walk.next(),
             walk.name.first == UInt8(ascii: "$") || (operation == .push && findValue("$each", in: operand) != nil)
         else {
-            values = [operand]
+            (body, count) = (operand, 1)
             return
         }
         var hasValues = false
         repeat {
             var reader = MessagePackReader(walk.value)
             if walk.isNamed("$each") {
-                guard let list = Self.elements(of: walk.value) else { throw operation.refusal(path, "$each takes an array") }
-                values = list
+                guard let length = try? reader.readArrayHeader() else { throw operation.refusal(path, "$each takes an array") }
+                (body, count) = (UnsafeRawBufferPointer(rebasing: walk.value[reader.position...]), length)
                 hasValues = true
             } else if operation == .push, walk.isNamed("$position") {
                 guard let number = try? reader.readInt64() else { throw operation.refusal(path, "$position takes an integer") }
@@ -46,10 +50,17 @@ struct ArrayAddition {
         guard hasValues else { throw operation.refusal(path, "modifiers need $each") }
     }
 
+    var values: [UnsafeRawBufferPointer] { Self.list(body, count: count) ?? [] }
+
     /// The elements of an array; nil if the value is none.
     static func elements(of value: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer]? {
         var reader = MessagePackReader(value)
         guard let count = try? reader.readArrayHeader() else { return nil }
+        return list(UnsafeRawBufferPointer(rebasing: value[reader.position...]), count: count)
+    }
+
+    private static func list(_ value: UnsafeRawBufferPointer, count: Int) -> [UnsafeRawBufferPointer]? {
+        var reader = MessagePackReader(value)
         var elements: [UnsafeRawBufferPointer] = []
         elements.reserveCapacity(Swift.min(count, value.count))
         for _ in 0..<count {
@@ -86,15 +97,14 @@ struct ElementOrder {
     }
 
     /// Sorts the elements; equal ones keep their order.
-    func sort(_ elements: inout [UnsafeRawBufferPointer]) {
-        let sorted = elements.enumerated().sorted { left, right in
+    func sort(_ elements: inout [UnsafeRawBufferPointer], _ budget: WriteBudget) throws(DocumentError) {
+        try budget.sort(&elements) { left, right in
             for key in keys {
-                let order = compareValues(Self.value(left.element, key.path), Self.value(right.element, key.path))
+                let order = compareValues(Self.value(left, key.path), Self.value(right, key.path))
                 if order != 0 { return key.isDescending ? order > 0 : order < 0 }
             }
-            return left.offset < right.offset
+            return false
         }
-        elements = sorted.map(\.element)
     }
 
     /// A missing value has no bytes, and counts as null: the lowest of all.

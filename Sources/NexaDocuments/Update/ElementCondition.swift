@@ -1,3 +1,4 @@
+import CSupport
 import NexaWire
 
 /// Which elements of an array `$pull` and `$pullAll` remove.
@@ -9,16 +10,28 @@ enum ElementCondition {
     /// Those whose value meets operators: `{"$gte": 5}`.
     case value(CompiledFilter)
 
-    init(_ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer) throws(DocumentError) {
+    /// An estimate of the memory of a compiled filter.
+    static func byteCount(ofFilter filter: UnsafeRawBufferPointer) -> Int { 1024 + 8 * filter.count }
+
+    /// The memory that the condition for `operand` needs.
+    static func byteCount(of operand: UnsafeRawBufferPointer, _ operation: UpdateOperator) -> Int {
+        var reader: MessagePackReader = MessagePackReader(operand)
+        if reader.nextKind == .map { return byteCount(ofFilter: operand) }
+        return ValueSet.byteCount(ofValues: operation == .pullAll ? (try? reader.readArrayHeader()) ?? 0 : 1)
+    }
+
+    init(_ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer, _ budget: WriteBudget)
+        throws(DocumentError)
+    {
         if operation == .pullAll {
             guard let values = ArrayAddition.elements(of: operand) else {
                 throw operation.refusal(path, "the operand is an array")
             }
-            self = .equal(ValueSet(values))
+            self = .equal(try ValueSet(values, budget))
             return
         }
         guard var walk = FieldWalk(operand) else {
-            self = .equal(ValueSet([operand]))
+            self = .equal(try ValueSet([operand], budget))
             return
         }
         let hasOperators = walk.next() && walk.name.first == UInt8(ascii: "$")
@@ -41,6 +54,14 @@ enum ElementCondition {
         }
     }
 
+    /// The work of one match, for `WriteBudget.spend`.
+    var unitCount: Int {
+        switch self {
+        case .equal: 2
+        case .fields(let filter), .value(let filter): 1 + Int(filter.program.node_count)
+        }
+    }
+
     func matches(_ element: UnsafeRawBufferPointer) -> Bool {
         switch self {
         case .equal(let values): values.place(of: element) != nil
@@ -60,33 +81,35 @@ struct ElementFilter {
 
 /// Distinct values, sorted for binary search.
 struct ValueSet {
-    private(set) var values: [UnsafeRawBufferPointer] = []
-    /// The first place of each of them in the list.
-    private(set) var places: [Int] = []
+    /// All values, in the order of the request.
+    let values: [UnsafeRawBufferPointer]
+    /// The first place of each distinct value, in the order of the values.
+    private(set) var places: [Int32]
 
-    init(_ list: [UnsafeRawBufferPointer]) {
-        if list.count == 1 {
-            values = list
-            places = [0]
-            return
+    /// The memory of a set while it is sorted, and of the marks of `$addToSet`.
+    static func byteCount(ofValues count: Int) -> Int { 128 + 28 * count }
+
+    init(_ list: [UnsafeRawBufferPointer], _ budget: WriteBudget) throws(DocumentError) {
+        values = list
+        var places: [Int32] = Array(0..<Int32(list.count))
+        try budget.sort(&places) { compareValues(list[Int($0)], list[Int($1)]) < 0 }
+        var count: Int = 0
+        for index: Int in places.indices {
+            try budget.spend()
+            if count > 0, valuesAreEqual(list[Int(places[count - 1])], list[Int(places[index])]) { continue }
+            places[count] = places[index]
+            count += 1
         }
-        let sorted = list.enumerated().sorted { left, right in
-            let order = compareValues(left.element, right.element)
-            return order != 0 ? order < 0 : left.offset < right.offset
-        }
-        for (place, value) in sorted {
-            if let last = values.last, valuesAreEqual(last, value) { continue }
-            values.append(value)
-            places.append(place)
-        }
+        places.removeLast(places.count - count)
+        self.places = places
     }
 
-    /// The place of an equal value in `values`.
+    /// The index of an equal value in `places`.
     func place(of value: UnsafeRawBufferPointer) -> Int? {
-        var range = 0..<values.count
+        var range = 0..<places.count
         while !range.isEmpty {
             let middle = range.lowerBound + range.count / 2
-            let order = compareValues(value, values[middle])
+            let order = compareValues(value, values[Int(places[middle])])
             if order == 0 { return middle }
             range = order < 0 ? range.lowerBound..<middle : middle + 1..<range.upperBound
         }

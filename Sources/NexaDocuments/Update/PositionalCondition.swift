@@ -80,7 +80,7 @@ struct PositionalCondition {
         var count = 0
         repeat {
             if walk.isNamed("$elemMatch") {
-                switch try ElementCondition(walk.value, .pull, path) {
+                switch try ElementCondition(walk.value, .pull, path, WriteBudget()) {
                 case .fields(let filter): conditions.append((filter, .mapsAndArrays))
                 case .value(let filter): conditions.append((filter, .any))
                 case .equal: throw DocumentError(.badFilter, "Bad filter: '$elemMatch' of '\(path.text)' needs a map")

@@ -34,6 +34,9 @@ extension UpdateProgram {
         patternWork = 0
         flags = stored?.flags ?? []
         output.removeAll(keepingCapacity: output.capacityByteCount <= 1 << 20)
+        outputByteCountMax = (stored?.bytes.count ?? 0) + sourceByteCount + 1024
+        try budget.reserve(.document, outputByteCountMax)
+        output.reserve(outputByteCountMax)
         removedNames.removeAll(keepingCapacity: true)
         truncatedArrays.removeAll(keepingCapacity: true)
         note.removeAll(keepingCapacity: true)
@@ -49,6 +52,7 @@ extension UpdateProgram {
         if !removedNames.isEmpty || !truncatedArrays.isEmpty {
             ChangeNote.markRemoved(removedNames, truncatedArrays, fieldCount: count, in: &note)
         }
+        try budget.reserve(.document, output.byteCount)
         splice.begin()
         splice.append(output.bytes, fieldCount: count)
     }
@@ -66,6 +70,7 @@ extension UpdateProgram {
         var count = 0
         if var entries = walk {
             var keptStart = entries.position
+            try budget.spend(entries.fieldCount >> 2 + Int(nodes[node].childCount))
             while entries.next() {
                 guard let child = child(of: node, named: entries.name) else {
                     count += 1
@@ -210,7 +215,9 @@ extension UpdateProgram {
             throw (nodes[leaf].operation ?? .set).refusal(
                 nodes[leaf].path, "the update has too many paths for a document with so many elements")
         }
+        try budget.spend(1 + old.count >> 10 + nodes[node].operand.count >> 10)
         if let operation = nodes[node].operation {
+            try reserveOutput(adding: old.count + nodes[node].operand.count)
             let change = try perform(operation, node, old)
             if case .kept = change {} else { changedValueCount += 1 }
             return change

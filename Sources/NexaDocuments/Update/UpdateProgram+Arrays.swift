@@ -1,3 +1,4 @@
+import CSupport
 import NexaWire
 
 /// Changes of whole arrays (`$push` and its kind), and of single elements at paths like `a.0.b` and `a.$[].b`.
@@ -21,25 +22,35 @@ extension UpdateProgram {
         case .push:
             let addition = additions[nodes[node].detail]
             if addition.onlyAppends {
-                append(addition.values, to: body, count: count)
+                output.writeArrayHeader(count + addition.count)
+                output.append(body)
+                output.append(addition.body)
             } else {
                 guard count <= Self.rearrangedCountMax else {
                     throw operation.refusal(
                         nodes[node].path, "an array of more than \(Self.rearrangedCountMax) elements can only be appended to")
                 }
-                let remaining = push(addition, to: old)
+                // The list exists twice while values are inserted into it.
+                try budget.reserve(.elements, 2 * (count + addition.count) * MemoryLayout<UnsafeRawBufferPointer>.stride)
+                try budget.spend((count + addition.count) >> 3)
+                let remaining = try push(addition, to: old)
+                budget.free(.elements)
                 if addition.onlySlices, remaining < count { noteTruncated(node, remaining) }
             }
         case .addToSet:
-            let values = ValueSet(additions[nodes[node].detail].values)
-            var isThere = [Bool](repeating: false, count: values.values.count)
+            guard let values = additions[nodes[node].detail].distinct else { preconditionFailure("the compiler makes the set") }
+            var isThere = [Bool](repeating: false, count: values.places.count)
             for _ in 0..<count {
                 guard let element = try? reader.readRawValue() else { break }
+                try budget.spend(2)
                 if let place = values.place(of: element) { isThere[place] = true }
             }
-            let missing = values.values.indices.filter { !isThere[$0] }.sorted { values.places[$0] < values.places[$1] }
+            var missing: [Int32] = isThere.indices.compactMap { isThere[$0] ? nil : values.places[$0] }
             if missing.isEmpty && !old.isEmpty { return .kept }
-            append(missing.map { values.values[$0] }, to: body, count: count)
+            try budget.sort(&missing, by: <)
+            output.writeArrayHeader(count + missing.count)
+            output.append(body)
+            for place: Int32 in missing { output.append(values.values[Int(place)]) }
         case .pop:
             if count == 0 { return .kept }
             var operand = MessagePackReader(nodes[node].operand)
@@ -56,8 +67,10 @@ extension UpdateProgram {
             let start = output.byteCount
             var remaining = 0
             var lastKept = -1
+            let unitCount: Int = condition.unitCount
             for index in 0..<count {
                 guard let element = try? reader.readRawValue() else { break }
+                try budget.spend(unitCount)
                 if condition.matches(element) { continue }
                 output.append(element)
                 remaining += 1
@@ -80,13 +93,6 @@ extension UpdateProgram {
         if !path.contains(UInt8(ascii: "$")) { truncatedArrays.append(.init(path: path, newSize: newSize)) }
     }
 
-    /// Writes an array of `count` elements that `body` holds, and `values` behind them.
-    private func append(_ values: [UnsafeRawBufferPointer], to body: UnsafeRawBufferPointer, count: Int) {
-        output.writeArrayHeader(count + values.count)
-        output.append(body)
-        for value in values { output.append(value) }
-    }
-
     /// Puts the header in front of elements that stand at the end of `output`.
     private func putArrayHeader(_ count: Int, at start: Int) {
         let end = output.byteCount
@@ -98,17 +104,17 @@ extension UpdateProgram {
     }
 
     /// Writes the array with the added values, and answers its number of elements.
-    private func push(_ addition: ArrayAddition, to old: UnsafeRawBufferPointer) -> Int {
+    private func push(_ addition: ArrayAddition, to old: UnsafeRawBufferPointer) throws(DocumentError) -> Int {
         var elements = ArrayAddition.elements(of: old) ?? []
         let position = addition.position ?? elements.count
         let place = position < 0 ? Swift.max(0, elements.count + position) : Swift.min(position, elements.count)
         elements.insert(contentsOf: addition.values, at: place)
-        addition.sort?.sort(&elements)
-        if let slice = addition.slice {
-            elements = Array(slice < 0 ? elements.suffix(slice == Int.min ? Int.max : -slice) : elements.prefix(slice))
-        }
-        append(elements, to: .none, count: 0)
-        return elements.count
+        try addition.sort?.sort(&elements, budget)
+        var kept: ArraySlice<UnsafeRawBufferPointer> = elements[...]
+        if let slice = addition.slice { kept = slice < 0 ? kept.suffix(slice == Int.min ? Int.max : -slice) : kept.prefix(slice) }
+        output.writeArrayHeader(kept.count)
+        for element: UnsafeRawBufferPointer in kept { output.append(element) }
+        return kept.count
     }
 
     // MARK: Single elements
@@ -129,14 +135,19 @@ extension UpdateProgram {
         let count = (try? reader.readArrayHeader()) ?? 0
         let added = try addedCount(indexed, beyond: count)
         steps += count * patterns.count
+        var unitCount: Int = 1
         for pattern in patterns {
             guard case .matchingElements(let place) = nodes[pattern].step else { continue }
+            unitCount += Int(elementFilters[place].filter.program.node_count)
             try payForPatterns(elementFilters[place].filter.patternSize, old, pattern)
         }
+        try reserveOutput(adding: old.count + added)
+        try budget.spend(Int(nodes[node].childCount) + added >> 6)
         output.writeArrayHeader(count + added)
         var next = 0
         for index in 0..<count {
             guard let element = try? reader.readRawValue() else { break }
+            try budget.spend(unitCount)
             var changing: [Int] = []
             // At most two nodes name this element: one by its index, one by `$`.
             while next < indexed.count, indexed[next].index == index {

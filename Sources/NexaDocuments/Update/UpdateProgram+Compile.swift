@@ -11,10 +11,14 @@ extension UpdateProgram {
         _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer
     ) throws(DocumentError) {
         removeAll()
+        sourceByteCount = updates.count
         requestFilter = filter
         defer { requestFilter = .none }
         guard var operators = FieldWalk(updates) else { throw UpdateFields.malformed }
-        if let filters = findValue(Self.arrayFilters, in: updates) { try readElementFilters(filters) }
+        if let filters = findValue(Self.arrayFilters, in: updates) {
+            try reserveProgram(adding: ElementCondition.byteCount(ofFilter: filters))
+            try readElementFilters(filters)
+        }
         while operators.next() {
             if operators.isNamed(Self.arrayFilters) { continue }
             guard let operation = UpdateOperator(operators.name) else { throw Self.unknown(operators.name) }
@@ -95,12 +99,23 @@ extension UpdateProgram {
             renames.append((node, try addPath(target, .moved).node))
         case .push, .addToSet:
             nodes[node].detail = additions.count
-            let addition = try ArrayAddition(operand, operation, path)
-            for value in addition.values { try checkDepth(value, depth + 1, operation, path) }
+            var addition = try ArrayAddition(operand, operation, path)
+            try reserveProgram(adding: 2 * MemoryLayout<ArrayAddition>.stride)
+            var values = MessagePackReader(addition.body)
+            for _ in 0..<addition.count {
+                guard let value = try? values.readRawValue() else { throw UpdateFields.malformed }
+                try budget.spend()
+                try checkDepth(value, depth + 1, operation, path)
+            }
+            if operation == .addToSet {
+                try reserveProgram(adding: ValueSet.byteCount(ofValues: addition.count))
+                addition.distinct = try ValueSet(addition.values, budget)
+            }
             additions.append(addition)
         case .pull, .pullAll:
             nodes[node].detail = conditions.count
-            conditions.append(try ElementCondition(operand, operation, path))
+            try reserveProgram(adding: ElementCondition.byteCount(of: operand, operation))
+            conditions.append(try ElementCondition(operand, operation, path, budget))
         case .pop:
             var reader = MessagePackReader(operand)
             guard let end = try? reader.readInt64(), end == 1 || end == -1 else {
@@ -148,6 +163,7 @@ extension UpdateProgram {
             let name = UnsafeRawBufferPointer(rebasing: path[start..<end])
             if name.isEmpty { throw operation.refusal(path, "a path is made of names with single dots between them") }
             if depth == 0 { try Self.checkFirst(name, operation, path) }
+            try reserveProgram()
             node = addChild(
                 to: node, name, try step(name, below: node, behind: path.prefix(Swift.max(0, start - 1)), operation, path))
             if nodes[node].operation != nil { throw conflict(operation, path, with: node) }

@@ -44,6 +44,14 @@ struct UpdateProgram {
         case firstMatch(Int)
     }
 
+    let budget: WriteBudget
+    /// The size of the update that was compiled.
+    var sourceByteCount: Int = 0
+    /// The memory of compiled operands.
+    var operandByteCount: Int = 0
+    /// The size up to which `output` is reserved.
+    var outputByteCountMax: Int = 0
+
     /// The root comes first.
     var nodes: ContiguousArray<Node> = []
     /// Open addressing over `nodes` by parent and name: index, 0 is empty. Only for programs of more than `linearCountMax` nodes.
@@ -90,7 +98,37 @@ struct UpdateProgram {
     /// Values that an operator changed so far.
     var changedValueCount = 0
 
+    init(budget: WriteBudget) { self.budget = budget }
+
+    /// Call before a node, or an operand of `byteCount`, is added.
+    @inline(__always)
+    mutating func reserveProgram(adding byteCount: Int = 0) throws(DocumentError) {
+        operandByteCount += byteCount
+        // The nodes exist twice while their list doubles.
+        try budget.reserve(.program, (nodes.count + 1) * (2 * MemoryLayout<Node>.stride + 16) + operandByteCount)
+        try budget.spend()
+    }
+
+    /// Call before `output` grows by `byteCount`.
+    @inline(__always)
+    mutating func reserveOutput(adding byteCount: Int) throws(DocumentError) {
+        let needed: Int = output.byteCount + byteCount
+        guard needed > outputByteCountMax else { return }
+        // Beyond its expected size the output exists twice while it doubles.
+        try budget.reserve(.document, 2 * needed)
+        outputByteCountMax = needed
+    }
+
+    /// Frees the memory of a large program or document.
+    mutating func trim() {
+        removeAll()
+        output.removeAll(keepingCapacity: output.capacityByteCount <= 1 << 20)
+        removedNames = []
+        truncatedArrays = []
+    }
+
     mutating func removeAll() {
+        operandByteCount = 0
         nodes.removeAll(keepingCapacity: nodes.capacity <= 4096)
         nodes.append(Node(name: .none, step: .name, parent: 0))
         slots.removeAll(keepingCapacity: slots.capacity <= 4096)

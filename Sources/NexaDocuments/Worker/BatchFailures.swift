@@ -9,16 +9,17 @@ struct BatchFailures {
     let isAtomic: Bool
     let isOrdered: Bool
     private var errors: [BatchItemError] = []
+    private var byteCount: Int = 0
 
     init(isAtomic: Bool, isOrdered: Bool) {
         self.isAtomic = isAtomic
         self.isOrdered = isOrdered
     }
 
-    /// Throws in an atomic batch, and where the whole batch has to be tried again. In an ordered batch the first failure by
+    /// Throws in an atomic batch, and where the error concerns the whole batch. In an ordered batch the first failure by
     /// place is the one that counts: a later one, found earlier while planning, was never reached.
-    mutating func note(_ error: DocumentError, index: Int) throws(DocumentError) -> Next {
-        if error.isWouldBlock { throw error }
+    mutating func note(_ error: DocumentError, index: Int, _ budget: WriteBudget) throws(DocumentError) -> Next {
+        if error.isWouldBlock || budget.hasFailed { throw error }
         // `index` is the place of the item in the batch, so the name of an index is in another field.
         var error = error
         error.details = error.details.map { $0.key == "index" ? .init("index_name", $0.value) : $0 }
@@ -27,6 +28,10 @@ struct BatchFailures {
             throw error
         }
         if isOrdered { errors.removeAll() }
+        // The error exists in this list, in the sorted one and in the response.
+        byteCount += 160 + 2 * error.message.utf8.count + 64 * error.details.count
+        try budget.reserve(.errors, byteCount)
+        try budget.spend(4)
         errors.append(BatchItemError(index: index, error: error))
         return isOrdered ? .stop : .goOn
     }

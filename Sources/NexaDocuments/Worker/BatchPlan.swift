@@ -86,6 +86,18 @@ struct BatchPlan: ~Copyable {
         stripeBits = .init(repeating: 0)
     }
 
+    /// The memory of a plan with room for `count` items, and of the list of their keys in the result.
+    @inline(__always)
+    func byteCount(forItems count: Int) -> Int {
+        count * (MemoryLayout<BatchItem>.stride + MemoryLayout<Range<Int>>.stride) + 2 * keys.byteCount + 24 * runs.count
+            + 32 * guards.count
+    }
+
+    mutating func reserveCapacity(_ count: Int) {
+        items.reserveCapacity(count)
+        runs.reserveCapacity(count)
+    }
+
     /// Releases memory.
     mutating func release() {
         begin()

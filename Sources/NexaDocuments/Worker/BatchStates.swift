@@ -6,12 +6,22 @@ struct BatchStates {
     /// The newest value of a key within the batch.
     struct State {
         let hash: UInt64
-        let keyOffset: Int
-        let keyByteCount: Int
+        /// Counts the keys from 0, in the order of their first write.
+        let number: Int
+        fileprivate let keyOffset: Int32
+        fileprivate let keyByteCount: Int32
+        fileprivate var start: Int32 = 0
+        fileprivate var byteCount: Int32 = 0
+
         /// Where the value lies in the batch; nil: deleted.
-        var place: Range<Int>?
+        var place: Range<Int>? { byteCount == 0 ? nil : Int(start)..<Int(start) + Int(byteCount) }
     }
 
+    /// The memory of one key at most: its state and four slots.
+    static let keyByteCount: Int = MemoryLayout<State>.stride + 16
+
+    /// The size of the versions that the batch has written and a later item has read.
+    var rereadByteCount: Int = 0
     private var states: ContiguousArray<State> = []
     /// Index into `states` + 1; 0 is empty.
     private var slots: ContiguousArray<Int32> = []
@@ -21,6 +31,8 @@ struct BatchStates {
         var capacity = 16
         while capacity < count * 2 { capacity *= 2 }
         states.removeAll(keepingCapacity: states.capacity <= 4096)
+        states.reserveCapacity(count)
+        rereadByteCount = 0
         slots.removeAll(keepingCapacity: slots.capacity <= 4 * 4096)
         slots.append(contentsOf: repeatElement(0, count: capacity))
     }
@@ -37,11 +49,13 @@ struct BatchStates {
         let slot = slot(of: item, in: plan)
         if slots[slot] == 0 {
             states.append(
-                State(hash: item.hash, keyOffset: item.keyOffset, keyByteCount: item.keyByteCount, place: place))
+                State(
+                    hash: item.hash, number: states.count, keyOffset: Int32(item.keyOffset),
+                    keyByteCount: Int32(item.keyByteCount)))
             slots[slot] = Int32(states.count)
-        } else {
-            states[Int(slots[slot]) - 1].place = place
         }
+        states[Int(slots[slot]) - 1].start = Int32(place?.lowerBound ?? 0)
+        states[Int(slots[slot]) - 1].byteCount = Int32(place?.count ?? 0)
     }
 
     private func slot(of item: BatchItem, in plan: borrowing BatchPlan) -> Int {
@@ -49,7 +63,7 @@ struct BatchStates {
         while slots[slot] != 0 {
             let state = states[Int(slots[slot]) - 1]
             if state.hash == item.hash
-                && areEqual(plan.keys.bytes(at: state.keyOffset, count: state.keyByteCount), plan.engineKey(item))
+                && areEqual(plan.keys.bytes(at: Int(state.keyOffset), count: Int(state.keyByteCount)), plan.engineKey(item))
             {
                 return slot
             }

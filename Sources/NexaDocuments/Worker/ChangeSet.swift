@@ -23,13 +23,20 @@ struct ChangeSet: ~Copyable {
     var splice = DocumentSplice()
     let indexes: IndexChanges
 
-    init(_ store: DocumentStore) { indexes = IndexChanges(store) }
+    private let budget: WriteBudget
+
+    init(_ store: DocumentStore, _ budget: WriteBudget = WriteBudget()) {
+        self.budget = budget
+        indexes = IndexChanges(store, budget)
+    }
 
     var isEmpty: Bool { batch.count == 0 }
 
     @inline(__always)
     func removeAll() {
         batch.removeAll()
+        budget.free(.record)
+        budget.free(.compression)
         if !indexes.isEmpty { indexes.removeAll() }
     }
 
@@ -57,6 +64,8 @@ struct ChangeSet: ~Copyable {
             // If the clock was set back, `_updated_at` is still not before `_created_at`. The texts sort by time.
             if memcmp(now, createdAt, TimestampFormatter.byteCount) < 0 { updatedAt = createdAt }
         }
+        try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + byteCount)
+        try budget.spend(byteCount >> 10)
         let before = batch.mark
         if !note.isEmpty { note.withUnsafeBytes { batch.note($0) } }
         batch.put(key: engineKey, valueByteCount: byteCount) { target in
@@ -72,11 +81,28 @@ struct ChangeSet: ~Copyable {
         return place
     }
 
+    /// Stores the final version of a coalesced batch. It has no note, so readers of the log see a replacement.
+    func put(
+        _ engineKey: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, in collection: Collection,
+        replacing old: DocumentView?
+    ) throws(DocumentError) {
+        try budget.reserveRecord(batch.byteCount + engineKey.count + value.count)
+        let flags: DocumentFlags = DocumentFlags(rawValue: value[0])
+        batch.put(key: engineKey, valueByteCount: value.count) { target in
+            target.copyMemory(from: value)
+            target[0] = (old == nil ? flags.subtracting(.replaced) : flags.union(.replaced)).rawValue
+        }
+        guard collection.hasEntries else { return }
+        let stored: UnsafeRawBufferPointer = self.value(at: batch.byteCount - value.count..<batch.byteCount)
+        try indexes.put(stored, DocumentWorker.documentKey(engineKey), replacing: old, in: collection, to: batch)
+    }
+
     /// Removes `old`, which is stored under the key, and notes the time of the delete for readers of the log.
     func delete(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ old: DocumentView, at microseconds: Int64
     ) throws(DocumentError) {
         assert(collection.owns(engineKey) && areEqual(old.key, DocumentWorker.documentKey(engineKey)))
+        try budget.reserveRecord(batch.byteCount + engineKey.count)
         withUnsafeBytes(of: ChangeNote.time(microseconds)) { batch.note($0) }
         batch.delete(key: engineKey)
         if collection.hasEntries { try indexes.delete(old, in: collection, from: batch) }

@@ -11,6 +11,8 @@ extension DocumentWorker {
     /// an `operation` is executed once, however often it is sent; if no item was written, it is not remembered, and a repeat is
     /// executed.
     package func batch(_ request: BatchRequest) throws(DocumentError) -> BatchResult {
+        beginWrite()
+        if request.ownsItems { try budget.reserve(.input, request.items.bytes.count) }
         guard let operation = request.operation else {
             return try removingEnded(request.options) { () throws(DocumentError) in try run(request, nil) }
         }
@@ -32,10 +34,9 @@ extension DocumentWorker {
             // A vector declares the dimensions of its collection only if it is stored. So the items are applied once to see which
             // are, and again below, after the declaration.
             var rehearsed = failures
-            changes.removeAll()
             try withLatches(stripes, request.options) { () throws(DocumentError) in
                 try guardingUniqueValues(of: plan.collections, request.options) { () throws(DocumentError) in
-                    try applyItems(&rehearsed)
+                    _ = try buildRecord(&rehearsed)
                 }
             }
             for first in plan.firstVectors {
@@ -52,10 +53,11 @@ extension DocumentWorker {
             }
             plan.hasNewKeysOnly = false
             return try guardingUniqueValues(of: plan.collections, request.options) { () throws(DocumentError) in
-                changes.removeAll()
-                try applyItems(&failures)
-                if changes.isEmpty { return store.catalog.view.lsn }
+                let isCoalesced: Bool = try buildRecord(&failures)
+                if changes.isEmpty, !isCoalesced { return store.catalog.view.lsn }
                 if let note { remember(note, result(lsn: 0, failures), request.options) }
+                // The writes of a coalesced batch may cancel out.
+                if changes.isEmpty { return engine.appliedLSN }
                 return try commitWrites(request.options)
             }
         }
@@ -87,11 +89,17 @@ extension DocumentWorker {
                 .tooLarge, "A batch has at most \(BatchRequest.itemCountMax) items, not \(count): send several batches")
         }
         if count > 0 { batchIDs = store.ids.reserve(count) }
+        // A stored document has about 128 bytes more than its item, and the record has a compressed copy.
+        try budget.expect(plan.byteCount(forItems: count) + 2 * (list.count + 192 * count))
+        try budget.reserve(.plan, plan.byteCount(forItems: count))
+        plan.reserveCapacity(count)
         for index in 0..<count {
             let incoming = isDocuments ? nextDocument(&reader, request.options) : nil
             guard let bytes = incoming?.bytes ?? (try? reader.readRawValue()) else {
                 throw DocumentError(.badPayload, "The batch is not well-formed MessagePack")
             }
+            try budget.reserve(.plan, plan.byteCount(forItems: count))
+            try budget.spend(1 + bytes.count >> 10 + plan.collections.count >> 6)
             do throws(DocumentError) {
                 if let incoming {
                     try planDocument(incoming, .create, nil, request.collection, index, request.options)
@@ -102,7 +110,7 @@ extension DocumentWorker {
                     try planOperation(bytes, index, request)
                 }
             } catch {
-                if try failures.note(error, index: index) == .stop { break }
+                if try failures.note(error, index: index, budget) == .stop { break }
             }
         }
     }
@@ -203,19 +211,30 @@ extension DocumentWorker {
 
     // MARK: Applying, under the latches
 
-    /// Adds what the items write to `changes`.
-    func applyItems(_ failures: inout BatchFailures) throws(DocumentError) {
+    /// Adds what the items write to `changes`. `didApply` gets the place of each item that succeeds, and returns whether to
+    /// continue.
+    func applyItems(
+        _ failures: inout BatchFailures, didApply: (Int) throws(DocumentError) -> Bool = { (_) throws(DocumentError) in true }
+    ) throws(DocumentError) {
         writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
-        if plan.itemsMayMeet { batchStates.begin(count: plan.items.count) }
+        writtenKeys.reserveCapacity(plan.items.count)
+        if plan.itemsMayMeet {
+            try budget.reserve(.states, plan.items.count * BatchStates.keyByteCount)
+            batchStates.begin(count: plan.items.count)
+        }
         var guards = BatchGuard()
-        for item in plan.items {
+        for place: Int in 0..<plan.items.count {
+            let item: BatchItem = plan.items[place]
+            try budget.spend(2)
             do throws(DocumentError) {
                 try apply(item, &guards)
-                if item.undeclaredDimensions != nil { plan.noteFirstVector(item) }
-                writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
             } catch {
-                if try failures.note(error, index: item.index) == .stop { break }
+                if try failures.note(error, index: item.index, budget) == .stop { break }
+                continue
             }
+            if item.undeclaredDimensions != nil { plan.noteFirstVector(item) }
+            writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
+            guard try didApply(place) else { break }
         }
     }
 
@@ -287,7 +306,9 @@ extension DocumentWorker {
         _ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, _ guards: inout BatchGuard
     ) throws(DocumentError) -> DocumentView? {
         let document = try newest(item, engineKey)
+        try budget.spend((document?.bytes.count ?? 0) >> 10)
         if let index = item.guardIndex {
+            try budget.spend(plan.guards[Int(index)].count * (1 + (document?.bytes.count ?? 0) >> 10) / 16)
             try guards.check(
                 plan.guards[Int(index)], on: document, key: Self.documentKey(engineKey), item.options)
         }
@@ -300,6 +321,11 @@ extension DocumentWorker {
         if plan.hasNewKeysOnly { return nil }
         if plan.itemsMayMeet, let state = batchStates.find(item, in: plan) {
             guard let place = state.place else { return nil }
+            batchStates.rereadByteCount += place.count
+            if let finalVersions {
+                return DocumentView(key: Self.documentKey(engineKey), value: finalVersions[state.number], lsn: .max)
+            }
+            try budget.reserve(.versions, place.count)
             pendingValue.removeAll()
             _ = pendingValue.append(changes.value(at: place))
             let value = pendingValue.bytes(at: 0, count: place.count)

@@ -12,6 +12,7 @@ extension DocumentWorker {
     package func create(
         _ collection: Collection, document: UnsafeRawBufferPointer, options: WriteOptions, operation: OperationID? = nil
     ) throws(DocumentError) -> WriteResult {
+        beginWrite()
         guard let operation else { return try create(collection, document, options, nil) }
         let note = OperationNote(operation, .create, names: collection.nameHash, key: .none, body: document)
         return try once(note, options) { () throws(DocumentError) in
@@ -96,6 +97,7 @@ extension DocumentWorker {
     package func delete(
         _ collection: Collection, key: UnsafeRawBufferPointer, options: WriteOptions, operation: OperationID? = nil
     ) throws(DocumentError) -> LSN? {
+        beginWrite()
         guard let operation else { return try delete(collection, key, options, nil) }
         let note = OperationNote(operation, .delete, names: collection.nameHash, key: key, body: .none)
         return try once(note, options) { () throws(DocumentError) in

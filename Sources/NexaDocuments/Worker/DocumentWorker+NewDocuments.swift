@@ -21,6 +21,7 @@ extension DocumentWorker {
             try applyItems(&failures)
             return true
         } catch {
+            if budget.hasFailed { throw error }
             return false
         }
     }

@@ -52,6 +52,7 @@ extension DocumentWorker {
         }
         let start = output.byteCount
         var found = 0
+        beginWrite()
         output.writeArrayHeader(count)
         for index in 0..<count {
             guard let key = try? reader.readStringBytes() else {
@@ -59,6 +60,9 @@ extension DocumentWorker {
                     .badRequest, "'keys' is a list of texts", details: [.init("path", .string("keys.\(index)"))])
             }
             if let document = try read(collection, key: key, at: lsn, mayBlock: mayBlock) {
+                // The output exists twice while it doubles.
+                try budget.reserve(.document, 2 * (output.byteCount - start) + document.bytes.count)
+                try budget.spend(1 + document.bytes.count >> 10)
                 document.append(to: output, shape: shape)
                 found += 1
             } else {

@@ -9,6 +9,8 @@ extension DocumentWorker {
         database: String, name: String, documents: UnsafeRawBufferPointer, options: WriteOptions
     ) throws(DocumentError) -> (collection: Collection, result: BatchResult) {
         var failures = BatchFailures(isAtomic: true, isOrdered: true)
+        beginWrite()
+        try budget.reserve(.input, documents.count)
         changes.removeAll()
         let (collection, lsn) = try store.catalog.replaceCollection(
             database: database, name: name, in: changes.batch, durability: options.durability
@@ -22,6 +24,7 @@ extension DocumentWorker {
             (unique.isGuarded, unique.replacesAll) = (true, true)
             defer { (unique.isGuarded, unique.replacesAll) = (false, false) }
             try applyItems(&failures)
+            try reserveCommit(changes.batch.byteCount)
             return plan.firstVectors.first?.dimensions
         }
         return (collection, result(lsn: lsn, failures))

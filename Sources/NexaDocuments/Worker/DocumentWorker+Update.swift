@@ -11,6 +11,7 @@ extension DocumentWorker {
         _ collection: Collection, key: UnsafeRawBufferPointer, updates: UnsafeRawBufferPointer, options: WriteOptions,
         operation: OperationID? = nil
     ) throws(DocumentError) -> WriteResult? {
+        beginWrite()
         guard let operation else {
             return try removingEnded(options) { () throws(DocumentError) in try update(collection, key, updates, options, nil) }
         }

@@ -12,14 +12,22 @@ import NexaWire
 package final class DocumentWorker {
     package let store: DocumentStore
     /// The limits of the current request. Cursors keep the one under which they were made.
-    package var context: WorkContext
+    package var context: WorkContext {
+        didSet {
+            endWrite()
+            budget.context = context
+        }
+    }
+    let budget: WriteBudget
     let engine: Engine
     let reader: Reader
     /// What the current request writes; its bytes back the last `WriteResult`.
     var changes: ChangeSet
-    var updateFields = UpdateFields()
+    var updateFields: UpdateFields
     var plan = BatchPlan()
     var batchStates = BatchStates()
+    /// Set while a batch is coalesced.
+    var finalVersions: FinalVersions?
     /// The engine's keys of what a batch wrote, as ranges of `plan.keys`.
     var writtenKeys: ContiguousArray<Range<Int>> = []
     /// Ids for the items of a batch that bring none.
@@ -45,10 +53,15 @@ package final class DocumentWorker {
 
     init(store: DocumentStore) {
         self.store = store
-        context = WorkContext(store.memory, .committed)
+        let context: WorkContext = WorkContext(store.memory, .committed)
+        self.context = context
+        let budget: WriteBudget = WriteBudget(recordByteCountMax: store.engine.options.batchByteCountMax)
+        budget.context = context
+        self.budget = budget
+        updateFields = UpdateFields(budget)
         engine = store.engine
         reader = store.engine.makeReader()
-        changes = ChangeSet(store)
+        changes = ChangeSet(store, budget)
         finder = ValueFinder(engine)
         now = .allocate(byteCount: TimestampFormatter.byteCount, alignment: 16)
         keyMemory = .allocate(byteCount: Collection.prefixByteCount + NameRules.keyByteCountMax, alignment: 16)
@@ -68,6 +81,32 @@ package final class DocumentWorker {
         changes.removeAll()
         changes.indexes.release()
         plan.release()
+        endWrite()
+    }
+
+    /// To be called before the first use of `budget` by a request.
+    @inline(__always)
+    func beginWrite() {
+        if budget.isLarge { freeScratch() } else { budget.begin() }
+    }
+
+    /// Frees the scratch memory and the reservation of a large write. Its result is invalid afterwards.
+    @inline(__always)
+    func endWrite() {
+        if budget.isLarge { freeScratch() }
+    }
+
+    @inline(never)
+    private func freeScratch() {
+        changes.removeAll()
+        changes.splice.trim()
+        changes.indexes.trim()
+        updateFields.trim()
+        plan.begin()
+        batchStates.begin(count: 0)
+        writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
+        pendingValue.removeAll()
+        budget.release()
     }
 
     // MARK: Collections
@@ -190,9 +229,23 @@ package final class DocumentWorker {
     }
 
     func commitBatch(_ options: WriteOptions) throws(DocumentError) -> LSN {
+        let byteCount: Int = changes.batch.byteCount
+        if byteCount > 64 << 10 { try reserveCommit(byteCount) }
+        defer { if byteCount > 64 << 10 { changes.batch.trimScratch() } }
         do { return try engine.commit(changes.batch, durability: options.durability, mayBlock: options.mayBlock) } catch {
             throw DocumentError(error)
         }
+    }
+
+    /// The compressed copy gets what the request may still use, so compression never makes a write fail.
+    @inline(never)
+    func reserveCommit(_ byteCount: Int) throws(DocumentError) {
+        try budget.reserveRecord(byteCount)
+        guard engine.options.compressesLog else { return }
+        budget.free(.compression)
+        let room: Int = max(0, min(byteCount - byteCount / 8, budget.spareByteCount))
+        try budget.reserve(.compression, room)
+        changes.batch.compressedByteCountMax = room
     }
 
     /// Runs `body` under the latch of the key with this hash. A thread that must not block gives up if another thread holds the

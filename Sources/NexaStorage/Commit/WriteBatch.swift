@@ -8,6 +8,8 @@
 // Within a batch the later operation on a key wins. A range delete hides what earlier batches wrote, never a put of its
 // own batch. Invariant: `bytes` is always a whole number of well-formed operations and `count` says how many.
 
+import Glibc
+
 /// A reusable, thread-confined list of writes that `Engine.commit` applies atomically.
 package final class WriteBatch {
     /// Longest key that the engine takes.
@@ -21,6 +23,8 @@ package final class WriteBatch {
     private(set) var rangeDeleteCount = 0
     /// How the payloads of this batch compressed, from commit to commit.
     var compressionTrials = CompressionTrials()
+    /// The most memory for the compressed form of the next commit. A payload that needs more is logged raw.
+    package var compressedByteCountMax: Int = .max
     private var storage: UnsafeMutableRawPointer
     private var capacity: Int
     private var scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
@@ -28,29 +32,38 @@ package final class WriteBatch {
     /// An empty batch with room for `reserve` bytes.
     package init(reserve: Int = 1024) {
         capacity = max(reserve, 64)
-        storage = .allocate(byteCount: capacity, alignment: 16)
+        storage = malloc(capacity)
     }
 
     deinit {
-        storage.deallocate()
+        free(storage)
         scratch.deallocate()
     }
 
     /// The payload; valid until the batch changes.
     package var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: storage, count: byteCount) }
 
-    /// Empties the batch; keeps its memory up to one mebibyte for the next use.
+    /// Empties the batch; keeps its memory up to 2 MiB, which a bulk load uses again.
     package func removeAll() {
         count = 0
         byteCount = 0
         rangeDeleteCount = 0
-        if capacity > 1 << 20 {
-            storage.deallocate()
+        compressedByteCountMax = .max
+        if capacity > Self.keptByteCountMax {
+            free(storage)
             capacity = 4096
-            storage = .allocate(byteCount: capacity, alignment: 16)
-            scratch.deallocate()
-            scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+            storage = malloc(capacity)
+            trimScratch()
         }
+    }
+
+    private static let keptByteCountMax: Int = 2 << 20
+
+    /// Frees the compressed form of a large payload after its commit.
+    package func trimScratch() {
+        guard scratch.count > Self.keptByteCountMax else { return }
+        scratch.deallocate()
+        scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     }
 
     /// A place in a batch to which it can be truncated.
@@ -71,6 +84,7 @@ package final class WriteBatch {
 
     /// Memory for the compressed form of the payload, kept between commits.
     func compressionScratch(byteCount: Int) -> UnsafeMutableRawBufferPointer {
+        let byteCount: Int = min(byteCount, max(compressedByteCountMax, 4096))
         if scratch.count < byteCount {
             scratch.deallocate()
             scratch = .allocate(byteCount: max(byteCount, 4096), alignment: 16)
@@ -131,12 +145,9 @@ package final class WriteBatch {
         count += 1
     }
 
+    /// `realloc` remaps a large block instead of copying it, so the payload does not exist twice.
     private func grow(to needed: Int) {
-        let larger = max(needed, capacity * 2)
-        let moved = UnsafeMutableRawPointer.allocate(byteCount: larger, alignment: 16)
-        moved.copyMemory(from: storage, byteCount: byteCount)
-        storage.deallocate()
-        storage = moved
-        capacity = larger
+        capacity = max(needed, capacity * 2)
+        storage = realloc(storage, capacity)
     }
 }
