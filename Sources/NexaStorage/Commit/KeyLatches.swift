@@ -2,11 +2,15 @@
 // commits while it holds the latch of its key, so that two of them on one key can never both decide on the same state.
 // Invariant: a thread that takes several stripes takes them in ascending order, each once; so latches cannot deadlock.
 
+import Synchronization
+
 /// The engine's per-key latches. A section may commit, but must not wait for durability.
 package final class KeyLatches: Sendable {
     /// Stripes; keys that share one merely wait for each other.
     @inlinable package static var stripeCount: Int { 1024 }
     private let locks = NexaLockArray(count: stripeCount)
+    /// Sections of `withLatches` that are running. They may take seconds.
+    private let longSectionCount: Atomic<Int> = Atomic(0)
 
     package init() {}
 
@@ -37,7 +41,7 @@ package final class KeyLatches: Sendable {
     /// Takes the latch of `keyHash`, which `release` gives back; false when another thread holds it for longer than a section
     /// takes.
     package func takeIfSoon(_ keyHash: UInt64) -> Bool {
-        locks.lock(Self.stripe(of: keyHash), spinningAtMost: Self.patienceNanoseconds)
+        locks.lock(Self.stripe(of: keyHash), spinningAtMost: patienceNanoseconds)
     }
 
     /// Takes the latch of `keyHash`, which `release` gives back.
@@ -53,19 +57,22 @@ package final class KeyLatches: Sendable {
         var heldCount = 0
         defer { for index in 0..<heldCount { locks.unlock(stripes[index]) } }
         for stripe in stripes {
-            guard locks.lock(stripe, spinningAtMost: Self.patienceNanoseconds) else { return nil }
+            guard locks.lock(stripe, spinningAtMost: patienceNanoseconds) else { return nil }
             heldCount += 1
         }
         return try body()
     }
 
-    /// A section without I/O takes microseconds, unless the system has suspended its thread.
-    private static var patienceNanoseconds: UInt64 { 2_000_000 }
+    /// A section without I/O takes microseconds, unless the system has suspended its thread. A large batch holds
+    /// most stripes for much longer, and an event loop must not spin for each write that meets it.
+    private var patienceNanoseconds: UInt64 { longSectionCount.load(ordering: .relaxed) > 0 ? 20_000 : 2_000_000 }
 
     /// Runs `body` under all `stripes`, which must be ascending and distinct (see `stripe(of:)`).
     package func withLatches<Result, Failure: Error>(
         _ stripes: [Int], _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {
+        longSectionCount.add(1, ordering: .relaxed)
+        defer { longSectionCount.subtract(1, ordering: .relaxed) }
         var last = -1
         for stripe in stripes {
             precondition(stripe > last, "stripes must be ascending and distinct")
