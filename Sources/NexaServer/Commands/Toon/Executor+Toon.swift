@@ -132,7 +132,7 @@ extension Executor {
         let replaces = Self.value(of: "replace", in: payload)?.boolValue ?? false
         try checkWriteConcern()
         let durability = self.durability(try fields.durability(default: node.configuration.durability))
-        let documents = try ToonImport(text, byteCountMax: node.limits.frameByteCountMax)
+        let documents = try ToonImport(text, byteCountMax: node.limits.frameByteCountMax, worker.context)
         let (collection, keys, lsn) = try write(documents, replaces: replaces, durability, session)
         let mark = begin(.success, call, lsn: lsn, output)
         MessagePackValue.map([
@@ -167,6 +167,7 @@ extension Executor {
             var request = BatchRequest(
                 items: .documents(documents.list.bytes), database: Bytes(start: nil, count: 0), collection: collection)
             request.options = options
+            request.ownsItems = true
             (written, result) = (collection, try worker.batch(request))
         }
         let keys = (0..<min(result.keys.count, 100)).map {

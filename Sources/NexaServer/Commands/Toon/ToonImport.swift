@@ -13,14 +13,23 @@ struct ToonImport {
     let list = OutputBytes()
 
     /// Reads `text`. BAD_REQUEST or TOO_LARGE when it holds no documents that can be written together.
-    init(_ text: String, byteCountMax: Int) throws(DocumentError) {
+    ///
+    /// The parsed text is reserved until this returns; `list` is reserved again by the batch that writes it.
+    init(_ text: String, byteCountMax: Int, _ context: WorkContext) throws(DocumentError) {
+        var memory: MemoryReservation = MemoryReservation(context, for: "The import", code: .tooLarge)
+        let parsedByteCount: Int = Self.parsedByteCount(of: text)
+        try memory.grow(to: parsedByteCount)
         let documents = try Self.documents(from: text)
+        try context.check()
         guard documents.count <= BatchRequest.itemCountMax else {
             throw DocumentError(.tooLarge, "An import has at most \(BatchRequest.itemCountMax) documents, not \(documents.count)")
         }
         documentCount = documents.count
         list.writeArrayHeader(documents.count)
-        for document in documents {
+        for (index, document) in documents.enumerated() {
+            if index & 255 == 255 { try context.check() }
+            // The list exists twice while it doubles.
+            try memory.grow(to: parsedByteCount + 2 * list.byteCount)
             // A column's name stands once in the text and once in each document: the text does not bound them.
             document.encode(into: list)
             guard list.byteCount <= byteCountMax else {
@@ -32,6 +41,20 @@ struct ToonImport {
         if let fault = validate(list.bytes).error {
             throw DocumentError(.badRequest, "Failed to import TOON data: \(fault.message)")
         }
+    }
+
+    /// An estimate of the memory of the text and its parsed values. Each value ends at a delimiter or at the end of a line.
+    private static func parsedByteCount(of text: String) -> Int {
+        var byteCount: Int = 2 * text.utf8.count
+        for byte: UInt8 in text.utf8 {
+            switch byte {
+            case UInt8(ascii: ","), UInt8(ascii: "\t"), UInt8(ascii: "|"):
+                byteCount += MemoryLayout<MessagePackValue.Entry>.stride
+            case UInt8(ascii: "\n"): byteCount += MemoryLayout<MessagePackValue.Entry>.stride + 64
+            default: break
+            }
+        }
+        return byteCount
     }
 
     /// The field `documents`, a list that is the whole text, or the whole map as one document.
