@@ -14,8 +14,8 @@ package struct AggregateSpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
-    /// The most bytes that a stage which needs all rows first, such as `$group` or `$sort`, holds in memory.
-    package var stageByteCountMax = 64 << 20
+    /// The size at which a stage spills even if work memory is plentiful. For tests.
+    package var stageByteCountMax: Int = .max
 
     package init(pipeline: UnsafeRawBufferPointer) { self.pipeline = pipeline }
 }

@@ -5,8 +5,8 @@ import NexaWire
 ///
 ///     documents ─► filter ─► stage ─► stage ─► ... ─► output
 ///
-/// Documents are read only while no stage has rows left to hand on. Stages that need all rows first hold a bounded number of
-/// bytes in memory. One thread at a time runs a step.
+/// Documents are read only while no stage has rows left to hand on. Stages that need all rows first spill when work memory is
+/// short. One thread at a time runs a step.
 package final class Aggregation {
     private var matches: MatchScan?
     private var isInputOver: Bool
@@ -63,17 +63,19 @@ package final class Aggregation {
             case .done:
                 matches?.park()
                 return (output.count - before, .done)
-            case .open: if try read(budget) == .paused { return (output.count - before, .paused) }
+            case .open:
+                if try read() == .paused || (work.isStepOver && !output.isPending) { return (output.count - before, .paused) }
             }
         }
     }
 
-    private func read(_ budget: StepBudget) throws(DocumentError) -> StepOutcome {
-        var clock = StepClock(budget, deadline: work.deadline)
+    private func read() throws(DocumentError) -> StepOutcome {
+        var clock = work.restOfStep
         let first = chain.first
         let outcome = try matches!.each(&clock, work.context) { view throws(DocumentError) in
-            try first.take(computed.added(to: view, in: &buffer)) == .stop ? .full : nil
+            try first.take(computed.added(to: view, in: &buffer)) == .stop || work.isStepOver ? .full : nil
         }
+        buffer?.removeAll(keepingCapacity: false)
         if outcome == .done {
             isInputOver = true
             matches!.park()

@@ -14,11 +14,12 @@ extension PipelineCompiler {
             }
         }
         guard let key else { throw refuse("$group", "needs '_id', what the rows are grouped by; null makes one group") }
-        return GroupStage(key: key, accumulators, byteCountMax: byteCountMax, source.engine, program, stage: number, work)
+        return GroupStage(key: key, accumulators, byteCountMax: byteCountMax, program, stage: number, work)
     }
 
     /// `{operator: expression}` for the field `name`.
     mutating func accumulator(_ name: UnsafeRawBufferPointer, _ value: ValueBytes) throws(DocumentError) -> Accumulator {
+        try program.charge(256 + name.count)
         let label = OutputBytes()
         label.writeString(bytes: name)
         let nameValue = withExtendedLifetime(label) { Array(label.bytes) }
@@ -75,7 +76,7 @@ extension PipelineCompiler {
         let count = Accumulator(operation: .count, name: Self.name("count"), argument: expressions.constant(program.single.null))
         let key = try expressions.compileGroupKey(value)
         return [
-            GroupStage(key: key, [count], byteCountMax: byteCountMax, source.engine, program, stage: number, work),
+            GroupStage(key: key, [count], byteCountMax: byteCountMax, program, stage: number, work),
             try sort(by: "count", isDescending: true),
         ]
     }
@@ -121,7 +122,7 @@ extension PipelineCompiler {
         let operands = [key, fallback] + boundaries.map { expressions.constant($0) }
         let range = expressions.append(.init(op: .bucket), operands)
         return [
-            GroupStage(key: range, accumulators, byteCountMax: byteCountMax, source.engine, program, stage: number, work),
+            GroupStage(key: range, accumulators, byteCountMax: byteCountMax, program, stage: number, work),
             try sort(by: "_id", isDescending: false),
         ]
     }
@@ -138,7 +139,7 @@ extension PipelineCompiler {
             let size = walk.value.wholeNumber,
             size > 0
         else { throw refuse("$sample", "needs a map with 'size', a whole number above 0") }
-        return SampleStage(size: Int(size), byteCountMax: byteCountMax, work)
+        return SampleStage(size: Int(size), work)
     }
 
     /// `{from, localField, foreignField, as}`
@@ -162,7 +163,7 @@ extension PipelineCompiler {
         let variable = expressions.stageVariable()
         let options = LookupStage.Options(
             collection: source.collection(from.text), foreignField: foreignField,
-            localField: try path(op, local).map { LookupStage.Segment($0) },
+            localField: try path(op, local).map { LocalValues.Segment($0) },
             shape: RowShape(.compute(variable.node), at: try path(op, target)), variable: variable.number)
         return LookupStage(options, source, byteCountMax: byteCountMax, program, stage: number, work)
     }

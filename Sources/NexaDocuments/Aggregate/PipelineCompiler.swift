@@ -88,6 +88,7 @@ struct PipelineCompiler {
             else {
                 throw refuse("$facet", "needs a list of stages for each name, and names without dots that do not begin with '$'")
             }
+            try program.charge(1024 + walk.name.count)
             pipelines.append((Array(walk.name), try compile(walk.value, takesFilter: false)))
             number = own
             fields.branch(from: outer)
@@ -187,10 +188,11 @@ struct PipelineCompiler {
 
     /// The segments of a dotted name of a field.
     func path(_ op: String, _ text: UnsafeRawBufferPointer) throws(DocumentError) -> [ArraySlice<UInt8>] {
-        let path = Array(text).split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        let path = Array(text).split(separator: UInt8(ascii: "."), maxSplits: 100, omittingEmptySubsequences: false)
         guard path.count <= 100, path.allSatisfy({ !$0.isEmpty }), text.first != UInt8(ascii: "$") else {
             throw refuse(op, "does not take '\(text.text)' for the path of a field")
         }
+        try program.charge(384 * path.count + 3 * text.count)
         return path
     }
 

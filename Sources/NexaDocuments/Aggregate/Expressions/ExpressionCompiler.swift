@@ -18,6 +18,7 @@ struct ExpressionCompiler {
 
     /// Answers the number of the node.
     mutating func compile(_ value: ValueBytes) throws(DocumentError) -> Int32 {
+        try program.charge(0)
         var reader = MessagePackReader(value)
         switch reader.nextKind {
         case .string:
@@ -25,6 +26,7 @@ struct ExpressionCompiler {
             return try reference(UnsafeRawBufferPointer(rebasing: text[1...]))
         case .array:
             let count = (try? reader.readArrayHeader()) ?? 0
+            if count > 16, try hasOnlyScalars(value) { return constant(value) }
             var operands: [Int32] = []
             for _ in 0..<count { operands.append(try compile(try part(&reader))) }
             return try folded(append(.init(op: .array), operands))
@@ -35,6 +37,16 @@ struct ExpressionCompiler {
             return try operation(walk.name.text, walk.value)
         default: return constant(value)
         }
+    }
+
+    /// Whether each element stands for itself, so that the array needs no node for each.
+    private func hasOnlyScalars(_ array: ValueBytes) throws(DocumentError) -> Bool {
+        var elements = ElementWalk(array)
+        while let element = elements.next() {
+            try program.work.note()
+            if element.isMap || element.isArray || element.textBytes?.first == UInt8(ascii: "$") { return false }
+        }
+        return true
     }
 
     /// Compiles the key of a group. A missing key counts as null, and so does the value in a map of

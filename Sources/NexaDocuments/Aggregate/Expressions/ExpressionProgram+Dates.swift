@@ -133,6 +133,10 @@ extension ExpressionProgram {
         let date = try instant(value, .dateToString)
         let offset = zone.offset(at: date.seconds)
         let time = CalendarTime(date, offset: offset)
+        // "%B" becomes up to 9 bytes, and `result` grows by doubling.
+        var memory = MemoryReservation(work.context, for: "An expression")
+        if pattern.count > 4096 { try memory.grow(to: 16 * pattern.count) }
+        defer { memory.shrink() }
         var result: [UInt8] = []
         func put(_ number: Int, _ width: Int) {
             let digits = Array(String(number.magnitude).utf8)
@@ -141,6 +145,7 @@ extension ExpressionProgram {
         }
         var index = 0
         while index < pattern.count {
+            try work.note()
             guard pattern[index] == UInt8(ascii: "%") else {
                 result.append(pattern[index])
                 index += 1

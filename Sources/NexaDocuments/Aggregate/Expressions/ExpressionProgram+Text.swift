@@ -90,22 +90,28 @@ extension ExpressionProgram {
         guard let mark = separator.textBytes, mark.count > 0 else {
             throw failure(.split, "needs a separator of at least one character")
         }
-        let begin = parts.count
-        defer { parts.removeLast(parts.count - begin) }
-        var start = 0
-        var offset = 0
-        while offset + mark.count <= text.count {
-            if text[offset] == mark[0], areEqual(UnsafeRawBufferPointer(rebasing: text[offset..<offset + mark.count]), mark) {
-                try work.note()
-                parts.append(try textValue(UnsafeRawBufferPointer(rebasing: text[start..<offset])))
-                offset += mark.count
-                start = offset
-            } else {
-                offset += 1
-            }
+        let begin = stack.byteCount
+        defer { popStack(to: begin) }
+        var (start, offset, count) = (0, 0, 0)
+        func addPiece(upTo end: Int) throws(DocumentError) {
+            try stack.reserve(end - start)
+            stack.output.writeString(bytes: UnsafeRawBufferPointer(rebasing: text[start..<end]))
+            count += 1
         }
-        parts.append(try textValue(UnsafeRawBufferPointer(rebasing: text[start...])))
-        return try arrayOfParts(from: begin)
+        while offset + mark.count <= text.count {
+            if text[offset] == mark[0] {
+                try work.note(mark.count)
+                if areEqual(UnsafeRawBufferPointer(rebasing: text[offset..<offset + mark.count]), mark) {
+                    try addPiece(upTo: offset)
+                    offset += mark.count
+                    start = offset
+                    continue
+                }
+            }
+            offset += 1
+        }
+        try addPiece(upTo: text.count)
+        return try arrayOfStack(from: begin, count: count)
     }
 
     /// Removes white space, or the characters of `chars`, from the ends.
@@ -118,12 +124,34 @@ extension ExpressionProgram {
             let chars = try operand(1, node, row)
             if chars.isNullOrMissing { return single.null }
             guard let characters = chars.textBytes else { throw wrongType(node.op, "text as 'chars'", chars) }
-            let set = Set(String(decoding: characters, as: UTF8.self).unicodeScalars)
+            var set: Set<Unicode.Scalar> = []
+            var offset = 0
+            while offset < characters.count {
+                try work.note()
+                let end = Self.offset(of: 1, in: characters, from: offset)
+                set.insert(Self.scalar(characters[offset..<end]))
+                offset = end
+            }
             isTaken = { set.contains($0) }
         }
-        var scalars = String(decoding: text, as: UTF8.self).unicodeScalars[...]
-        if node.op != .rtrim { scalars = scalars.drop(while: isTaken) }
-        if node.op != .ltrim { while let last = scalars.last, isTaken(last) { scalars.removeLast() } }
-        return try textValue(String(scalars))
+        var (start, end) = (0, text.count)
+        while node.op != .rtrim, start < end {
+            try work.note()
+            let next = Self.offset(of: 1, in: text, from: start)
+            guard isTaken(Self.scalar(text[start..<next])) else { break }
+            start = next
+        }
+        while node.op != .ltrim, start < end {
+            try work.note()
+            var last = end - 1
+            while last > start, text[last] & 0xC0 == 0x80 { last -= 1 }
+            guard isTaken(Self.scalar(text[last..<end])) else { break }
+            end = last
+        }
+        return try textValue(UnsafeRawBufferPointer(rebasing: text[start..<end]))
+    }
+
+    private static func scalar(_ bytes: Slice<UnsafeRawBufferPointer>) -> Unicode.Scalar {
+        String(decoding: bytes, as: UTF8.self).unicodeScalars.first!
     }
 }

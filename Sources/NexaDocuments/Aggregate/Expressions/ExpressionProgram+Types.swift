@@ -29,11 +29,12 @@ extension ExpressionProgram {
     private func toString(_ value: ValueBytes) throws(DocumentError) -> ValueBytes {
         if value.textBytes != nil { return value }
         if let text = ValueString.scalar(value) { return try textValue(text) }
-        let json = OutputBytes()
-        if let unsupported = try ValueString.appendJSON(value, to: json, work) {
+        let start = stack.byteCount
+        defer { popStack(to: start) }
+        if let unsupported = try ValueString.appendJSON(value, to: stack, work) {
             throw failure(.toText, "cannot convert a value of type \(unsupported.typeName)")
         }
-        return try withExtendedLifetime(json) { () throws(DocumentError) in try textValue(json.bytes) }
+        return try textValue(UnsafeRawBufferPointer(rebasing: stack.bytes[start...]))
     }
 
     /// The operand of a string operator that also takes a number, a Boolean or a date.

@@ -27,9 +27,6 @@ final class ExpressionProgram {
         var count: Int32
     }
 
-    /// The most bytes of scratch memory that the expressions of one row may use.
-    static let scratchByteCountMax = 64 << 20
-
     var nodes = FlatList<Node>()
     var operands = FlatList<Int32>()
     var names = FlatList<Name>()
@@ -39,7 +36,13 @@ final class ExpressionProgram {
     var variables: ContiguousArray<ValueBytes> = []
     /// A stack of parts of the arrays, maps and texts that are being put together.
     var parts: ContiguousArray<ValueBytes> = []
-    let scratch = ScratchMemory(byteCountMax: ExpressionProgram.scratchByteCountMax)
+    /// A stack of the elements of arrays whose length depends on the row. As `parts` they could take 16 times the memory.
+    let stack: RowBuffer
+    let scratch: ScratchMemory
+    /// The elements of large constant arrays that `$in` searches, by node.
+    var sets: [Int32: GroupTable] = [:]
+    private var code: MemoryReservation
+    private var codeByteCount: Int = 0
     let single = SingleByteValues()
     let work: WorkClock
     /// The time zones that expressions have used, and the last one of them.
@@ -48,7 +51,19 @@ final class ExpressionProgram {
     /// The stage whose expressions are evaluated, counted from 1, for error messages.
     private(set) var stage = 0
 
-    init(work: WorkClock) { self.work = work }
+    init(work: WorkClock) {
+        self.work = work
+        stack = RowBuffer(work.context, for: "An expression")
+        scratch = ScratchMemory(work.context)
+        code = MemoryReservation(work.context, for: "The pipeline")
+    }
+
+    /// Reserves `byteCount` more for the compiled pipeline, and for the program's lists, which may double next.
+    func charge(_ byteCount: Int) throws(DocumentError) {
+        try work.note(byteCount)
+        codeByteCount += byteCount
+        try code.grow(to: codeByteCount + 3 * nodes.count * (MemoryLayout<Node>.stride + 8) + 2 * pool.byteCount)
+    }
 
     /// Drops the values made for the last row. Each stage calls this before it evaluates its expressions on a row.
     @inline(__always)
@@ -87,9 +102,10 @@ final class ExpressionProgram {
     @inline(__always)
     func operand(_ index: Int, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         guard index < Int(node.operandCount) else { return .none }
-        try work.note()
         let operand = operands[Int(node.firstOperand) + index]
-        return operand < 0 ? .none : try evaluate(operand, row)
+        let value = operand < 0 ? .none : try evaluate(operand, row)
+        try work.note(value.count)
+        return value
     }
 
     /// Whether operand `index` was given.
@@ -103,6 +119,7 @@ final class ExpressionProgram {
     /// maps.
     @inline(__always)
     func find(_ node: Node, in value: ValueBytes) throws(DocumentError) -> ValueBytes {
+        try work.note(value.count)
         if node.count == 1, !value.isArray {
             let name = names[Int(node.first)]
             return Self.field(value, pool.bytes(at: Int(name.offset), count: Int(name.count)))
@@ -122,15 +139,19 @@ final class ExpressionProgram {
     }
 
     private func collect(_ path: Range<Int>, _ array: ValueBytes) throws(DocumentError) -> ValueBytes {
-        let start = parts.count
-        defer { parts.removeLast(parts.count - start) }
+        let start = stack.byteCount
+        defer { popStack(to: start) }
+        var count = 0
         var elements = ElementWalk(array)
         while let element = elements.next() {
+            try work.note(element.count)
             guard element.isMap else { continue }
             let value = try find(path, in: element)
-            if value.count > 0 { parts.append(value) }
+            guard value.count > 0 else { continue }
+            try push(value, from: start)
+            count += 1
         }
-        return try arrayOfParts(from: start)
+        return try arrayOfStack(from: start, count: count)
     }
 
     @inline(__always)
@@ -165,6 +186,28 @@ final class ExpressionProgram {
         return try join(from: start, tag: 0x80, count: (parts.count - start) / 2)
     }
 
+    /// Adds an element to the array that begins at `start` in `stack`.
+    @inline(__always)
+    func push(_ element: ValueBytes, from start: Int) throws(DocumentError) {
+        try ScratchMemory.check(valueByteCount: stack.byteCount - start + element.count)
+        try stack.append(element)
+    }
+
+    func popStack(to start: Int) {
+        if start == 0 { stack.release() } else { stack.output.truncate(to: start) }
+    }
+
+    func arrayOfStack(from start: Int, count: Int) throws(DocumentError) -> ValueBytes {
+        try arrayOf(ValueBytes(rebasing: stack.bytes[start...]), count: count)
+    }
+
+    /// The array of `count` elements that lie one behind the other.
+    func arrayOf(_ elements: ValueBytes, count: Int) throws(DocumentError) -> ValueBytes {
+        parts.append(elements)
+        defer { parts.removeLast() }
+        return try join(from: parts.count - 1, tag: 0x90, count: count)
+    }
+
     /// The array of the parts from `start` on, which are whole values.
     func arrayOfParts(from start: Int) throws(DocumentError) -> ValueBytes {
         try join(from: start, tag: 0x90, count: parts.count - start)
@@ -180,6 +223,7 @@ final class ExpressionProgram {
         for part in parts[start...] {
             end.copyMemory(from: part.baseAddress!, byteCount: part.count)
             end += part.count
+            try work.note(part.count)
         }
         return ValueBytes(start: memory, count: end - memory)
     }
@@ -253,6 +297,9 @@ struct ElementWalk {
         reader = MessagePackReader(array)
         remaining = (try? reader.readArrayHeader()) ?? 0
     }
+
+    /// The bytes of the remaining elements of `array`, which is the one that is walked.
+    func rest(of array: ValueBytes) -> ValueBytes { ValueBytes(rebasing: array[reader.position...]) }
 
     @inline(__always)
     mutating func next() -> ValueBytes? {

@@ -27,7 +27,7 @@ struct Accumulator {
 
 /// What an accumulator has gathered from the rows of one group so far.
 struct AccumulatorState: BitwiseCopyable {
-    /// The halves of the sum of the integers, which has 128 bits. Operations that keep values store places in the table's memory
+    /// The halves of the sum of the integers, which has 128 bits. Operations that keep values store addresses in the table's memory
     /// here instead: see `GroupTable.held` and `GroupTable.append`.
     var low: UInt64 = 0
     var high: Int64 = 0
@@ -38,6 +38,12 @@ struct AccumulatorState: BitwiseCopyable {
     /// How many values were gathered.
     var count: Int64 = 0
     var floatCount: Int64 = 0
+
+    /// Of a list, which has no use for `floatCount`: the bytes of its elements.
+    var listByteCount: Int {
+        get { Int(floatCount) }
+        set { floatCount = Int64(newValue) }
+    }
 
     @inline(__always)
     mutating func add(_ integer: Int64) {

@@ -12,25 +12,28 @@ final class FacetStage: Stage {
 
     private var branches: [Branch] = []
     /// The row that the branches from `position` on have yet to take.
-    private let held = OutputBytes()
+    private let held: RowBuffer
     private var position = 0
+    private var doneCount = 0
+    /// The bytes of all lists.
+    private var byteCount = 0
     private var isHolding = false
     private var isFinished = false
     private var isOver = false
 
     init(_ pipelines: [(name: [UInt8], stages: [Stage])], _ work: WorkClock) {
+        held = RowBuffer(work.context)
         super.init(work)
         for (name, stages) in pipelines {
-            let rows = ListStage(work)
+            let rows = ListStage(for: "$facet", work)
             branches.append(Branch(name: name, chain: StageChain(stages + [rows]), rows: rows))
         }
     }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         position = 0
-        if try hand(row) { return branches.allSatisfy(\.isDone) ? .stop : .more }
-        held.removeAll()
-        held.append(row)
+        if try hand(row) { return doneCount == branches.count ? .stop : .more }
+        try held.append(row)
         isHolding = true
         return .stop
     }
@@ -38,28 +41,41 @@ final class FacetStage: Stage {
     /// Gives the row to the branches from `position` on; false: the step's time is up.
     private func hand(_ row: ValueBytes) throws(DocumentError) -> Bool {
         while position < branches.count {
-            if !branches[position].isDone, try branches[position].chain.first.take(row) == .stop {
-                position += 1
-                guard try run(position - 1, isInputOver: false) else { return false }
-            } else {
-                position += 1
-            }
+            let branch = position
+            position += 1
+            if branches[branch].isDone { continue }
+            let before = branches[branch].rows.byteCount
+            let flow = try branches[branch].chain.first.take(row)
+            try count(branch, since: before)
+            if flow == .stop, try !run(branch, isInputOver: false) { return false }
+            if position < branches.count, try work.isTimeUp(after: row.count) { return false }
         }
         return true
     }
 
+    /// Fails as soon as the lists together are too large for the row.
+    private func count(_ branch: Int, since before: Int) throws(DocumentError) {
+        byteCount += branches[branch].rows.byteCount - before
+        guard byteCount <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
+    }
+
     /// Runs a branch as far as it gets with the rows it has; false: the step's time is up.
     private func run(_ branch: Int, isInputOver: Bool) throws(DocumentError) -> Bool {
-        switch try branches[branch].chain.run(isInputOver: isInputOver) {
+        if branches[branch].isDone { return true }
+        let before = branches[branch].rows.byteCount
+        let state = try branches[branch].chain.run(isInputOver: isInputOver)
+        try count(branch, since: before)
+        switch state {
         case .open, .full: return true
         case .paused: return false
         case .done:
             branches[branch].isDone = true
+            doneCount += 1
             return true
         }
     }
 
-    override var isSatisfied: Bool { !isFinished && branches.allSatisfy(\.isDone) }
+    override var isSatisfied: Bool { !isFinished && doneCount == branches.count }
 
     override func finish() {
         isFinished = true
@@ -74,18 +90,21 @@ final class FacetStage: Stage {
             // The branch that ran out of time is the one in front of `position`.
             guard try run(position - 1, isInputOver: false), try hand(held.bytes) else { return .pause }
             isHolding = false
+            held.release()
             return .more
         }
         while position < branches.count {
-            if !branches[position].isDone, try !run(position, isInputOver: true) { return .pause }
+            if try !run(position, isInputOver: true) { return .pause }
             position += 1
         }
         isOver = true
-        let row = OutputBytes()
-        row.writeMapHeader(branches.count)
+        let row = RowBuffer(work.context, for: "$facet")
+        try row.reserve(branches.reduce(byteCount) { $0 + $1.name.count + 10 })
+        row.output.writeMapHeader(branches.count)
         for branch in branches {
-            branch.name.withUnsafeBytes { row.writeString(bytes: $0) }
-            branch.rows.append(to: row)
+            branch.name.withUnsafeBytes { row.output.writeString(bytes: $0) }
+            row.output.append(branch.rows.array)
+            branch.rows.removeAll()
             guard row.byteCount <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
         }
         return try withExtendedLifetime(row) { () throws(DocumentError) in try next.take(row.bytes) }
@@ -94,23 +113,37 @@ final class FacetStage: Stage {
 
 /// Collects rows, to write them as a list into another row.
 final class ListStage: Stage {
-    private let rows = OutputBytes(capacity: 64)
+    private static let headerByteCountMax: Int = 5
+
+    /// Room for the array's header, then the rows.
+    private let rows: RowBuffer
     private var count = 0
 
+    init(for subject: StaticString, _ work: WorkClock) {
+        rows = RowBuffer(work.context, for: subject)
+        super.init(work)
+        removeAll()
+    }
+
+    var byteCount: Int { rows.byteCount - Self.headerByteCountMax }
+
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        guard rows.byteCount + row.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
-        rows.append(row)
+        guard byteCount + row.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
+        try rows.append(row)
         count += 1
         return .more
     }
 
-    func append(to output: OutputBytes) {
-        output.writeArrayHeader(count)
-        output.append(rows.bytes)
+    /// The rows as an array, valid until they change.
+    var array: ValueBytes {
+        let array = ValueBytes(rebasing: rows.bytes.dropFirst(count < 16 ? 4 : count < 1 << 16 ? 2 : 0))
+        _ = ContainerHeader.write(0x90, count, to: UnsafeMutableRawPointer(mutating: array.baseAddress!))
+        return array
     }
 
     func removeAll() {
-        rows.removeAll()
+        rows.release()
+        rows.output.append(count: Self.headerByteCountMax) { _ in }
         count = 0
     }
 }

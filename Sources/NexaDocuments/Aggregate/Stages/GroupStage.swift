@@ -1,19 +1,23 @@
-import NexaStorage
 import NexaWire
 
 /// `$group`: takes all rows first, then hands on a row for each group, in the order in which the groups appeared.
 ///
-/// Groups that need more than `byteCountMax` are written to a temporary file, as a run sorted by hash and key. The runs are
-/// merged at the end: then the groups come in no particular order.
+/// Whenever the table is full, its partial groups are spilled. At the end they are combined one group at a time, and that group's
+/// memory is required.
 final class GroupStage: Stage {
     private enum Phase {
         case collecting
-        /// The groups from `position` on go to the file.
-        case writing(ContiguousArray<Int32>, position: Int, isLast: Bool)
-        /// The rows of the table's groups from `position` on are handed on; then come those of the runs.
-        case handingOn(position: Int)
+        /// The groups from `position` on are spilled.
+        case spilling(isLast: Bool)
+        case sorting
+        case merging
+        /// The rows of the groups from `position` on are handed on.
+        case handingOn
         case over
     }
+
+    /// Held by `$first` in place of a value that could not be computed. MessagePack does not use this byte.
+    private static let failureMark: UInt8 = 0xC1
 
     private let program: ExpressionProgram
     private let number: Int
@@ -21,23 +25,25 @@ final class GroupStage: Stage {
     private let table: GroupTable
     private var arguments = FlatList<Int32>()
     private let byteCountMax: Int
-    private let engine: Engine
-    private let made = OutputBytes()
+    private let made: RowBuffer
     private var phase = Phase.collecting
-    private var file: SpillFile?
-    private var merge: RunMerge?
+    private var position: GroupTable.Group?
+    private var spilled: SpilledGroups?
+    /// While merging: the record that is absorbed next, and the ordinal of its group.
+    private var upcoming: (key: UInt64, record: UnsafeRawBufferPointer)?
+    /// By accumulator, the error that `failureMark` stands for.
+    private var failures: [Int: DocumentError] = [:]
 
     init(
-        key: Int32, _ accumulators: [Accumulator], byteCountMax: Int, _ engine: Engine, _ program: ExpressionProgram,
-        stage number: Int,
+        key: Int32, _ accumulators: [Accumulator], byteCountMax: Int, _ program: ExpressionProgram, stage number: Int,
         _ work: WorkClock
     ) {
         self.key = key
         self.program = program
         self.number = number
         self.byteCountMax = byteCountMax
-        self.engine = engine
-        table = GroupTable(accumulators, hash: ValueHash())
+        table = GroupTable(accumulators, for: "A group", spillByteCount: byteCountMax, work)
+        made = RowBuffer(work.context, for: "A group")
         super.init(work)
         for accumulator in accumulators { arguments.append(accumulator.argument) }
     }
@@ -45,91 +51,106 @@ final class GroupStage: Stage {
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         program.begin(stage: number)
         let value = try program.evaluate(key, row)
-        let group = table.group(value.count > 0 ? value : program.single.null)
+        let group = try table.group(value.count > 0 ? value : program.single.null)
         for index in 0..<arguments.count where table.needsValue(index, of: group) {
-            table.take(try program.evaluate(arguments[index], row), index, of: group)
+            try table.take(try argument(index, row), index, of: group)
         }
-        guard table.byteCount > byteCountMax else { return .more }
-        try startWriting(isLast: false)
+        guard table.memory.isFull else { return .more }
+        if spilled == nil { spilled = SpilledGroups(byteCountMax: byteCountMax, work) }
+        (phase, position) = (.spilling(isLast: false), table.first)
         return .stop
     }
 
-    private func startWriting(isLast: Bool) throws(DocumentError) {
-        if file == nil { file = try SpillFile(work.context) }
-        phase = .writing(table.sortedGroups(), position: 0, isLast: isLast)
+    /// After a spill it is not known whether a row is the first of its group, so an error of `$first` is deferred to the merge.
+    @inline(__always)
+    private func argument(_ index: Int, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        do throws(DocumentError) { return try program.evaluate(arguments[index], row) } catch {
+            guard spilled != nil, error.code == .badRequest, table.accumulators[index].operation == .first else { throw error }
+            if failures[index] == nil { failures[index] = error }
+            return program.single[Self.failureMark]
+        }
     }
 
-    override func finish() throws(DocumentError) {
-        if file != nil { try startWriting(isLast: true) } else { phase = .handingOn(position: 0) }
+    override func finish() {
+        (phase, position) = (spilled == nil ? .handingOn : .spilling(isLast: true), table.first)
+        table.memory.spillByteCount = nil
     }
 
     override var isPending: Bool {
         switch phase {
         case .collecting, .over: false
-        case .writing, .handingOn: true
+        case .spilling, .sorting, .merging, .handingOn: true
         }
     }
 
     override func resume() throws(DocumentError) -> Flow {
         switch phase {
         case .collecting, .over: return .more
-        case .writing(let groups, var position, let isLast):
-            while position < groups.count {
+        case .spilling(let isLast):
+            while let group = position {
                 made.removeAll()
-                try table.appendRecord(Int(groups[position]), to: made)
-                try file!.append(made.bytes)
-                position += 1
-                if try work.isTimeUp(after: made.byteCount) {
-                    phase = .writing(groups, position: position, isLast: isLast)
-                    return .pause
-                }
-            }
-            try file!.endRun()
-            table.removeAll()
-            phase = .collecting
-            guard isLast else { return .more }
-            merge = try RunMerge(file!.makeReaders(byteCount: byteCountMax), order: GroupTable.order)
-            phase = .handingOn(position: 0)
-            return .more
-        case .handingOn(let position): return try handOn(from: position)
-        }
-    }
-
-    private func handOn(from start: Int) throws(DocumentError) -> Flow {
-        var position = start
-        while true {
-            while position < table.count {
-                made.removeAll()
-                try table.appendRow(position, stage: number, to: made)
-                position += 1
-                phase = .handingOn(position: position)
-                if try next.take(made.bytes) == .stop { return .stop }
+                try table.appendRecord(group, to: made)
+                try spilled!.add(made)
+                position = group.pointee.next
                 if try work.isTimeUp(after: made.byteCount) { return .pause }
             }
-            guard merge?.record != nil else { break }
-            try fill()
-            position = 0
-            phase = .handingOn(position: 0)
+            made.release()
+            table.removeAll()
+            phase = isLast ? .sorting : .collecting
+            return .more
+        case .sorting:
+            guard try spilled!.finish() else { return .pause }
+            upcoming = try spilled!.byOrdinal.next()
+            phase = .merging
+            return .more
+        case .merging: return try merge()
+        case .handingOn:
+            while let group = position {
+                try makeRow(group)
+                position = group.pointee.next
+                if position == nil { table.removeAll() }
+                let flow = try handOn()
+                if flow != .more { return flow }
+            }
+            return end()
         }
-        phase = .over
-        merge = nil
-        file = nil
-        return .more
     }
 
-    /// Puts the next groups of the runs into the table: whole ones, and a few thousand at most.
-    private func fill() throws(DocumentError) {
-        table.removeAll()
-        while let record = merge!.record {
-            // The table gets at least one whole group, however large it is.
-            if table.count > 0, !table.isOfLastGroup(record), table.count >= 4096 || table.byteCount > byteCountMax / 2 { return }
-            table.absorb(record)
-            guard table.byteCount <= 2 * byteCountMax else {
-                throw DocumentError(
-                    .resultTooLarge, "A group of stage \(number) needs more than \(byteCountMax >> 20) MiB",
-                    details: [.init("limit", .int(Int64(byteCountMax)))])
+    private func merge() throws(DocumentError) -> Flow {
+        while let (ordinal, record) = upcoming {
+            try table.absorb(record)
+            upcoming = try spilled!.byOrdinal.next()
+            guard upcoming?.key != ordinal, let group = table.first else {
+                if try work.isTimeUp(after: record.count) { return .pause }
+                continue
             }
-            try merge!.next()
+            for (index, error) in failures where table.held(table.state(group, index).pointee).first == Self.failureMark {
+                throw error
+            }
+            try makeRow(group)
+            table.removeAll()
+            let flow = try handOn()
+            if flow != .more { return flow }
         }
+        return end()
+    }
+
+    private func makeRow(_ group: GroupTable.Group) throws(DocumentError) {
+        made.removeAll()
+        try table.appendRow(group, stage: number, to: made)
+    }
+
+    private func handOn() throws(DocumentError) -> Flow {
+        let byteCount = made.byteCount
+        let flow = try next.take(made.bytes)
+        made.release()
+        return try work.isTimeUp(after: byteCount) && flow != .stop ? .pause : flow
+    }
+
+    private func end() -> Flow {
+        phase = .over
+        spilled = nil
+        made.free()
+        return .more
     }
 }

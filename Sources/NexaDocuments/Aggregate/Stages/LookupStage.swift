@@ -3,8 +3,8 @@ import NexaWire
 
 /// `$lookup`: adds to each row a list of the documents of another collection in which a field equals a field of the row.
 ///
-/// The other collection is read once, into a table by the values of its field. If that takes too much memory, or if the documents
-/// can be found by key or by an index, each row makes a search of its own instead.
+/// If those are found by key or by an index, each row makes a search (index nested-loop join). Otherwise it is a hash join whose
+/// build side is the other collection: a `LookupTable`, or a `LookupFile` if that gets full.
 final class LookupStage: Stage {
     struct Options {
         /// Nil: there is no such collection, and so no document in it.
@@ -12,41 +12,36 @@ final class LookupStage: Stage {
         /// The field of the other collection.
         var foreignField: FieldPath
         /// The field of this row.
-        var localField: [Segment]
+        var localField: [LocalValues.Segment]
         /// Writes the list into the row, as the value of `variable`.
         var shape: RowShape
         var variable: Int
     }
 
-    struct Segment {
-        let name: [UInt8]
-        /// The element that the name selects in an array, if it is a number without leading zeros.
-        let index: Int?
-
-        init(_ name: ArraySlice<UInt8>) {
-            let text = String(decoding: name, as: UTF8.self)
-            self.name = Array(name)
-            index = Int(text).flatMap { $0 >= 0 && String($0) == text ? $0 : nil }
-        }
-    }
-
     private enum Method {
-        case undecided, loading, table, search
+        case undecided, building, hash, search
     }
 
     private let options: Options
     private let source: PipelineSource
     private let program: ExpressionProgram
     private let number: Int
-    private let table: LookupTable
+    private let byteCountMax: Int
+    private var table: LookupTable?
+    private var file: LookupFile?
     private var method = Method.undecided
     private var scan: MatchScan?
     /// The row that waits for its documents.
-    private let held = OutputBytes()
+    private let held: RowBuffer
     private var isHolding = false
+    private let local: LocalValues
+    private var candidates: ReservedList<LookupCandidate>
+    /// How many of the local values have been probed, and how many candidates fetched; nil: the join of the row has not begun.
+    private var progress: (probed: Int, fetched: Int)?
+    /// The `position` of the last document in `documents`.
+    private var lastPosition: Int?
     private let documents: ListStage
-    private let list = OutputBytes()
-    private let made = OutputBytes()
+    private let made: RowBuffer
     private var buffer: OutputBytes?
 
     init(
@@ -57,75 +52,83 @@ final class LookupStage: Stage {
         self.source = source
         self.program = program
         self.number = number
-        table = LookupTable(options.foreignField, byteCountMax: byteCountMax)
-        documents = ListStage(work)
+        self.byteCountMax = byteCountMax
+        held = RowBuffer(work.context)
+        made = RowBuffer(work.context)
+        local = LocalValues(options.localField, work)
+        candidates = ReservedList(work.context, for: "$lookup")
+        documents = ListStage(for: "$lookup", work)
         super.init(work)
     }
 
     override var isPending: Bool { isHolding }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        if method == .table { return try join(row) }
-        held.removeAll()
-        held.append(row)
+        try held.append(row)
+        if method == .hash, row.count < RowBuffer.largeByteCount, try join() { return try handOn() }
         isHolding = true
         return .stop
     }
 
+    override func finish() { (table, file) = (nil, nil) }
+
     override func resume() throws(DocumentError) -> Flow {
         if method == .undecided { try decide() }
-        if method == .loading, try !load() { return .pause }
-        if method == .table {
-            isHolding = false
-            return try join(held.bytes)
-        }
-        if scan == nil { scan = try search(held.bytes) }
-        guard
-            try read({ document throws(DocumentError) in
-                _ = try documents.take(document)
-                return true
-            })
-        else { return .pause }
-        isHolding = false
-        let flow = try handOn(held.bytes)
-        // The scans of a search are too short to end the step, and a stage such as `$count` takes every row.
-        return try work.isTimeUp(after: held.byteCount) ? .pause : flow
+        if method == .building, try !build() { return .pause }
+        guard try method == .hash ? join() : search() else { return .pause }
+        return try handOn()
     }
 
     private func decide() throws(DocumentError) {
         guard let collection = options.collection else {
-            method = .table
+            method = .hash
             return
         }
         guard !source.hasFastWay(to: options.foreignField, in: collection) else {
             method = .search
             return
         }
-        method = .loading
+        method = .building
+        table = LookupTable(options.foreignField, byteCountMax: byteCountMax, work)
         scan = try source.matches(collection, .none)
     }
 
-    /// Reads the other collection into the table; false: the step's time is up.
-    private func load() throws(DocumentError) -> Bool {
-        var isTooLarge = false
-        guard
-            try read({ document throws(DocumentError) in
-                isTooLarge = !table.add(document)
-                return !isTooLarge
-            })
-        else { return false }
-        if isTooLarge { table.removeAll() }
-        method = isTooLarge ? .search : .table
+    /// Reads the other collection; false: the step's time is up.
+    private func build() throws(DocumentError) -> Bool {
+        if table != nil {
+            var fits = true
+            let isOver = try read { document throws(DocumentError) in
+                fits = try table!.add(document)
+                return fits
+            }
+            guard isOver else { return false }
+            if !fits {
+                // No row has been joined yet, so the scan can start again.
+                table = nil
+                file = try LookupFile(options.foreignField, byteCountMax: byteCountMax, work)
+                scan = try source.matches(options.collection!, .none)
+            }
+        }
+        if let file, scan != nil {
+            let isOver = try read { document throws(DocumentError) in
+                try file.add(document)
+                return true
+            }
+            guard isOver else { return false }
+        }
+        guard try file?.finish() ?? true else { return false }
+        method = .hash
         return true
     }
 
-    /// Gives the documents of the scan to `body` until it answers false, and drops the scan; false: the step's time is up.
+    /// Gives the documents of the scan to `body` until it returns false, and drops the scan; false: the step's time is up.
     private func read(_ body: (ValueBytes) throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
         var clock = work.restOfStep
         let computed = ComputedFields(path: options.foreignField.text).intersection(ComputedFields(availableIn: source.shape))
         let outcome = try scan!.each(&clock, work.context) { view throws(DocumentError) in
-            try body(computed.added(to: view, in: &buffer)) ? nil : .full
+            try !body(computed.added(to: view, in: &buffer)) ? .full : work.isStepOver ? .paused : nil
         }
+        buffer?.removeAll(keepingCapacity: false)
         if outcome == .paused { return false }
         scan = nil
         return true
@@ -133,68 +136,102 @@ final class LookupStage: Stage {
 
     // MARK: Rows
 
-    /// The values that the foreign field is compared with: those at the local path, or null if there
-    /// are none, as in an empty array.
-    private func wanted(_ row: ValueBytes) -> ContiguousArray<ValueBytes> {
-        var values: ContiguousArray<ValueBytes> = []
-        collect(row, depth: 0, into: &values)
-        if values.isEmpty { values.append(program.single.null) }
-        return values
+    /// Collects the documents of the held row with a search; false: the step's time is up.
+    private func search() throws(DocumentError) -> Bool {
+        if scan == nil {
+            try local.read(held.bytes)
+            let values = local.values.elements
+            try made.reserve(options.foreignField.text.count + values.reduce(0) { $0 + $1.count })
+            let filter = made.output
+            filter.writeMapHeader(1)
+            options.foreignField.text.withUnsafeBytes { filter.writeString(bytes: $0) }
+            filter.writeMapHeader(1)
+            filter.writeString("$in")
+            filter.writeArrayHeader(values.count)
+            for value in values { filter.append(value) }
+            // The bounds of so many values in an index would take much more memory than the values.
+            let hint = values.count > FilterLimits().memberCountMax ? IndexDefinition.noIndexName : nil
+            scan = try source.matches(options.collection!, made.bytes, sort: nil, hint: hint, limits: .storedValues).scan
+        }
+        return try read { document throws(DocumentError) in
+            _ = try documents.take(document)
+            return true
+        }
     }
 
-    /// The path enters an array by index, or else each map in it. An array at its end stands for
-    /// its elements.
-    private func collect(_ value: ValueBytes, depth: Int, into values: inout ContiguousArray<ValueBytes>) {
-        let isAtEnd = depth == options.localField.count
-        guard value.isArray else {
-            if value.count == 0 { return }
-            if isAtEnd { return values.append(value) }
-            let field = options.localField[depth].name.withUnsafeBytes { ExpressionProgram.field(value, $0) }
-            return collect(field, depth: depth + 1, into: &values)
+    /// Collects the documents of the held row from the build side, in order and each once; false: the step's time is up.
+    private func join() throws(DocumentError) -> Bool {
+        if progress == nil {
+            try local.read(held.bytes)
+            lastPosition = nil
         }
-        var elements = ElementWalk(value)
-        var position = 0
-        while let element = elements.next() {
-            if isAtEnd {
-                values.append(element)
-            } else if let index = options.localField[depth].index {
-                if position == index { return collect(element, depth: depth + 1, into: &values) }
-            } else if element.isMap {
-                collect(element, depth: depth, into: &values)
+        var (probed, fetched) = progress ?? (0, 0)
+        progress = nil
+        while probed < local.values.count {
+            try probe(probed)
+            probed += 1
+            if probed == local.values.count {
+                if probed > 1 { try sortCandidates() }
+            } else if try work.isTimeUp(after: 0) {
+                progress = (probed, fetched)
+                return false
             }
-            position += 1
         }
+        while fetched < candidates.count {
+            let candidate = candidates.elements[fetched]
+            fetched += 1
+            if candidate.position != lastPosition, let document = try fetch(candidate) {
+                _ = try documents.take(document)
+                lastPosition = candidate.position
+            }
+            if try work.isTimeUp(after: Int(candidate.byteCount)) {
+                progress = (probed, fetched)
+                return false
+            }
+        }
+        candidates.removeAll()
+        return true
     }
 
-    /// The documents that belong to this row.
-    private func search(_ row: ValueBytes) throws(DocumentError) -> MatchScan {
-        let values = wanted(row)
-        list.removeAll()
-        list.writeMapHeader(1)
-        options.foreignField.text.withUnsafeBytes { list.writeString(bytes: $0) }
-        list.writeMapHeader(1)
-        list.writeString("$in")
-        list.writeArrayHeader(values.count)
-        for value in values { list.append(value) }
-        // The bounds of so many values in an index would take much more memory than the values.
-        let hint = values.count > FilterLimits().memberCountMax ? IndexDefinition.noIndexName : nil
-        return try source.matches(options.collection!, list.bytes, sort: nil, hint: hint, limits: .storedValues).scan
+    private func probe(_ index: Int) throws(DocumentError) {
+        var byteCount = 0
+        func add(_ candidate: LookupCandidate) throws(DocumentError) {
+            byteCount += Int(candidate.byteCount)
+            guard byteCount <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
+            var candidate = candidate
+            candidate.value = Int32(index)
+            try candidates.append(candidate)
+        }
+        try table?.find(local.values.elements[index], add)
+        try file?.find(local.values.elements[index], add)
     }
 
-    private func join(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        try table.find(wanted(row)) { document throws(DocumentError) in _ = try documents.take(document) }
-        return try handOn(row)
+    private func sortCandidates() throws(DocumentError) {
+        do {
+            try candidates.elements.sort { [work] in
+                try work.note()
+                return $0.position < $1.position
+            }
+        } catch { throw error as! DocumentError }
     }
 
-    /// Puts the documents that were found into the row.
-    private func handOn(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        list.removeAll()
-        documents.append(to: list)
-        documents.removeAll()
+    private func fetch(_ candidate: LookupCandidate) throws(DocumentError) -> ValueBytes? {
+        guard let file else {
+            return ValueBytes(start: UnsafeRawPointer(bitPattern: candidate.address), count: Int(candidate.byteCount))
+        }
+        return try file.read(candidate, having: local.values.elements[Int(candidate.value)])
+    }
+
+    /// Puts the documents that were found into the held row.
+    private func handOn() throws(DocumentError) -> Flow {
+        isHolding = false
         program.begin(stage: number)
-        program.variables[options.variable] = list.bytes
+        program.variables[options.variable] = documents.array
         made.removeAll()
-        try options.shape.apply(to: row, of: row, program, into: made)
+        try options.shape.apply(to: held.bytes, of: held.bytes, program, into: made)
+        documents.removeAll()
+        held.release()
+        defer { made.release() }
         return try next.take(made.bytes)
     }
 }

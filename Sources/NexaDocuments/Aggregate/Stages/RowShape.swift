@@ -75,22 +75,28 @@ final class RowShape {
     /// Appends `map`, a part of `row`, in its new shape. `map` without bytes: it does not exist yet, and gets only computed
     /// fields.
     func apply(
-        to map: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: OutputBytes
+        to map: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: RowBuffer
     ) throws(DocumentError) {
         let entries = FieldWalk(map)
-        let mark = MapHeaderMark(output, countMax: (entries?.fieldCount ?? 0) + fields.count)
+        try program.work.note(map.count)
+        try output.reserve()
+        // Which of many fields the map has: a search for each would take quadratic time.
+        var present: [Bool] = fields.count > Self.linearCountMax ? Array(repeating: false, count: fields.count) : []
+        let mark = MapHeaderMark(output.output, countMax: (entries?.fieldCount ?? 0) + fields.count)
         var count = 0
         if var walk = entries {
             while walk.next() {
+                if !present.isEmpty { try program.work.note() }
                 guard let field = find(walk.name) else {
                     if isIncluding { continue }
-                    output.append(walk.entry)
+                    try output.append(walk.entry)
                     count += 1
                     continue
                 }
+                if !present.isEmpty { present[field] = true }
                 switch fields[field].action {
                 case .keep:
-                    output.append(walk.entry)
+                    try output.append(walk.entry)
                     count += 1
                 case .drop: break
                 case .compute(let expression):
@@ -98,64 +104,66 @@ final class RowShape {
                     if !isIncluding { count += try compute(expression, fields[field], row, program, output) }
                 case .enter(let inner):
                     let start = output.byteCount
-                    output.append(fields[field].nameValue)
+                    try output.append(fields[field].nameValue)
                     if try inner.enter(walk.value, of: row, program, into: output) {
                         count += 1
                     } else {
-                        output.truncate(to: start)
+                        output.output.truncate(to: start)
                     }
                 }
             }
         }
-        for field in fields {
+        for (index, field) in fields.enumerated() {
+            var isPresent: Bool { present.isEmpty ? Self.has(map, field) : present[index] }
             // `has` searches the whole map.
-            try program.work.note()
+            try program.work.note(present.isEmpty ? map.count : 0)
             switch field.action {
             case .keep, .drop: continue
             case .compute(let expression):
-                if isIncluding || !Self.has(map, field) { count += try compute(expression, field, row, program, output) }
+                if isIncluding || !isPresent { count += try compute(expression, field, row, program, output) }
             case .enter(let inner):
-                guard inner.isComputing, !Self.has(map, field) else { continue }
-                output.append(field.nameValue)
+                guard inner.isComputing, !isPresent else { continue }
+                try output.append(field.nameValue)
                 try inner.apply(to: .none, of: row, program, into: output)
                 count += 1
             }
         }
-        mark.patch(output, count: count)
+        mark.patch(output.output, count: count)
     }
 
     /// Appends the value of a field that the path leads into; false if nothing is left of it.
     private func enter(
-        _ value: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: OutputBytes
+        _ value: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: RowBuffer
     ) throws(DocumentError) -> Bool {
         if value.isArray, entersArrays {
-            let start = output.writeOpenArrayHeader()
+            try output.reserve()
+            let start = output.output.writeOpenArrayHeader()
             var count = 0
             var elements = ElementWalk(value)
             while let element = elements.next() {
                 try program.work.note()
                 if try enter(element, of: row, program, into: output) { count += 1 }
             }
-            output.patchArrayHeader(at: start, count: count)
+            output.output.patchArrayHeader(at: start, count: count)
         } else if value.isMap || isComputing {
             try apply(to: value, of: row, program, into: output)
         } else if isIncluding {
             return false
         } else {
-            output.append(value)
+            try output.append(value)
         }
         return true
     }
 
     /// Appends the field if its value is not missing, and answers how many fields were appended: 1 or 0.
     private func compute(
-        _ expression: Int32, _ field: Field, _ row: ValueBytes, _ program: ExpressionProgram, _ output: OutputBytes
+        _ expression: Int32, _ field: Field, _ row: ValueBytes, _ program: ExpressionProgram, _ output: RowBuffer
     ) throws(DocumentError) -> Int {
         let value = try program.evaluate(expression, row)
         guard value.count > 0 else { return 0 }
         guard output.byteCount + value.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
-        output.append(field.nameValue)
-        output.append(value)
+        try output.append(field.nameValue)
+        try output.append(value)
         return 1
     }
 
@@ -176,23 +184,17 @@ final class RowShape {
 }
 
 /// `$project`, `$addFields`, `$set`, `$unset`
-final class ShapeStage: Stage {
+final class ShapeStage: RewritingStage {
     private let shape: RowShape
-    private let program: ExpressionProgram
-    private let number: Int
-    private let made = OutputBytes()
 
     init(_ shape: RowShape, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
         self.shape = shape
-        self.program = program
-        self.number = number
-        super.init(work)
+        super.init(program, stage: number, work)
     }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         program.begin(stage: number)
-        made.removeAll()
         try shape.apply(to: row, of: row, program, into: made)
-        return try next.take(made.bytes)
+        return try handOn()
     }
 }

@@ -81,17 +81,12 @@ final class CountStage: Stage {
 }
 
 /// `$replaceRoot`: a map within the row, or made of it, becomes the row.
-final class ReplaceRootStage: Stage {
-    private let program: ExpressionProgram
+final class ReplaceRootStage: RewritingStage {
     private let expression: Int32
-    private let number: Int
-    private let made = OutputBytes()
 
     init(_ expression: Int32, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
         self.expression = expression
-        self.program = program
-        self.number = number
-        super.init(work)
+        super.init(program, stage: number, work)
     }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
@@ -102,8 +97,7 @@ final class ReplaceRootStage: Stage {
                 stage: number, "$replaceRoot", "needs a map as the new row, not a value of type \(value.typeName)")
         }
         // Copied, because `value` may lie in the scratch memory, which the next stage overwrites.
-        made.removeAll()
-        made.append(value)
-        return try next.take(made.bytes)
+        try made.append(value)
+        return try handOn()
     }
 }

@@ -31,6 +31,43 @@ class Stage {
     var isSatisfied: Bool { false }
 }
 
+/// A stage that makes a new row of each row.
+///
+/// A large row is handed on only after `take` has returned, when the stage in front has freed its own. So a chain of such stages
+/// holds two large rows at a time, and can pause between any two stages.
+class RewritingStage: Stage {
+    final let program: ExpressionProgram
+    final let number: Int
+    /// Empty when `take` begins.
+    final let made: RowBuffer
+    private var isHolding: Bool = false
+
+    init(_ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
+        self.program = program
+        self.number = number
+        made = RowBuffer(work.context)
+        super.init(work)
+    }
+
+    /// Ends `take`, with the new row in `made`.
+    @inline(__always)
+    final func handOn() throws(DocumentError) -> Flow {
+        try work.note(made.byteCount)
+        guard made.byteCount >= RowBuffer.largeByteCount else { return try resume() }
+        program.begin(stage: number)
+        isHolding = true
+        return .stop
+    }
+
+    final override var isPending: Bool { isHolding }
+
+    final override func resume() throws(DocumentError) -> Flow {
+        isHolding = false
+        defer { made.release() }
+        return try next.take(made.bytes)
+    }
+}
+
 /// The stages of a pipeline. The last one keeps the rows that come out.
 ///
 ///     rows ─► stage ─► stage ─► ... ─► last
@@ -71,6 +108,8 @@ struct StageChain {
             let start = max(0, finishedCount - 1)
             if let index = stages[start...].lastIndex(where: \.isPending) {
                 if case .pause = try stages[index].resume() { return .paused }
+                // A stage may have used up the time and still have returned `stop` or `more`.
+                if !last.isPending, try first.work.isTimeUp(after: 0) { return .paused }
                 continue
             }
             if finishedCount == stages.count { return .done }

@@ -20,10 +20,10 @@ final class UnwindStage: Stage {
     private let program: ExpressionProgram
     private let number: Int
     private let removal: RowShape
-    private let made = OutputBytes()
-    private let shaped = OutputBytes()
+    private let made: RowBuffer
+    private let shaped: RowBuffer
     /// The row whose elements are handed on, while the stage is pending.
-    private let held = OutputBytes()
+    private let held: RowBuffer
     /// Where the array lies in the row.
     private var valueRange = 0..<0
     /// The offset of the next element in the row.
@@ -36,12 +36,15 @@ final class UnwindStage: Stage {
         self.program = program
         self.number = number
         removal = RowShape(.drop, at: options.path)
+        (made, shaped, held) = (RowBuffer(work.context), RowBuffer(work.context), RowBuffer(work.context))
         super.init(work)
     }
 
     override var isPending: Bool { remaining > 0 }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
+        try work.note(row.count)
+        defer { releaseRows() }
         var value = row
         for name in options.path {
             let found = name.span.withUnsafeBytes { nexa_mp_map_find(value.baseAddress, value.count, $0.baseAddress, $0.count) }
@@ -61,24 +64,30 @@ final class UnwindStage: Stage {
         index = 0
         let flow = try handOn(row)
         guard remaining > 0 else { return flow == .stop ? .stop : .more }
-        held.removeAll()
-        held.append(row)
+        try held.append(row)
         return .stop
     }
 
     override func resume() throws(DocumentError) -> Flow {
         let flow = try handOn(held.bytes)
-        if remaining == 0 { held.removeAll(keepingCapacity: false) }
+        if remaining == 0 { held.release() }
+        releaseRows()
         return flow
+    }
+
+    private func releaseRows() {
+        made.release()
+        shaped.release()
     }
 
     private func handOn(_ row: ValueBytes) throws(DocumentError) -> Flow {
         while remaining > 0 {
             let byteCount = nexa_mp_skip(row.baseAddress! + position, row.count - position)
             made.removeAll()
-            made.append(UnsafeRawBufferPointer(rebasing: row[..<valueRange.lowerBound]))
-            made.append(UnsafeRawBufferPointer(rebasing: row[position..<position + byteCount]))
-            made.append(UnsafeRawBufferPointer(rebasing: row[valueRange.upperBound...]))
+            try made.reserve(row.count - valueRange.count + byteCount)
+            made.output.append(UnsafeRawBufferPointer(rebasing: row[..<valueRange.lowerBound]))
+            made.output.append(UnsafeRawBufferPointer(rebasing: row[position..<position + byteCount]))
+            made.output.append(UnsafeRawBufferPointer(rebasing: row[valueRange.upperBound...]))
             position += byteCount
             remaining -= 1
             index += 1

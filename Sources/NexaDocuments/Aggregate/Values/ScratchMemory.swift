@@ -3,6 +3,8 @@ import NexaWire
 /// Memory for the values that are computed for one row. What was allocated stays valid until `reset`.
 final class ScratchMemory {
     private static let chunkByteCount = 64 << 10
+    /// The largest value. It bounds the time of one copy, and lets lengths have 32 bits.
+    static let valueByteCountMax: Int = 64 << 20
 
     private var base: UnsafeMutableRawPointer
     private var capacity = ScratchMemory.chunkByteCount
@@ -10,10 +12,10 @@ final class ScratchMemory {
     /// Chunks that are full, with the bytes that they have together.
     private var full: [UnsafeMutableRawPointer] = []
     private var fullByteCount = 0
-    private let byteCountMax: Int
+    private var memory: MemoryReservation
 
-    init(byteCountMax: Int) {
-        self.byteCountMax = byteCountMax
+    init(_ context: WorkContext) {
+        memory = MemoryReservation(context, for: "An expression")
         base = .allocate(byteCount: capacity, alignment: 16)
     }
 
@@ -32,6 +34,7 @@ final class ScratchMemory {
         for chunk in full { chunk.deallocate() }
         full.removeAll()
         fullByteCount = 0
+        defer { memory.shrink() }
         guard capacity > Self.chunkByteCount else { return }
         base.deallocate()
         capacity = Self.chunkByteCount
@@ -47,15 +50,20 @@ final class ScratchMemory {
         return start
     }
 
+    static func check(valueByteCount: Int) throws(DocumentError) {
+        guard valueByteCount > valueByteCountMax else { return }
+        throw DocumentError(
+            .resultTooLarge, "An expression makes a value of more than \(valueByteCountMax >> 20) MiB",
+            details: [.init("limit", .int(Int64(valueByteCountMax)))])
+    }
+
     private func grow(_ count: Int) throws(DocumentError) {
-        guard fullByteCount + capacity + count <= byteCountMax else {
-            throw DocumentError(
-                .resultTooLarge, "The expressions of one row make values of more than \(byteCountMax >> 20) MiB",
-                details: [.init("limit", .int(Int64(byteCountMax)))])
-        }
+        try Self.check(valueByteCount: count)
+        let next = max(count, min(capacity * 2, 1 << 20))
+        try memory.grow(to: fullByteCount + capacity + next)
         full.append(base)
         fullByteCount += capacity
-        capacity = max(count, min(capacity * 2, 4 << 20))
+        capacity = next
         base = .allocate(byteCount: capacity, alignment: 16)
         used = 0
     }

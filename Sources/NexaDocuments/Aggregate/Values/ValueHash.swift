@@ -19,7 +19,7 @@ struct ValueHash {
         return other(value, 0)
     }
 
-    private func mixed(_ bits: UInt64) -> UInt64 {
+    func mixed(_ bits: UInt64) -> UInt64 {
         var bits = bits ^ seed
         bits = (bits ^ (bits &>> 32)) &* 0xD6E8_FEB8_6659_FD93
         bits = (bits ^ (bits &>> 32)) &* 0xD6E8_FEB8_6659_FD93

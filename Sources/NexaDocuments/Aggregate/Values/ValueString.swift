@@ -21,52 +21,55 @@ enum ValueString {
         }
     }
 
-    /// Returns the first value that has no string form, or nil. Stops early once `output` exceeds
-    /// the scratch memory of a row, into which the caller then fails to copy it.
-    static func appendJSON(_ value: ValueBytes, to output: OutputBytes, _ work: WorkClock) throws(DocumentError) -> ValueBytes? {
+    /// Returns the first value that has no string form, or nil.
+    static func appendJSON(_ value: ValueBytes, to output: RowBuffer, _ work: WorkClock) throws(DocumentError) -> ValueBytes? {
         try work.note()
-        guard output.byteCount <= ExpressionProgram.scratchByteCountMax else { return nil }
+        try output.reserve()
         if let text = value.textBytes {
-            appendQuoted(text, to: output)
+            try appendQuoted(text, to: output, work)
         } else if value.isArray {
-            output.appendU8(UInt8(ascii: "["))
+            output.output.appendU8(UInt8(ascii: "["))
             var elements = ElementWalk(value)
             while let element = elements.next() {
                 if let unsupported = try appendJSON(element, to: output, work) { return unsupported }
-                if elements.remaining > 0 { output.appendU8(UInt8(ascii: ",")) }
+                if elements.remaining > 0 { output.output.appendU8(UInt8(ascii: ",")) }
             }
-            output.appendU8(UInt8(ascii: "]"))
+            try output.append([UInt8(ascii: "]")])
         } else if var walk = FieldWalk(value) {
-            output.appendU8(UInt8(ascii: "{"))
+            output.output.appendU8(UInt8(ascii: "{"))
             let start = output.byteCount
             while walk.next() {
-                if output.byteCount > start { output.appendU8(UInt8(ascii: ",")) }
-                appendQuoted(walk.name, to: output)
-                output.appendU8(UInt8(ascii: ":"))
+                if output.byteCount > start { output.output.appendU8(UInt8(ascii: ",")) }
+                try appendQuoted(walk.name, to: output, work)
+                output.output.appendU8(UInt8(ascii: ":"))
                 if let unsupported = try appendJSON(walk.value, to: output, work) { return unsupported }
             }
-            output.appendU8(UInt8(ascii: "}"))
+            try output.append([UInt8(ascii: "}")])
         } else {
             guard let text = value.isNullOrMissing ? "null" : scalar(value) else { return value }
             let isBare = value.isNullOrMissing || value.kind == .bool || UpdateNumber(value)?.asDouble.isFinite == true
-            output.append(Array((isBare ? text : "\"\(text)\"").utf8))
+            try output.append(Array((isBare ? text : "\"\(text)\"").utf8))
         }
         return nil
     }
 
     /// Unlike `JSONText`, escapes the control characters U+007F to U+009F too, as MongoDB does.
-    private static func appendQuoted(_ text: UnsafeRawBufferPointer, to output: OutputBytes) {
-        output.appendU8(UInt8(ascii: "\""))
-        for scalar in text.text.unicodeScalars where output.byteCount <= ExpressionProgram.scratchByteCountMax {
+    private static func appendQuoted(_ text: UnsafeRawBufferPointer, to output: RowBuffer, _ work: WorkClock)
+        throws(DocumentError)
+    {
+        output.output.appendU8(UInt8(ascii: "\""))
+        for scalar in text.text.unicodeScalars {
+            try work.note()
+            try output.reserve()
             if let letter = escapes[scalar] {
-                output.append([UInt8(ascii: "\\"), UInt8(ascii: letter)])
+                try output.append([UInt8(ascii: "\\"), UInt8(ascii: letter)])
             } else if scalar.value < 0x20 || (0x7F...0x9F).contains(scalar.value) {
-                output.append(Array("\\u\(String(0x10000 + scalar.value, radix: 16).dropFirst())".utf8))
+                try output.append(Array("\\u\(String(0x10000 + scalar.value, radix: 16).dropFirst())".utf8))
             } else {
-                UTF8.encode(scalar) { output.appendU8($0) }
+                UTF8.encode(scalar) { output.output.appendU8($0) }
             }
         }
-        output.appendU8(UInt8(ascii: "\""))
+        output.output.appendU8(UInt8(ascii: "\""))
     }
 
     private static let escapes: [Unicode.Scalar: Unicode.Scalar] = [
