@@ -352,21 +352,12 @@ def test_the_node_s_wish_for_slower_writes_is_passed_on(tmp_path):
 def test_bodies_share_what_the_node_may_buffer(make_node, name):
     node = make_node("node", "--http-port", "0", "--max-buffers", "8MiB", "--frame-timeout", "20s").start()
     head = f"POST /collections/{name} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 16000000\r\n\r\n".encode()
-    peers = [opened(node) for _ in range(3)]
+    peers = [opened(node) for _ in range(2)]
     try:
+        # The second body is read only when the first, which has stalled, is refused.
         for peer in peers:
-            try:
-                peer.sendall(head + b" " * 5_000_000)
-            except ConnectionError:
-                pass
-        refused = []
-        for peer in peers:
-            peer.settimeout(0.5)
-            try:
-                refused.append(peer.recv(1 << 16).split(b" ", 2)[1])
-            except TimeoutError:
-                pass
-        assert b"429" in refused and set(refused) == {b"429"}
+            peer.sendall(head + b" " * 15_000_000)
+        assert peers[0].recv(1 << 16).split(b" ", 2)[1] == b"429"
     finally:
         [peer.close() for peer in peers]
     api = Http(node)
@@ -390,18 +381,16 @@ def test_answers_that_nobody_takes_share_what_the_node_may_buffer(make_node, nam
     def buffered():
         return int(re.search(r"(?m)^nexadb_buffered_bytes (-?\d+)", api("GET", "/metrics")[1].decode())[1])
 
-    peers = [opened(node) for _ in range(2)]
+    peers = [opened(node)]
     try:
-        for peer in peers:
-            peer.sendall(f"GET /collections/{name} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-            assert peer.recv(15) == b"HTTP/1.1 200 OK", "and takes no more of it"
-            if buffered() > 8 << 20:
-                break
+        peers[0].sendall(f"GET /collections/{name} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        assert peers[0].recv(15) == b"HTTP/1.1 200 OK", "and takes no more of it"
         assert buffered() > 8 << 20
-        status, problem = api("GET", f"/collections/{name}")
-        assert (status, problem["code"], api.last.headers["Retry-After"]) == (429, "OVERLOADED", "1")
-        assert api("GET", f"/collections/{name}/1")[0] == 429 and api("GET", f"/collections/{name}?fields=_id")[0] == 200
+        assert api("GET", f"/collections/{name}?fields=_id")[0] == 200
         assert api("POST", f"/collections/{name}/count", {})[1]["count"] == 12
+        assert buffered() > 8 << 20, "small responses do not wait"
+        assert api("GET", f"/collections/{name}")[1]["count"] == 12
+        assert len(until_end(peers[0])) < 12_000_000, "a large one is served once the stalled client is evicted"
     finally:
         [peer.close() for peer in peers]
     deadline = time.monotonic() + 10

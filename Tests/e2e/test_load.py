@@ -232,8 +232,9 @@ def test_slow_writers_are_closed_by_the_frame_limit(make_node, report):
 
 
 def test_half_frames_hold_no_more_than_the_buffers_of_the_node(make_node, report):
-    """Each of 200 clients sends 600 KB of a frame of 1 MB and stops: 120 MB, of which the node may keep 16."""
-    node = make_node("node", "--max-buffers", "16MiB", "--frame-timeout", "2s").start()
+    """Each of 200 clients sends 600 KB of a frame of 1 MB and stops: 120 MB, of which the node may keep 16. They time
+    out 16 at a time, because the wait for room does not count."""
+    node = make_node("node", "--max-buffers", "16MiB", "--frame-timeout", "200ms").start()
     warm(node)
     half = wire.request(wire.CREATE, {"collection": "storm", "data": {"_id": "never whole", "text": "x" * 1_000_000}})[:600_000]
     before = peak = node.resident_bytes()

@@ -1,6 +1,6 @@
 /// Reads the body of a request, with three limits: its size (`max-frame`), checked by Content-Length before a byte is read; its
 /// time (`frame-timeout`), so that a client that sends very slowly does not occupy memory for long; and the size of all buffers
-/// together (`max-buffers`).
+/// together (`max-buffers`), in which a large body waits for its turn.
 
 import HTTPTypes
 import NIOCore
@@ -30,22 +30,38 @@ struct BodyReader {
     func all() async throws(Problem) -> ByteBuffer {
         let clock = BodyClock(exchange.channel, milliseconds: exchange.node.limits.frameMilliseconds)
         defer { clock.stop() }
-        var account = BodyAccount(exchange.node)
+        var claim: BufferClaim?
+        var allowed = BufferBudget.smallByteCount
+        defer { if claim != nil { exchange.expectBody(holding: nil) } }
         var whole = ByteBuffer()
         do {
             while var part = try await exchange.request.body.nextBytes() {
                 let byteCount = whole.readableBytes + part.readableBytes
                 guard byteCount <= byteCountMax else { throw tooLarge }
-                guard account.grow(to: byteCount) else { throw Self.noRoom }
-                if whole.readableBytes == 0 { whole = part } else { whole.writeBuffer(&part) }
+                if byteCount > allowed {
+                    let length = exchange.request.headers[.contentLength].flatMap { Int($0) }
+                    allowed = length ?? (byteCount <= Self.guessedByteCount ? Self.guessedByteCount : byteCountMax)
+                    if claim.take() != nil { exchange.expectBody(holding: nil) }
+                    claim = await exchange.claim(body: allowed, pausing: clock)
+                    exchange.expectBody(holding: claim)
+                    if let length { whole.reserveCapacity(whole.readerIndex + length) }
+                }
+                if whole.capacity == 0 { whole = part } else { whole.writeBuffer(&part) }
             }
         } catch let problem as Problem {
             throw problem
         } catch {
-            throw Self.broken(isLate: clock.isOver)
+            throw Self.broken(error, isLate: clock.isOver)
+        }
+        if let claim {
+            claim.resize(to: whole.readableBytes * Exchange.bodyWeight)
+            exchange.buffers.hold(body: claim)
         }
         return whole
     }
+
+    /// A body without Content-Length first claims room for this much, and beyond that for `max-frame`.
+    private static let guessedByteCount: Int = 512 << 10
 
     private var tooLarge: Problem {
         var problem = Problem(
@@ -55,17 +71,18 @@ struct BodyReader {
         return problem
     }
 
-    private static var noRoom: Problem {
-        var problem = Problem(.overloaded, "The node buffers too much for others already (max-buffers)")
-        problem.closesConnection = true
-        return problem
-    }
+    /// Nobody receives this: it only ends the work for a closed connection.
+    static var departed: Problem { broken(ChannelError.eof, isLate: false) }
 
-    static func broken(isLate: Bool) -> Problem {
+    static func broken(_ error: any Error, isLate: Bool) -> Problem {
         var problem =
-            isLate
-            ? Problem(.requestTimeout, "The body did not arrive whole in time (frame-timeout)")
-            : Problem(.badPayload, "The body ends before it is whole")
+            if error is SocketWatch.Evicted {
+                Problem(.overloaded, "The body has stalled while other connections wait for buffers (max-buffers)")
+            } else if isLate {
+                Problem(.requestTimeout, "The body did not arrive whole in time (frame-timeout)")
+            } else {
+                Problem(.badPayload, "The body ends before it is whole")
+            }
         problem.closesConnection = true
         return problem
     }

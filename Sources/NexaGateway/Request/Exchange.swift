@@ -14,6 +14,7 @@ struct Exchange: Sendable {
     let access: NodeAccess
     let node: NodeContext
     let requestID: String
+    let buffers = ExchangeBuffers()
     /// The options for writing JSON.
     let style: JSONText.Style
 
@@ -55,7 +56,7 @@ struct Exchange: Sendable {
     func withNode<Result: Sendable>(
         _ body: (NodeConnection) async throws(Problem) -> Result
     ) async throws(Problem) -> Result {
-        let (connection, giveBack) = try await access.connect(identity, channel)
+        let (connection, giveBack) = try await access.connect(identity, channel, buffers)
         let departure = await Departure(channel, connection.client)
         do throws(Problem) {
             let result = try await body(connection)

@@ -1,6 +1,8 @@
 /// Runs work on many bytes outside the event loop, which has other connections to serve: 16 MB of JSON can take a good part of
 /// a second. The connection of the request waits meanwhile, so the order of its requests and its memory limits do not change.
 
+import NIOCore
+
 extension Exchange {
     /// Work on fewer bytes takes less than a millisecond, and changing threads costs more than it gains.
     private static let largeByteCount = 64 << 10
@@ -9,6 +11,7 @@ extension Exchange {
     /// a thread for each core.
     func work<Result>(on byteCount: Int, _ work: () throws(Problem) -> Result) async throws(Problem) -> Result {
         if byteCount < Self.largeByteCount { return try work() }
+        guard channel.isActive else { throw BodyReader.departed }
         return try await withTaskExecutorPreference(globalConcurrentExecutor) { () async throws(Problem) -> Result in try work() }
     }
 }

@@ -20,7 +20,11 @@ package struct LineSplitter {
         } else {
             // Frees the memory of the lines that were answered; the start of an incomplete line remains.
             seen -= rest.readerIndex
-            rest.discardReadBytes()
+            if rest.capacity > 1 << 20, rest.readerIndex > rest.readableBytes {
+                rest = ByteBuffer(bytes: rest.readableBytesView)
+            } else {
+                rest.discardReadBytes()
+            }
             rest.writeBuffer(&bytes)
         }
     }

@@ -57,6 +57,8 @@ struct BulkLoad {
     }
 
     private func store(_ batch: LineBatches.Batch) async throws(Problem) -> Batch {
+        // The next batch may be waiting for this room.
+        defer { batch.claim?.release() }
         guard !batch.places.isEmpty else { return Batch(outcomes: batch.outcomes) }
         var write = NodeRequest(.batchWrite, capacity: batch.documents.byteCount + 256)
         write.add(target, exchange)
@@ -69,6 +71,7 @@ struct BulkLoad {
         // Each batch is a separate write with its own operation id.
         try write.addWriteOptions(exchange, part: batch.number)
         let frame = try await exchange.ask(write.frame(), isWrite: true)
+        defer { exchange.buffers.hold(response: nil) }
         let answer = frame.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
         guard let ids = answer?["document_ids"]?.arrayValue else { throw JSONBody.unreadable }
         var failures: [Int: MessagePackValue] = [:]

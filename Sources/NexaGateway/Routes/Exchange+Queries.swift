@@ -70,7 +70,6 @@ extension Exchange {
         let (body, next) = try await work(on: frame.payload.readableBytes) { () throws(Problem) in
             try json(of: frame, limit: limit, hidesKey: hidesKey)
         }
-        try checkRoom(for: body)
         var answer = finish(Answer(json: body), frame)
         if let next, method != .post, next.text.utf8.count <= Self.linkedCursorByteCountMax {
             let isNamed = target.database != nil || parameters.text("database") != nil
@@ -135,7 +134,7 @@ extension Exchange {
     /// The streamed answer to `request`.
     private func lines(_ request: consuming NodeRequest) async throws(Problem) -> Answer {
         nonisolated(unsafe) let frame = request.frame()
-        let opened = try await access.openStream(of: identity, channel, frame)
+        let opened = try await access.openStream(of: identity, channel, frame, buffers)
         var answer = finish(Answer(status: 200, fields: [.contentType: MediaType.lines]), opened.first)
         answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer

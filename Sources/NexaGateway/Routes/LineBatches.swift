@@ -18,6 +18,8 @@ final class LineBatches: @unchecked Sendable {
         var documents = OutputBytes(capacity: 0)
         /// The indices of the parsed lines in `outcomes`.
         var places: [Int] = []
+        /// Its room in the node's buffers.
+        var claim: BufferClaim?
     }
 
     /// A batch ends with the line that reaches one of these two limits. A line that alone has more than `byteCountMax` bytes is
@@ -32,6 +34,8 @@ final class LineBatches: @unchecked Sendable {
     private var lines = LineSplitter()
     /// A line that did not fit in the last batch.
     private var heldLine: ByteBuffer?
+    /// Room for a line that is longer than a batch, claimed for `max-frame` because its length is not known.
+    private var lineClaim: BufferClaim?
     private var isAtEnd = false
     private var lineCount = 0
     private var batchCount = 0
@@ -46,7 +50,10 @@ final class LineBatches: @unchecked Sendable {
 
     /// The next batch; nil after the last one. The client has the time limit of a request for each batch.
     func next() async -> Result<Batch?, Problem> {
-        do throws(Problem) { return .success(try await read()) } catch { return .failure(error) }
+        do throws(Problem) { return .success(try await read()) } catch {
+            lineClaim = nil
+            return .failure(error)
+        }
     }
 
     private func read() async throws(Problem) -> Batch? {
@@ -68,9 +75,21 @@ final class LineBatches: @unchecked Sendable {
         batchCount += 1
         let (number, first) = (batchCount, lineCount)
         lineCount += ends.count
-        return try await exchange.work(on: text.readableBytes) { () throws(Problem) in
+        var claim: BufferClaim?
+        if lineClaim != nil, heldLine != nil {
+            // That claim is for the next batch, and waiting while holding it could deadlock.
+            claim = exchange.node.buffers.force(text.readableBytes * Exchange.bodyWeight, for: .input)
+        } else if let held = lineClaim.take() {
+            held.resize(to: text.readableBytes * Exchange.bodyWeight)
+            claim = held
+        } else if text.readableBytes > BufferBudget.smallByteCount {
+            claim = await exchange.claim(body: text.readableBytes, pausing: clock)
+        }
+        var batch = try await exchange.work(on: text.readableBytes) { () throws(Problem) in
             parse(text, ends, number: number, firstLine: first)
         }
+        batch.claim = claim
+        return batch
     }
 
     private func parse(_ text: ByteBuffer, _ ends: [Int], number: Int, firstLine: Int) -> Batch {
@@ -97,6 +116,7 @@ final class LineBatches: @unchecked Sendable {
 
     private func nextLine() async throws(Problem) -> ByteBuffer? {
         if let line = heldLine.take() { return line }
+        defer { if lineClaim != nil { exchange.expectBody(holding: nil) } }
         while true {
             if let line = lines.next() { return line }
             if isAtEnd { return nil }
@@ -104,6 +124,10 @@ final class LineBatches: @unchecked Sendable {
                 var problem = Problem(.tooLarge, "A line has at most \(exchange.node.limits.frameByteCountMax) bytes (max-frame)")
                 problem.closesConnection = true
                 throw problem
+            }
+            if lineClaim == nil, lines.partByteCount > max(byteCountMax, BufferBudget.smallByteCount) {
+                lineClaim = await exchange.claim(body: exchange.node.limits.frameByteCountMax, pausing: clock)
+                exchange.expectBody(holding: lineClaim)
             }
             do {
                 if let part = try await exchange.request.body.nextBytes() {
@@ -113,7 +137,7 @@ final class LineBatches: @unchecked Sendable {
                     lines.finish()
                 }
             } catch {
-                throw BodyReader.broken(isLate: clock.isOver)
+                throw BodyReader.broken(error, isLate: clock.isOver)
             }
         }
     }

@@ -51,7 +51,9 @@ struct GatewayChannel: Sendable {
                 DepartureHandler(),
             ])
             return try NIOAsyncChannel(
-                wrappingChannelSynchronously: channel, configuration: .init(isOutboundHalfClosureEnabled: true))
+                wrappingChannelSynchronously: channel,
+                configuration: .init(
+                    backPressureStrategy: .init(lowWatermark: 2, highWatermark: 4), isOutboundHalfClosureEnabled: true))
         }
     }
 
@@ -95,6 +97,9 @@ struct GatewayChannel: Sendable {
             try await writer.write(.head(HTTPResponse(status: .continue)))
         }
         let answer = await gateway.respond(to: request, admission)
+        let buffers: ExchangeBuffers? = if case .serve(let exchange) = admission.verdict { exchange.buffers } else { nil }
+        buffers?.hold(body: nil)
+        defer { buffers?.hold(response: nil) }
         var head = HTTPResponse(status: .init(code: answer.status), headerFields: answer.fields)
         switch answer.body {
         case .none:

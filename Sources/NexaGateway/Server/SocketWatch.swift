@@ -1,45 +1,100 @@
 /// Watches the socket traffic of an HTTP connection. It counts the bytes for the metrics, and large answers that wait for their
 /// client towards the limit of the node's buffers (`max-buffers`). It closes a connection whose client receives nothing of its
-/// answers for `write-timeout`, as the NEXA port does. Used only on its event loop.
+/// answers for `write-timeout`, or stalls while others wait for buffers, as the NEXA port does. Used only on its
+/// event loop.
 
 import NIOCore
 import NexaServer
-import Synchronization
+import NexaStorage
 
 final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = IOData
 
+    /// Fails the input of a connection whose body has stalled.
+    struct Evicted: Error {}
+
     private let node: NodeContext
     /// Nil: no limit.
     private let stallTime: TimeAmount?
     private var timer: Scheduled<Void>?
+    /// Nil once this handler is removed.
+    private var context: ChannelHandlerContext?
+    /// Bytes received and written.
+    private var position: Int = 0
+    /// The claims that are held until the client sends or receives more.
+    private var bodyByteCount: Int = 0
+    private var responseByteCount: Int = 0
+    private var stall = StallMeter()
+    private var evictionTimer: Scheduled<Void>?
 
     init(_ node: NodeContext, stallTime: TimeAmount?) {
         self.node = node
         self.stallTime = stallTime
     }
 
-    func handlerRemoved(context: ChannelHandlerContext) { timer?.cancel() }
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func handlerRemoved(context: ChannelHandlerContext) {
+        timer?.cancel()
+        evictionTimer?.cancel()
+        self.context = nil
+    }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         node.http.received(unwrapInboundIn(data).readableBytes)
+        position += unwrapInboundIn(data).readableBytes
         context.fireChannelRead(data)
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         let byteCount = unwrapOutboundIn(data).readableBytes
         node.http.sent(byteCount)
-        guard byteCount > BodyAccount.smallByteCount else { return context.write(data, promise: promise) }
+        position += byteCount
+        guard byteCount > BufferBudget.smallByteCount else { return context.write(data, promise: promise) }
         let taken = promise ?? context.eventLoop.makePromise()
-        node.buffers.add(byteCount)
-        taken.futureResult.whenComplete { [node] _ in node.buffers.add(-byteCount) }
+        let claim = node.buffers.force(byteCount, for: .output)
+        responseByteCount += byteCount
+        taken.futureResult.assumeIsolated().whenComplete { _ in
+            claim.release()
+            self.responseByteCount -= byteCount
+        }
         context.write(data, promise: taken)
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         if timer == nil, !context.channel.isWritable { watch(context) }
+        scheduleEvictionCheck()
         context.fireChannelWritabilityChanged()
+    }
+
+    /// A body that is being read holds `byteCount` of the node's buffers; 0: no longer.
+    func expectBody(holding byteCount: Int) {
+        bodyByteCount = byteCount
+        scheduleEvictionCheck()
+    }
+
+    private func scheduleEvictionCheck() {
+        guard evictionTimer == nil, let context else { return }
+        guard bodyByteCount > 0 || !context.channel.isWritable else { return stall.reset() }
+        let period = TimeAmount.milliseconds(Int64(EvictionPolicy.periodMilliseconds))
+        evictionTimer = context.eventLoop.assumeIsolated().scheduleTask(in: period) { self.evictIfStalled() }
+    }
+
+    private func evictIfStalled() {
+        evictionTimer = nil
+        guard let context else { return }
+        let (now, unsent) = ((MonotonicClock.nanoseconds() &- node.startedNanoseconds) / 1_000_000, unsentByteCount(context))
+        let isReading = context.channel.isWritable
+        // Small unread responses count too: the request's task may hold claims while it waits to write the next one.
+        let held = bodyByteCount + (isReading ? 0 : max(responseByteCount, unsent))
+        let stalled = stall.measure(position - unsent, at: now)
+        guard held > 0, node.buffers.evicts(held, stalled: stalled, now: now, client: context.remoteAddress) else {
+            return scheduleEvictionCheck()
+        }
+        bodyByteCount = 0
+        stall.reset()
+        if isReading { context.fireErrorCaught(Evicted()) } else { context.close(promise: nil) }
     }
 
     /// While the channel is not writable, nothing is added to its output. So if as many bytes are unsent later as before, the

@@ -29,6 +29,10 @@ package final class ChangeSubscription: @unchecked Sendable {
     /// In milliseconds; nil: no heartbeats.
     let heartbeat: UInt64?
     private var decoder: ChangeDecoder
+    /// The decoder before the last turn.
+    private var checkpoint: ChangeDecoder?
+    /// Room in the node's buffers for the large events of its next turn, or for those in `output`.
+    var claim: BufferClaim?
     /// Position up to which the connection has all events.
     private(set) var told: ChangePosition
     /// The position was found in this node's history.
@@ -79,11 +83,33 @@ package final class ChangeSubscription: @unchecked Sendable {
     /// The connection has the output of the pool thread: `told` moves on to the position that the thread has reached.
     func noteTold() { told = decoder.position }
 
+    /// The events of a turn need a claim if they have more bytes than this, which takes a large one among them.
+    static let unclaimedByteCountMax: Int = 2 * turnByteCount
+
+    /// Undoes the last turn, whose events were dropped for lack of room.
+    func rewind() {
+        if let checkpoint { decoder = checkpoint }
+        told = decoder.position
+        (eventCount, hasReturned, outcome, tail) = (0, false, .more, nil)
+        output.removeAll(keepingCapacity: false)
+    }
+
+    /// Sizes `claim` for `byteCount` bytes of events; false: there is no room.
+    func cover(_ byteCount: Int, in buffers: BufferBudget) -> Bool {
+        guard byteCount > Self.unclaimedByteCountMax else {
+            claim = nil
+            return true
+        }
+        if let claim { claim.resize(to: byteCount) } else { claim = buffers.claim(byteCount, for: .output) }
+        return claim != nil
+    }
+
     // MARK: On the event loop
 
     /// Writes the events of records in memory.
     func tell(_ chunks: [ChangeChunk], into output: OutputBytes) -> Outcome {
         let start = output.byteCount
+        checkpoint = decoder
         var logByteCount = 0
         var outcome = Outcome.more
         for chunk in chunks {
@@ -175,6 +201,7 @@ package final class ChangeSubscription: @unchecked Sendable {
     /// Writes the events of records in the log's files, until the window has the next record.
     func readFiles(_ feed: ChangeFeed, _ engine: Engine) {
         outcome = .more
+        checkpoint = decoder
         var recordByteCountMax = 0
         defer { if recordByteCountMax > Self.keptRecordByteCountMax { tail = nil } }
         let deadline = MonotonicClock.nanoseconds() &+ Self.turnNanoseconds

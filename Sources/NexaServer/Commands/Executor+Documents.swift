@@ -13,6 +13,7 @@ extension Executor {
                 answerNotFound(call, lsn: lsn, output)
                 return .answered(hold: 0, commitCount: 0)
             }
+            if document.bytes.count > Self.inlineResponseByteCountMax, !mayBlock { throw .wouldBlock }
             let mark = begin(.success, call, lsn: lsn, output)
             document.append(to: output, shape: try shape(session))
             if isTooLarge(mark, output) { throw documentTooLarge }
@@ -25,6 +26,7 @@ extension Executor {
             answerNotFound(call, lsn: lsn, output)
             return .answered(hold: 0, commitCount: 0)
         }
+        if document.bytes.count > Self.inlineResponseByteCountMax, !mayBlock { throw .wouldBlock }
         let mark = begin(.success, call, lsn: lsn, output)
         if session.dialect == .plain {
             document.append(to: output, shape: try shape(session))
@@ -132,8 +134,19 @@ extension Executor {
         }
         var foundCount = 0
         if let found {
-            foundCount = try worker.multiRead(
-                found, keys: keys, at: lsn, shape: try shape(session), mayBlock: mayBlock, into: output)
+            let limit = node.limits.frameByteCountMax
+            do throws(DocumentError) {
+                foundCount = try worker.multiRead(
+                    found, keys: keys, at: lsn, shape: try shape(session), mayBlock: mayBlock,
+                    byteCountMax: mayBlock ? limit : min(limit, Self.inlineResponseByteCountMax),
+                    into: output)
+            } catch {
+                guard error.code == .resultTooLarge else { throw error }
+                if !mayBlock { throw .wouldBlock }
+                throw DocumentError(
+                    .resultTooLarge, "The documents exceed \(limit) bytes: ask for fewer keys at a time (max-frame)",
+                    details: [.init("limit", .int(Int64(limit)))])
+            }
         } else {
             output.writeArrayHeader(keyCount)
             for _ in 0..<keyCount { output.writeNil() }
@@ -149,6 +162,8 @@ extension Executor {
 
     /// More items than this do not run on an event loop.
     static let inlineItemCountMax = 64
+    /// Copying a larger response would delay the other connections of an event loop.
+    private static let inlineResponseByteCountMax: Int = 1 << 20
 
     // MARK: Parts of requests
 

@@ -3,16 +3,21 @@
 /// A request or response of more than `smallByteCount` needs a `BufferClaim` before it is buffered. Claims are granted in the
 /// order of arrival. Smaller buffers never wait; they are counted afterwards (`add`).
 ///
-/// Requests hold input while they wait for output, so neither kind may lock the other out: a kind that holds at most an eighth
-/// of the capacity is granted its next claim even if that does not fit. This also admits a frame that is larger than the
-/// capacity. Claims therefore total at most the capacity, an eighth of it and one frame.
+/// Claims wait in four lanes: input and output, each up to 1 MiB and above. A lane that holds at most a sixteenth of the capacity
+/// is granted its next claim even if that does not fit. So requests that hold input cannot lock out their own output, the chunks
+/// of a stream do not queue behind the largest frames, and a frame that is larger than the capacity is admitted. Claims exceed
+/// the capacity by at most those sixteenths and about one frame.
 
 import Logging
 import NIOCore
 import Synchronization
 
 package final class BufferBudget: Sendable {
-    package enum Kind: Int, Sendable { case input, output }
+    package enum Kind: Int, Sendable {
+        case input, output
+
+        fileprivate func lane(_ byteCount: Int) -> Int { 2 * rawValue + (byteCount > 1 << 20 ? 1 : 0) }
+    }
 
     package static let smallByteCount: Int = 64 << 10
     private static let loanStepByteCount: Int = 1 << 20
@@ -26,6 +31,7 @@ package final class BufferBudget: Sendable {
         var phase: Phase
         var number: UInt64 = 0
         var wake: (@Sendable () -> Void)?
+        var lane: Int { kind.lane(byteCount) }
 
         init(_ kind: Kind, _ byteCount: Int, _ phase: Phase) {
             self.kind = kind
@@ -37,18 +43,19 @@ package final class BufferBudget: Sendable {
     fileprivate struct State {
         var used: Int = 0
         var lent: Int = 0
-        /// By kind.
-        var claimed: [Int] = [0, 0]
-        var queues: [[Entry]] = [[], []]
+        /// By lane.
+        var claimed: [Int] = [0, 0, 0, 0]
+        var queues: [[Entry]] = [[], [], [], []]
         var wanted: Int = 0
         var nextNumber: UInt64 = 0
         var eviction = EvictionPolicy()
 
-        var waiterCount: Int { queues[0].count + queues[1].count }
+        var waiterCount: Int { queues.reduce(0) { $0 + $1.count } }
 
+        /// `byteCount`: the size of a whole claim; negative to release it.
         mutating func charge(_ byteCount: Int, _ kind: Kind) {
             used += byteCount
-            claimed[kind.rawValue] += byteCount
+            claimed[kind.lane(abs(byteCount))] += byteCount
         }
     }
 
@@ -78,7 +85,8 @@ package final class BufferBudget: Sendable {
     /// Nil: the caller has to `wait`.
     package func claim(_ byteCount: Int, for kind: Kind) -> BufferClaim? {
         let isGranted: Bool = change { state in
-            guard state.queues[kind.rawValue].isEmpty, admits(byteCount, kind, isFirst: state.waiterCount == 0, state) else {
+            guard state.queues[kind.lane(byteCount)].isEmpty, admits(byteCount, kind, isFirst: state.waiterCount == 0, state)
+            else {
                 return false
             }
             state.charge(byteCount, kind)
@@ -111,7 +119,7 @@ package final class BufferBudget: Sendable {
             entry.number = state.nextNumber
             state.nextNumber += 1
             state.wanted += byteCount
-            state.queues[kind.rawValue].append(entry)
+            state.queues[entry.lane].append(entry)
         }
         return BufferClaim(self, entry)
     }
@@ -132,10 +140,10 @@ package final class BufferBudget: Sendable {
     }
 
     private func admits(_ byteCount: Int, _ kind: Kind, isFirst: Bool, _ state: State) -> Bool {
-        (isFirst && state.used + byteCount <= capacity) || state.claimed[kind.rawValue] <= capacity / 8
+        (isFirst && state.used + byteCount <= capacity) || state.claimed[kind.lane(byteCount)] <= capacity / 16
     }
 
-    /// The first waiter of a kind that can be granted now.
+    /// The first waiter of a lane that can be granted now.
     private func nextGranted(_ state: State) -> Entry? {
         guard state.waiterCount > 0 else { return nil }
         let heads: [Entry] = state.queues.compactMap(\.first).sorted { $0.number < $1.number }
@@ -149,7 +157,7 @@ package final class BufferBudget: Sendable {
         let result: Result = state.withLock { state in
             let result = body(&state)
             while let entry = nextGranted(state) {
-                state.queues[entry.kind.rawValue].removeFirst()
+                state.queues[entry.lane].removeFirst()
                 state.wanted -= entry.byteCount
                 state.charge(entry.byteCount, entry.kind)
                 entry.phase = .granted
@@ -186,7 +194,8 @@ package final class BufferClaim: Sendable {
     package func resize(to byteCount: Int) {
         budget.change { state in
             guard entry.phase == .held else { return }
-            state.charge(byteCount - entry.byteCount, entry.kind)
+            state.charge(-entry.byteCount, entry.kind)
+            state.charge(byteCount, entry.kind)
             entry.byteCount = byteCount
         }
     }
@@ -199,18 +208,18 @@ package final class BufferClaim: Sendable {
 
     /// Returns the room, or leaves the queue.
     package func release() {
-        budget.change { state in
+        // Destroyed outside the lock: the closure may hold the last reference to other claims.
+        _ = budget.change { state -> (@Sendable () -> Void)? in
             switch entry.phase {
             case .queued:
-                state.queues[entry.kind.rawValue].removeAll { $0 === entry }
+                state.queues[entry.lane].removeAll { $0 === entry }
                 state.wanted -= entry.byteCount
             case .granted, .held: state.charge(-entry.byteCount, entry.kind)
             case .released: break
             }
             entry.phase = .released
+            return entry.wake.take()
         }
-        // Outside the lock: the closure may hold the last reference to other claims.
-        entry.wake = nil
     }
 }
 

@@ -56,6 +56,12 @@ package struct ConnectionClock: Sendable {
         }
     }
 
+    /// The frame has waited for room in the node's buffers, which is not its client's fault.
+    package mutating func restartFrame(at now: UInt64) {
+        frameBeganAt = now
+        served(at: now)
+    }
+
     /// No answers wait for the client to receive them.
     package mutating func allTaken() { stalledAt = nil }
 

@@ -39,7 +39,8 @@ extension ConnectionHandler {
     /// Appends the frames that a task wrote in the work pool to the answers. `isLast`: they complete the answer to its request.
     func enqueue(_ task: PoolTask, hold lsn: LSN, commitCount count: Int, isLast: Bool) {
         let start = machine.answers.byteCount
-        machine.answers.bytes.append(task.output.bytes)
+        machine.answers.bytes.append(draining: task.output)
+        adopt(task.outputClaim.take())
         task.output.removeAll(keepingCapacity: task.output.capacityByteCount <= 512 << 10)
         var lsn = lsn
         if task.concern != nil {
@@ -161,25 +162,31 @@ extension ConnectionHandler {
         }
     }
 
-    /// Sends the first byte of the next frame, unless that was done already. No response may be queued.
+    /// The bytes with which every frame begins.
+    private static let framePrefix: [UInt8] = Array("NEXA".utf8) + [FrameHeader.currentVersion]
+
+    /// Sends one more byte of the next frame, as long as those are known. No response may be queued.
     func sendMagicAhead() {
-        guard aheadByteCount == 0 else { return }
-        withUnsafeBytes(of: UInt8(ascii: "N")) { byte in
+        guard aheadByteCount < Self.framePrefix.count else { return }
+        withUnsafeBytes(of: Self.framePrefix[aheadByteCount]) { byte in
             switch outlet {
-            case .socket(let connection): aheadByteCount = connection.send(byte)
+            case .socket(let connection): aheadByteCount += connection.send(byte)
             case .channel(let connection):
                 connection.send(byte)
-                aheadByteCount = 1
+                aheadByteCount += 1
             case .local, nil: break
             }
         }
     }
 
+    /// A channel copies what it is given, and TLS does so again: it gets more only when it has room.
+    private static let channelByteCountMax: Int = 256 << 10
+
     private func send(_ releasedCount: Int, _ outlet: ConnectionOutlet) {
         let count = releasedCount - aheadByteCount
         if aheadByteCount > 0 {
             machine.answers.consume(aheadByteCount)
-            aheadByteCount = 0
+            (aheadByteCount, probeCount, hasProbedEnd) = (0, 0, false)
         }
         let bytes = UnsafeRawBufferPointer(rebasing: machine.answers.bytes.bytes[..<count])
         switch outlet {
@@ -189,14 +196,19 @@ extension ConnectionHandler {
             if sentCount < count { becameUnwritable() }
             note(sentCount)
         case .channel(let connection):
-            connection.send(bytes)
-            machine.answers.consume(count)
-            note(count)
+            var left = count
+            while left > 0, isWritable, machine.phase != .closed {
+                let part = min(left, Self.channelByteCountMax)
+                connection.send(UnsafeRawBufferPointer(rebasing: machine.answers.bytes.bytes[..<part]))
+                machine.answers.consume(part)
+                left -= part
+            }
+            note(count - left)
         case .local(let connection):
             let answers = ByteBuffer(bytes: bytes)
             // The bytes are dropped first: the caller that takes them may send its next request from within `take`.
             machine.answers.consume(count)
-            connection.take(answers)
+            connection.take(answers, outputClaim.take())
         }
     }
 

@@ -121,6 +121,7 @@ extension ConnectionHandler {
 
     private func remove(_ subscription: ChangeSubscription) {
         subscription.isEnded = true
+        if !subscription.isAway { subscription.claim = nil }
         subscriptions.removeAll { $0 === subscription }
         loop.node.changes.leave()
         if subscriptions.isEmpty { loop.unwatch(self) }
@@ -139,17 +140,28 @@ extension ConnectionHandler {
         let shown = loop.node.changes.shownLSN
         let before = machine.answers.byteCount
         var (hasMore, hasTaken) = (false, false)
-        for subscription in subscriptions where !subscription.isAway && takesEvents(subscription) {
-            if subscription.hasReturned {
+        for subscription in subscriptions where !subscription.isAway && subscription.claim?.isPending != true {
+            if !takesEvents(subscription) {
+                yieldRoom(subscription)
+            } else if subscription.hasReturned {
                 take(subscription)
                 hasTaken = true
             } else if pump(subscription, upTo: shown) {
                 hasMore = true
+            } else if !subscription.isAway {
+                yieldRoom(subscription)
             }
         }
         guard hasTaken || machine.answers.byteCount > before else { return }
         flushEvents()
         if hasMore || hasTaken { loop.pumpLater(self) }
+    }
+
+    /// The subscription cannot use its claim now, so others get the room. Events that it covers are written again later.
+    private func yieldRoom(_ subscription: ChangeSubscription) {
+        guard subscription.claim?.isPending == false, !subscription.hasReturned || buffers.isTight else { return }
+        if subscription.hasReturned { subscription.rewind() }
+        subscription.claim = nil
     }
 
     private func takesEvents(_ subscription: ChangeSubscription) -> Bool {
@@ -174,7 +186,16 @@ extension ConnectionHandler {
         case .chunks(let chunks):
             let start = machine.answers.byteCount
             let outcome = subscription.tell(chunks, into: machine.answers.bytes)
-            note(subscription, byteCount: machine.answers.byteCount - start)
+            let byteCount = machine.answers.byteCount - start
+            guard subscription.cover(byteCount, in: buffers) else {
+                machine.answers.bytes.truncate(to: start)
+                subscription.rewind()
+                subscription.claim = awaitRoom(byteCount, for: .output)
+                updateAccount()
+                return false
+            }
+            adopt(subscription.claim.take())
+            note(subscription, byteCount: byteCount)
             switch outcome {
             case .needsFiles: depart(subscription)
             case .ended(let reason): end(subscription, reason)
@@ -215,17 +236,25 @@ extension ConnectionHandler {
         let handler = bound
         subscription.isAway = true
         loop.metrics.add(to: .jobs)
-        let isTaken = loop.pools.work.submit { _ in
+        let isTaken = loop.pools.work.submit { executor in
             subscription.readFiles(feed, engine)
-            eventLoop.execute { handler.value.returned(subscription) }
+            let byteCount = subscription.output.byteCount
+            let hasRoom = subscription.cover(byteCount, in: executor.node.buffers)
+            if !hasRoom { subscription.rewind() }
+            eventLoop.execute { handler.value.returned(subscription, wanting: hasRoom ? nil : byteCount) }
         }
         // The pool's queue is full: the next tick of the loop tries again.
         if !isTaken { subscription.isAway = false }
     }
 
-    private func returned(_ subscription: ChangeSubscription) {
+    /// `byteCount`: the events were dropped, and need this much room.
+    private func returned(_ subscription: ChangeSubscription, wanting byteCount: Int?) {
         subscription.isAway = false
         guard !subscription.isEnded, machine.phase == .open else { return subscription.closeFile() }
+        if let byteCount {
+            subscription.claim = awaitRoom(byteCount, for: .output)
+            return
+        }
         subscription.hasReturned = true
         if !takesEvents(subscription) { subscription.closeFile() }
         pumpChanges()
@@ -235,7 +264,8 @@ extension ConnectionHandler {
     private func take(_ subscription: ChangeSubscription) {
         subscription.hasReturned = false
         let count = subscription.output.byteCount
-        machine.answers.bytes.append(subscription.output.bytes)
+        machine.answers.bytes.append(draining: subscription.output)
+        adopt(subscription.claim.take())
         subscription.output.removeAll(keepingCapacity: subscription.output.capacityByteCount <= 256 << 10)
         subscription.noteTold()
         note(subscription, byteCount: count)

@@ -23,6 +23,10 @@ extension ConnectionHandler {
     /// The task has ended, or its connection has closed.
     func retire(_ task: PoolTask) {
         if task.isWaitingForMemory { endMemoryWait(task) }
+        if let wait = task.roomWait {
+            endRoomWait(task)
+            (wait.kind == .input ? task.inputClaim : task.outputClaim)?.release()
+        }
         if let operation = task.operation { loop.node.running.remove(operation) }
     }
 
@@ -36,6 +40,7 @@ extension ConnectionHandler {
     func cancel(_ task: PoolTask, isKill: Bool = false) {
         task.cancel(isKill: isKill)
         loop.pools[task.lane].expedite(task.ticket)
+        if task.roomWait != nil { goOnSoon() }
     }
 
     // MARK: Work memory
@@ -94,19 +99,35 @@ extension ConnectionHandler {
     /// A client that closes its socket and one that only shuts down its sending side both send FIN, and the second expects its
     /// responses. They differ in that a closed socket answers data with RST. So when long work outlasts the input, the first byte
     /// of the next response, which is the same for all frames, is sent ahead. An RST closes the connection and cancels the work.
+    ///
+    /// A connection that is not being read has to ask the socket for the FIN. The FIN may also be stuck behind input that the
+    /// socket has no room for, so further bytes are sent at growing intervals.
     func watchForDeparture() {
-        guard machine.inputHasEnded, !isWatchingDeparture, !tasks.isEmpty, outlet?.isRemote == true else { return }
+        guard !isWatchingDeparture, !tasks.isEmpty, !isReadPending || machine.inputHasEnded, outlet?.isRemote == true else {
+            return
+        }
         isWatchingDeparture = true
         let bound = bound
         loop.eventLoop.scheduleTask(in: .milliseconds(20)) { bound.value.probe() }
     }
 
+    /// The probes that send a byte to a connection that is not being read: after 1, 4, 16 and 64 seconds.
+    private static let blindProbes: Set<Int> = [50, 200, 800, 3_200]
+
     private func probe() {
         isWatchingDeparture = false
-        guard machine.phase != .closed, !tasks.isEmpty else { return }
+        guard machine.phase != .closed, !tasks.isEmpty, !isReadPending || machine.inputHasEnded else {
+            probeCount = 0
+            return
+        }
+        probeCount += 1
         // Atomic writes are not cancelled for this: a client may send them and close without reading the responses.
         let isCancellable = tasks.allSatisfy { !$0.type.isWrite || $0.type == .updateByFilter || $0.type == .deleteByFilter }
-        if isCancellable, machine.answers.byteCount == 0, canSend { sendMagicAhead() }
+        if isCancellable, machine.answers.byteCount == 0, canSend {
+            let hasEnded = machine.inputHasEnded || outlet?.hasReceivedFIN == true
+            if Self.blindProbes.contains(probeCount) || (hasEnded && !hasProbedEnd) { sendMagicAhead() }
+            hasProbedEnd = hasEnded
+        }
         watchForDeparture()
     }
 }

@@ -45,7 +45,7 @@ extension ConnectionHandler {
         return count
     }
 
-    /// Memory is reserved for what a client has sent and at most this much more, not for the frame length that it announces.
+    /// Bounds the time of one read, during which the loop's other connections wait.
     private static let gatheredByteCountMax = 1 << 20
 
     /// Serves the whole frames at the front of `buffer` and drops them.
@@ -59,7 +59,16 @@ extension ConnectionHandler {
     func takeInbound() {
         guard var buffer = inbound else { return }
         inbound = nil
+        if largeFrame?.hasRoom == true { frameStorage = buffer }
+        let start = buffer.readerIndex
         take(&buffer)
+        if frameStorage.take() != nil, buffer.readerIndex > start {
+            // What follows the large frame must not keep its memory.
+            buffer = buffer.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
+            largeFrame = nil
+        } else if buffer.readerIndex > start {
+            largeFrame = nil
+        }
         guard buffer.readableBytes > 0, machine.phase == .open else { return }
         if buffer.readerIndex > 64 << 10 || buffer.readerIndex > buffer.readableBytes { buffer.discardReadBytes() }
         inbound = buffer
@@ -75,6 +84,7 @@ extension ConnectionHandler {
         let output = machine.answers.bytes
         requestWaits = false
         missingByteCount = 0
+        machine.noteBuffers(areTight: buffers.isTight)
         loop: while true {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             if offset >= prefetched, !rest.isEmpty { prefetched = offset + executor.prefetch(rest, in: session.database) }
@@ -138,6 +148,11 @@ extension ConnectionHandler {
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload, session: &session, floor: floor,
             into: output)
         if case .answered(let hold, let count) = outcome {
+            if output.byteCount - start > BufferBudget.smallByteCount,
+                !admitResponse(from: start, type, frame, payload, wantsToken: wantsToken)
+            {
+                return
+            }
             let isHeld = self.hold(
                 from: start, until: hold, commitCount: count, requestID: frame.requestID, arrival: arrival,
                 executor.messages.isWrite(type) ? .write : .read)

@@ -17,20 +17,32 @@ extension ConnectionHandler {
     /// this connection, which has the new password only when the request returns (`passwordChanged`).
     func depart(
         _ type: MessageType, _ frame: Frame, _ payload: UnsafeRawBufferPointer, wantsToken: Bool,
-        inflatedByteCount: Int? = nil, isValidated: Bool = true
+        inflatedByteCount: Int? = nil, isValidated: Bool = true, responseByteCount: Int? = nil
     ) {
+        // A payload that the loop has inflated is in the inflater's memory.
+        let isInPlace = frame.inflatedByteCount == inflatedByteCount
+        let large = frameStorage != nil && largeFrame?.byteCount == frame.byteCount ? largeFrame.take() : nil
         let task = PoolTask(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload,
             inflatedByteCount: inflatedByteCount, isValidated: isValidated, session: session, floor: floor,
-            streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory)
+            streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory,
+            storage: large != nil && isInPlace ? frameStorage : nil)
+        task.inputClaim = large?.claim
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         machine.depart(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
         if task.lane == .work { register(task) }
-        watchForDeparture()
+        if machine.inputHasEnded { watchForDeparture() }
+        if large != nil || inflatedByteCount != nil { claimedAwayByteCount += task.payloadByteCount }
+        if large == nil, let inflatedByteCount {
+            task.inputClaim = buffers.claim(inflatedByteCount, for: .input)
+            if task.inputClaim == nil { return awaitRoom(task, inflatedByteCount, for: .input) }
+        }
         if let wait = loop.executor.pendingWait {
             loop.executor.pendingWait = nil
             park(task, wait)
+        } else if let responseByteCount {
+            awaitRoom(task, responseByteCount, for: .output)
         } else {
             submitInTurn(task)
         }
@@ -132,18 +144,21 @@ extension ConnectionHandler {
         return pool.submit(for: share, deadline: deadline, isContinued: isContinued) {
             task.ticket = $0
         } _: { executor in
+            let start = MonotonicClock.nanoseconds()
             let turn = task.turn(executor) { pool.queuedCount > 0 }
+            let isCheap = !isContinued && MonotonicClock.nanoseconds() &- start < 2 * LongWork.sliceNanoseconds
+            let admission = task.admitOutput(of: turn, in: executor.node.buffers, weight: home.responseWeight, isCheap: isCheap)
             if case .finished(_, let commitCount) = turn, commitCount > 0 {
                 // A pool thread may wait for the disk: it syncs the log itself, so the answer can be sent as soon as the task is
                 // back on its loop.
                 executor.engine.flushLogInline()
             }
             if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
-            home.eventLoop.execute { home.handler.value.returned(task, turn) }
+            home.eventLoop.execute { home.handler.value.returned(task, turn, admission) }
         }
     }
 
-    private func returned(_ task: PoolTask, _ turn: PoolTask.Turn) {
+    private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
         task.isAway = false
         poolCount -= 1
         guard machine.phase != .closed else {
@@ -151,6 +166,16 @@ extension ConnectionHandler {
             _ = loop.pools.work.submit { _ in task.discard() }
             return
         }
+        switch admission {
+        case .granted: settle(task, turn)
+        case .deferred(let byteCount): awaitRoom(task, byteCount, for: .output, thenDeliver: turn)
+        case .dropped(let byteCount): awaitRoom(task, byteCount, for: .output)
+        }
+        goOn()
+    }
+
+    /// Acts on the result of a turn. The caller calls `goOn` afterwards.
+    func settle(_ task: PoolTask, _ turn: PoolTask.Turn) {
         switch turn {
         case .waiting(let wait):
             letOthersPass(task)
@@ -195,7 +220,6 @@ extension ConnectionHandler {
             end(task)
             if task.isBroken { drain() }
         }
-        goOn()
     }
 
     static func changesAccount(_ type: MessageType) -> Bool { type == .changePassword || type == .alterUser }
@@ -219,6 +243,8 @@ extension ConnectionHandler {
         if task.isStream { streamEnded() }
         retire(task)
         tasks.removeAll { $0 === task }
+        if task.inputClaim.take() != nil { claimedAwayByteCount -= task.payloadByteCount }
+        task.outputClaim = nil
         machine.arrive(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         sayFarewell()
     }
@@ -317,9 +343,11 @@ extension ConnectionHandler {
 struct TaskHome: Sendable {
     let eventLoop: any EventLoop
     let handler: NIOLoopBound<ConnectionHandler>
+    let responseWeight: Int
 
     init(handler: ConnectionHandler, loop: LoopContext) {
         eventLoop = loop.eventLoop
+        responseWeight = handler.responseWeight
         self.handler = NIOLoopBound(handler, eventLoop: loop.eventLoop)
     }
 }

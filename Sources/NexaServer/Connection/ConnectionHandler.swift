@@ -30,6 +30,9 @@ final class ConnectionHandler {
     var isWatchingDeparture = false
     /// Bytes of the next response that were sent before it was made: see `watchForDeparture`.
     var aheadByteCount = 0
+    /// Probes since the connection was last read, and whether one has followed the FIN since the last response.
+    var probeCount = 0
+    var hasProbedEnd = false
     /// A CONNECT whose credentials are being checked.
     var logIn: LogInAttempt?
     var subscriptions: [ChangeSubscription] = []
@@ -48,7 +51,15 @@ final class ConnectionHandler {
     var commitCount = 0
     /// The newest position that this connection wrote: its reads see at least this.
     var floor: LSN = 0
-    private var account = BufferAccount()
+    var account = BufferAccount()
+    var largeFrame: LargeFrame?
+    /// The buffer of `largeFrame` while it is being served.
+    var frameStorage: ByteBuffer?
+    /// Room for the large responses in the output.
+    var outputClaim: BufferClaim?
+    /// The part of the machine's `awayByteCount` that the tasks' claims cover.
+    var claimedAwayByteCount = 0
+    var stall = StallMeter()
     var isReadPending = false
     /// How many bytes the incomplete frame at the end of `inbound` lacks, as far as is known.
     var missingByteCount = 0
@@ -130,8 +141,7 @@ final class ConnectionHandler {
         }
         tasks.removeAll()
         dropSubscriptions()
-        inbound = nil
-        account.update(0, in: loop.node)
+        releaseBuffers()
         if place >= 0 { loop.remove(at: place) }
         place = -1
         if outlet?.isRemote == true {
@@ -147,6 +157,7 @@ final class ConnectionHandler {
     var isAtRest: Bool {
         inbound == nil && machine.answers.byteCount == 0 && tasks.isEmpty && subscriptions.isEmpty && logIn == nil && !isWaiting
             && !isGoingOn && pendingLookCount == 0 && machine.phase == .open && !machine.inputHasEnded
+            && !isWatchingDeparture && largeFrame == nil
     }
 
     func leaveLoop() {
@@ -174,6 +185,7 @@ final class ConnectionHandler {
     /// Something that requests or answers waited for has happened: sends answers, serves requests that wait, reads on.
     func goOn() {
         guard machine.phase != .closed else { return }
+        if !tasks.isEmpty { resumeRoomWaiters() }
         flush()
         if inbound != nil {
             arrival = MonotonicClock.nanoseconds()
@@ -189,7 +201,12 @@ final class ConnectionHandler {
     /// Schedules the requests that waited for answers to be sent. If the socket took all answers at once, no `becameWritable`
     /// follows that would serve them. Other connections are served first.
     private func serveRestSoon() {
-        guard requestWaits, inbound != nil, isWritable, !isGoingOn, machine.takesRequests else { return }
+        guard requestWaits, inbound != nil, isWritable, machine.takesRequests else { return }
+        goOnSoon()
+    }
+
+    func goOnSoon() {
+        guard !isGoingOn else { return }
         isGoingOn = true
         loop.goOnLater(self)
     }
@@ -204,18 +221,11 @@ final class ConnectionHandler {
     private func readOn() {
         guard let outlet, isActive, !isReadPending else { return }
         let buffered = inbound?.readableBytes ?? 0
-        guard machine.wantsInput(bufferedByteCount: buffered) else { return }
-        if loop.node.buffersAreFull && account.isLarge {
-            loop.metrics.add(to: .readPauses)
-            return
+        guard machine.wantsInput(bufferedByteCount: buffered), (buffered == 0 && tasks.isEmpty) || hasRoomForInput() else {
+            return watchForDeparture()
         }
         isReadPending = true
         outlet.read()
-    }
-
-    /// Tells the node what is buffered here.
-    func updateAccount() {
-        account.update(machine.answers.byteCount + machine.awayByteCount + (inbound?.readableBytes ?? 0), in: loop.node)
     }
 
     // MARK: End
@@ -256,12 +266,13 @@ final class ConnectionHandler {
         } else {
             machine.clock.taken(Int64(machine.answers.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
+        if outlet.isRemote, evictIfStalled(now, outlet) { return }
         expireStreams(now)
         spoolIdleStreams(now)
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
         tickChanges(now)
-        let isBusy = !tasks.isEmpty || logIn != nil || machine.answers.byteCount > 0
+        let isBusy = !tasks.isEmpty || logIn != nil || machine.answers.byteCount > 0 || largeFrame?.hasRoom == false
         if outlet.isRemote, let limit = machine.clock.passed(machine.limits, isBusy: isBusy, at: now) {
             loop.metrics.add(to: .connectionsTimedOut)
             loop.node.logger.debug("connection closed", metadata: ["reason": "\(limit.text)"])

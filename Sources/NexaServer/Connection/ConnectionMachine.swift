@@ -50,10 +50,12 @@ package struct ConnectionMachine: ~Copyable {
     /// The client sends no more; what it sent is still served.
     package private(set) var inputHasEnded = false
     private var parser: FrameParser
+    private var outputByteCountMax: Int
 
     package init(limits: ConnectionLimits, now: UInt64, answers: consuming AnswerQueue = AnswerQueue()) {
         self.limits = limits
         self.answers = answers
+        outputByteCountMax = limits.outputByteCountMax
         clock = ConnectionClock(now: now)
         parser = FrameParser(payloadByteCountMax: limits.frameByteCountMax, acceptedFlags: [.requestID, .token])
     }
@@ -75,7 +77,14 @@ package struct ConnectionMachine: ~Copyable {
     /// Compression was negotiated.
     package mutating func acceptCompressedRequests() { parser.acceptedFlags.insert(.compressed) }
 
+    /// While the node's buffers are tight, fewer unsent responses stop the connection's requests.
+    package mutating func noteBuffers(areTight: Bool) {
+        outputByteCountMax = areTight ? min(limits.outputByteCountMax, BufferBudget.smallByteCount) : limits.outputByteCountMax
+    }
+
     // MARK: Input
+
+    package func inflatedByteCount(_ bytes: UnsafeRawBufferPointer) -> Int { parser.inflatedByteCount(ofRequest: bytes) }
 
     /// Looks at the front of `bytes`, all input that has not been dropped yet.
     package func decide(_ bytes: UnsafeRawBufferPointer) -> FrameDecision {
@@ -101,7 +110,7 @@ package struct ConnectionMachine: ~Copyable {
 
     /// The limit of waiting answers, of requests that are away or of their payloads is reached.
     private var isFull: Bool {
-        answers.byteCount > limits.outputByteCountMax || inFlightCount >= limits.inFlightCountMax
+        answers.byteCount > outputByteCountMax || inFlightCount >= limits.inFlightCountMax
             || awayByteCount > limits.frameByteCountMax
     }
 

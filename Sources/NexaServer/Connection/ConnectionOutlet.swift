@@ -31,6 +31,12 @@ enum ConnectionOutlet {
         if case .channel(let connection) = self { connection.awaitsHandshake } else { false }
     }
 
+    /// The client has closed its sending side, though input in front of that is unread. A channel reads up to the end by itself
+    /// then.
+    var hasReceivedFIN: Bool {
+        if case .socket(let connection) = self { connection.hasReceivedFIN } else { false }
+    }
+
     var address: SocketAddress? {
         switch self {
         case .socket(let connection): connection.address

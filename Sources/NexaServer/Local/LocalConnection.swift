@@ -15,6 +15,8 @@ package struct LocalFrame: Sendable {
     /// The node asks for slower writes.
     package var isSlowDown = false
     package var payload: ByteBuffer
+    /// Room in the node's buffers for a large payload and its conversion.
+    package var claim: BufferClaim?
 }
 
 final class LocalConnection {
@@ -63,13 +65,15 @@ final class LocalConnection {
         guard !isClosed else { return }
         isClosed = true
         handler.forget()
+        for frame in frames { frame.claim?.release() }
         let waiter = waiter
         self.waiter = nil
         waiter?(nil)
     }
 
-    /// From the handler: whole frames.
-    func take(_ answers: ByteBuffer) {
+    /// From the handler: whole frames, and the claim of the large ones.
+    func take(_ answers: ByteBuffer, _ claim: BufferClaim?) {
+        let first = frames.count
         answers.withUnsafeReadableBytes { bytes in
             let parser = FrameParser(payloadByteCountMax: Int(UInt32.max), acceptedFlags: [.requestID, .token, .slowDown])
             var rest = bytes
@@ -77,12 +81,17 @@ final class LocalConnection {
                 guard case .frame(let frame) = parser.step(rest), let type = frame.type else {
                     preconditionFailure("answers are whole frames")
                 }
+                let end = bytes.count - rest.count + frame.byteCount
                 frames.append(
                     LocalFrame(
                         type: type, token: frame.token, isSlowDown: frame.header.flags.contains(.slowDown),
-                        payload: ByteBuffer(bytes: frame.payload)))
+                        payload: answers.getSlice(at: end - frame.payload.count, length: frame.payload.count)!))
                 rest = UnsafeRawBufferPointer(rebasing: rest[frame.byteCount...])
             }
+        }
+        if let claim, let last = frames[first...].lastIndex(where: { $0.payload.readableBytes > BufferBudget.smallByteCount / 2 })
+        {
+            frames[last].claim = claim
         }
         guard let waiter, !frames.isEmpty else { return }
         self.waiter = nil

@@ -80,7 +80,7 @@ final class SocketConnection: PolledDescriptor {
     }
 
     private func receive() {
-        let isLarge = handler.inbound != nil && handler.missingByteCount >= SocketLoop.readByteCountMax
+        let isLarge = handler.isGathering
         let space = loop.inputSpace
         let count =
             isLarge
@@ -150,6 +150,12 @@ final class SocketConnection: PolledDescriptor {
         }
         if count < bytes.count { register(interests | NEXA_POLL_WRITABLE) }
         return count
+    }
+
+    var hasReceivedFIN: Bool {
+        // POLLRDHUP, which Swift's Glibc lacks.
+        var request = pollfd(fd: descriptor, events: 0x2000, revents: 0)
+        return !isClosed && poll(&request, 1, 0) > 0
     }
 
     var address: SocketAddress? { SocketAddress(peerOf: descriptor) }

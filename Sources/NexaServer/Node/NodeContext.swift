@@ -91,11 +91,6 @@ package final class NodeContext: Sendable {
     package var logHasFailed: Bool { failed.load(ordering: .acquiring) }
     package func noteLog(failed isFailed: Bool) { failed.store(isFailed, ordering: .releasing) }
 
-    /// Whether all buffers together are above their limit: only small connections are read then.
-    package var buffersAreFull: Bool {
-        buffers.isTight
-    }
-
     /// A new set of counters that `/metrics` sums up with the others.
     package func makeMetrics() -> LoopMetrics {
         let metrics = LoopMetrics()

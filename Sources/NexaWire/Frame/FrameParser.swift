@@ -119,6 +119,16 @@ public struct FrameParser: Sendable {
         return whole(header, UnsafeRawBufferPointer(rebasing: bytes[FrameHeader.byteCount..<byteCount]), byteCount)
     }
 
+    /// The inflated length that the incomplete frame at the front of `bytes` announces, within the limit; 0: it is not
+    /// compressed.
+    package func inflatedByteCount(ofRequest bytes: UnsafeRawBufferPointer) -> Int {
+        guard bytes.count >= FrameHeader.byteCount + 8, let flags = FrameHeader(bytes)?.flags, flags.contains(.compressed) else {
+            return 0
+        }
+        let offset = FrameHeader.byteCount + (flags.contains(.requestID) ? 4 : 0)
+        return min(Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))), payloadByteCountMax)
+    }
+
     /// A frame of which all bytes are there: `body` is everything after the header.
     private func whole(_ header: FrameHeader, _ body: UnsafeRawBufferPointer, _ byteCount: Int) -> FrameStep {
         var frame = Frame(header: header, payload: body, byteCount: byteCount)

@@ -58,7 +58,10 @@ public final class OutputBytes {
     }
     @inlinable public var isEmpty: Bool { tail == head }
     /// Memory held, for limits and metrics.
-    public var capacityByteCount: Int { capacity }
+    @inlinable public var capacityByteCount: Int { capacity }
+
+    /// The readable bytes and the consumed ones in front of them, whose memory is not free yet.
+    package var occupiedByteCount: Int { tail }
 
     /// The readable bytes; valid during `body` only.
     @inlinable
@@ -107,6 +110,20 @@ public final class OutputBytes {
             capacity = 4096
             base = .allocate(byteCount: capacity, alignment: 16)
         }
+    }
+
+    /// Frees all memory but that of the readable bytes.
+    package func shrinkToFit() {
+        let fitted = OutputBytes(capacity: max(byteCount, 4096))
+        fitted.append(bytes)
+        swap(&state.pointee, &fitted.state.pointee)
+    }
+
+    /// Appends the bytes of `other` and empties it. If this buffer is empty, many bytes are moved without a copy.
+    package func append(draining other: OutputBytes) {
+        if isEmpty, other.byteCount > 64 << 10 { return swap(&state.pointee, &other.state.pointee) }
+        append(other.bytes)
+        other.removeAll()
     }
 
     /// Consumes `count` bytes at the front (they were sent).

@@ -1,0 +1,49 @@
+/// The room of one HTTP request in the node's buffers (`max-buffers`): for its body, and for the node's last response until that
+/// is written to the socket, where `SocketWatch` counts it.
+///
+/// A request never waits for room while it holds room of the same kind, which could deadlock.
+
+import NIOCore
+import NexaServer
+import Synchronization
+
+final class ExchangeBuffers: Sendable {
+    private let body = Mutex<BufferClaim?>(nil)
+    private let response = Mutex<BufferClaim?>(nil)
+
+    func hold(body claim: BufferClaim?) { body.withLock { $0 = claim } }
+
+    /// Replaces the claim of the previous response. That is released even if a copy of its frame still refers to it.
+    func hold(response claim: BufferClaim?) {
+        response.withLock {
+            $0?.release()
+            $0 = claim
+        }
+    }
+}
+
+extension Exchange {
+    /// The claim for each byte of a body: it exists as text, as MessagePack and in the frame for the node.
+    static let bodyWeight: Int = 3
+
+    /// Waits for room for `byteCount` bytes of a body. The wait does not count against `clock`.
+    func claim(body byteCount: Int, pausing clock: BodyClock?) async -> BufferClaim {
+        let wanted = byteCount * Self.bodyWeight
+        if let claim = node.buffers.claim(wanted, for: .input) { return claim }
+        clock?.stop()
+        defer { clock?.restart() }
+        var claim: BufferClaim?
+        await withCheckedContinuation { (granted: CheckedContinuation<Void, Never>) in
+            claim = node.buffers.wait(wanted, for: .input, on: channel.eventLoop) { granted.resume() }
+        }
+        return claim!
+    }
+
+    /// Reports that `claim` is held until the client has sent more, so that it is evicted if it stalls; nil: no longer.
+    func expectBody(holding claim: BufferClaim?) {
+        let byteCount = claim?.byteCount ?? 0
+        channel.eventLoop.execute { [channel] in
+            (try? channel.pipeline.syncOperations.handler(type: SocketWatch.self))?.expectBody(holding: byteCount)
+        }
+    }
+}

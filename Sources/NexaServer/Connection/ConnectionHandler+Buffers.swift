@@ -1,0 +1,286 @@
+/// A connection's use of the node's `BufferBudget`.
+///
+/// - A large frame claims its whole length, and its inflated length, before the rest of it is read. The claim and the buffer then
+///   move to the request's task.
+/// - A large response claims its room when its size is known. Without room a cheap read is dropped and executed again once the
+///   room is granted; any other response waits in its task, counted as work memory.
+/// - Whatever has no claim is counted afterwards (`BufferAccount`).
+///
+/// No connection holds room for output while it waits for anything but its client or the log, and a client that stalls is
+/// evicted. So every wait ends.
+
+import NIOCore
+import NexaDocuments
+import NexaStorage
+import NexaWire
+
+extension ConnectionHandler {
+    var buffers: BufferBudget { loop.node.buffers }
+
+    /// Queues a claim; `goOn` follows when it is granted.
+    func awaitRoom(_ byteCount: Int, for kind: BufferBudget.Kind) -> BufferClaim {
+        let bound = bound
+        return buffers.wait(byteCount, for: kind, on: loop.eventLoop) { bound.value.goOn() }
+    }
+
+    // MARK: Input
+
+    /// A header alone claims nothing: the client has to send this much of the frame first.
+    private static let claimingByteCountMin: Int = 32 << 10
+    /// While the buffers are tight, a connection is not read if its requests without a claim have more than this.
+    private static let unclaimedByteCountMax: Int = 256 << 10
+
+    /// Whether the buffers allow the next read. Claims room if `inbound` begins a large frame.
+    func hasRoomForInput() -> Bool {
+        if largeFrame == nil {
+            if waitsForOwnRequests { return false }
+            guard let count = inbound?.readableBytes, count >= Self.claimingByteCountMin, missingByteCount > 0, !machine.isHeld,
+                count + missingByteCount > BufferBudget.smallByteCount
+            else { return true }
+            let wanted = count + missingByteCount + inbound!.withUnsafeReadableBytes { machine.inflatedByteCount($0) }
+            var claim = buffers.claim(wanted, for: .input)
+            if claim == nil {
+                loop.metrics.add(to: .readPauses)
+                claim = awaitRoom(wanted, for: .input)
+            }
+            largeFrame = LargeFrame(claim: claim!, byteCount: count + missingByteCount)
+        }
+        guard let frame = largeFrame, !frame.hasRoom else { return true }
+        guard !frame.claim.isPending else { return false }
+        largeFrame!.hasRoom = true
+        // One allocation. `ByteBuffer` rounds it up, but the pages beyond the frame are never touched.
+        var whole = ByteBufferAllocator().buffer(capacity: frame.byteCount)
+        whole.writeImmutableBuffer(inbound ?? ByteBuffer())
+        inbound = whole
+        machine.clock.restartFrame(at: loop.now)
+        return true
+    }
+
+    /// An open stream is exempt, because it ends only if its credit is read.
+    private var waitsForOwnRequests: Bool {
+        guard machine.awayByteCount > Self.unclaimedByteCountMax, buffers.isTight, !tasks.contains(where: \.isStream) else {
+            return false
+        }
+        return machine.awayByteCount - claimedAwayByteCount > Self.unclaimedByteCountMax
+            || tasks.contains { $0.roomWait?.kind == .input }
+    }
+
+    /// The rest of a large frame can be received directly into `inbound`.
+    var isGathering: Bool { missingByteCount > 0 && largeFrame?.hasRoom == true && inbound != nil }
+
+    // MARK: Output
+
+    /// The claim for each byte of a response. The gateway also holds it as JSON text, and a copy of that.
+    var responseWeight: Int { outlet?.isRemote == false ? 3 : 1 }
+
+    /// Covers a large response that the event loop has written from `start` on. False: there is no room, so the response was
+    /// removed and its request waits.
+    @inline(never)
+    func admitResponse(
+        from start: Int, _ type: MessageType, _ frame: Frame, _ payload: UnsafeRawBufferPointer, wantsToken: Bool
+    ) -> Bool {
+        let wanted = (machine.answers.byteCount - start) * responseWeight
+        let claim = buffers.claim(wanted, for: .output)
+        guard claim == nil, type.isRepeatable else {
+            adopt(claim ?? buffers.force(wanted, for: .output))
+            return true
+        }
+        machine.answers.bytes.truncate(to: start)
+        loop.executor.concern = nil
+        depart(type, frame, payload, wantsToken: wantsToken, responseByteCount: wanted)
+        return false
+    }
+
+    /// The claim covers bytes that are in the connection's output now.
+    func adopt(_ claim: BufferClaim?) {
+        guard let claim else { return }
+        if let outputClaim { outputClaim.absorb(claim) } else { outputClaim = claim }
+    }
+
+    // MARK: Tasks
+
+    /// The task waits without a thread. Then it is submitted, or the output of `turn` is delivered.
+    func awaitRoom(_ task: PoolTask, _ byteCount: Int, for kind: BufferBudget.Kind, thenDeliver turn: PoolTask.Turn? = nil) {
+        let claim = awaitRoom(byteCount, for: kind)
+        if kind == .input { task.inputClaim = claim } else { task.outputClaim = claim }
+        task.roomWait = (kind, turn)
+        task.isAway = true
+        poolCount += 1
+        task.operation?.update { $0.state = .waitingForMemory }
+        let (deadline, bound) = (task.context.deadline, bound)
+        guard deadline != .max, !task.type.isWrite else { return }
+        let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
+        task.memoryTimer = loop.eventLoop.scheduleTask(in: .nanoseconds(left)) { [weak task] in
+            if task?.roomWait != nil { bound.value.goOn() }
+        }
+    }
+
+    func resumeRoomWaiters() {
+        for task in tasks where task.roomWait != nil { resumeAfterRoomWait(task) }
+    }
+
+    /// Continues the task if its claim is granted, or if it has to end.
+    private func resumeAfterRoomWait(_ task: PoolTask) {
+        guard let (kind, turn) = task.roomWait else { return }
+        let isGranted = (kind == .input ? task.inputClaim : task.outputClaim)?.isPending != true
+        let isLate = !task.type.isWrite && MonotonicClock.nanoseconds() >= task.context.deadline
+        guard isGranted || isLate || task.isEnding else { return }
+        endRoomWait(task)
+        if let turn, isGranted || task.type.isWrite {
+            // A write has happened, so its response is sent even if it was cancelled.
+            if !isGranted { task.outputClaim = buffers.force(task.output.byteCount, for: .output) }
+            if case .finished = turn { task.context.finish() }
+            task.operation?.update { $0.state = .idle }
+            return settle(task, turn)
+        }
+        if !isGranted {
+            (kind == .input ? task.inputClaim : task.outputClaim)?.release()
+            task.dropOutput()
+        }
+        if isGranted || task.isEnding { return submit(task) }
+        end(
+            task,
+            DocumentError(
+                .timeout, "The request waited until its timeout for room: other connections use all buffers (max-buffers)",
+                details: [.init("limit", .int(Int64(buffers.capacity))), .init("setting", "max-buffers")]))
+    }
+
+    func endRoomWait(_ task: PoolTask) {
+        task.roomWait = nil
+        task.isAway = false
+        poolCount -= 1
+        task.memoryTimer.take()?.cancel()
+    }
+
+    // MARK: Accounting
+
+    /// Frees output memory that has drained, and reports what is buffered to the node.
+    @inline(__always)
+    func updateAccount() {
+        let byteCount = machine.answers.bytes.capacityByteCount + machine.awayByteCount + (inbound?.readableBytes ?? 0)
+        if byteCount >= BufferAccount.stepByteCount || account.isLarge || outputClaim != nil || largeFrame != nil { recount() }
+    }
+
+    @inline(never)
+    private func recount() {
+        guard machine.phase != .closed else { return }
+        let output = machine.answers.bytes
+        if buffers.isTight {
+            if output.capacityByteCount > 128 << 10, output.byteCount <= output.capacityByteCount / 4 { output.shrinkToFit() }
+        } else if output.isEmpty, output.capacityByteCount > (outputClaim == nil ? 4 << 20 : 1 << 20) {
+            // Pipelines of small responses keep their buffer until the next tick.
+            output.shrinkToFit()
+        }
+        var unclaimed = output.occupiedByteCount
+        if unclaimed <= BufferBudget.smallByteCount { outputClaim = nil }
+        if let outputClaim {
+            let (claimed, needed) = (outputClaim.byteCount, unclaimed * responseWeight)
+            if claimed > needed { outputClaim.resize(to: needed) }
+            unclaimed = max(0, unclaimed - claimed)
+        }
+        if inbound == nil { largeFrame = nil }
+        if largeFrame?.hasRoom != true { unclaimed += inbound?.readableBytes ?? 0 }
+        account.update(unclaimed + machine.awayByteCount - claimedAwayByteCount, in: buffers)
+    }
+
+    /// The connection is closed.
+    func releaseBuffers() {
+        // A flush that is under way still consumes what it has sent.
+        if !isFlushing { machine.answers.bytes.removeAll(keepingCapacity: false) }
+        (inbound, largeFrame, outputClaim) = (nil, nil, nil)
+        account.update(0, in: buffers)
+    }
+
+    // MARK: Eviction
+
+    /// Unread output without a claim is worth an eviction from this size on.
+    private static let evictedByteCountMin: Int = 256 << 10
+
+    /// What this connection would release if its client sent or received more.
+    private var byteCountHeldByClient: Int {
+        var held = 0
+        if !isWritable {
+            let occupied = machine.answers.bytes.occupiedByteCount
+            if outputClaim != nil || occupied >= Self.evictedByteCountMin { held += occupied }
+        }
+        if let largeFrame, !isWritable || isReadPending { held += largeFrame.claim.byteCount }
+        guard claimedAwayByteCount > 0 else { return held }
+        for task in tasks where !isWritable || task.waitsSince != nil { held += task.inputClaim?.byteCount ?? 0 }
+        return held
+    }
+
+    /// Closes the connection if its client has stalled with room that others wait for. Called by each tick.
+    func evictIfStalled(_ now: UInt64, _ outlet: ConnectionOutlet) -> Bool {
+        let held = byteCountHeldByClient
+        guard held > 0 else {
+            stall.reset()
+            return false
+        }
+        let position = Int(machine.answers.sentByteCount) - outlet.unsentByteCount + (inbound?.readableBytes ?? 0)
+        guard buffers.evicts(held, stalled: stall.measure(position, at: now), now: now, client: outlet.address) else {
+            return false
+        }
+        if isWritable {
+            refuse(
+                DocumentError(
+                    .overloaded, "Closing: the client has stalled while other connections wait for buffers (max-buffers)",
+                    details: [.init("limit", .int(Int64(buffers.capacity))), .init("setting", "max-buffers")]),
+                requestID: nil)
+            inbound = nil
+            drain()
+            goOn()
+        } else {
+            outlet.close()
+        }
+        return true
+    }
+}
+
+/// The large frame with which a connection's `inbound` begins.
+struct LargeFrame {
+    let claim: BufferClaim
+    let byteCount: Int
+    /// The claim is granted, and `inbound` has capacity for the whole frame.
+    var hasRoom: Bool = false
+}
+
+extension MessageType {
+    /// Executing it again has no effect but its cost.
+    fileprivate var isRepeatable: Bool { self == .read || self == .multiRead || self == .query || self == .aggregate }
+}
+
+extension PoolTask {
+    /// What happens to the output of a turn.
+    enum Admission: Sendable {
+        case granted
+        /// It waits for a claim of this size.
+        case deferred(Int)
+        /// It was dropped: the request is executed again with a claim of this size.
+        case dropped(Int)
+    }
+
+    /// On the pool thread, after a turn: claims room for a large output. `isCheap`: the request took a single short turn.
+    func admitOutput(of turn: Turn, in buffers: BufferBudget, weight: Int, isCheap: Bool) -> Admission {
+        guard output.byteCount > BufferBudget.smallByteCount else {
+            // Also if the request goes on: it may wait for work memory whose holders wait for this room.
+            outputClaim = nil
+            return .granted
+        }
+        let wanted = output.byteCount * weight
+        if let outputClaim { outputClaim.resize(to: wanted) } else { outputClaim = buffers.claim(wanted, for: .output) }
+        if outputClaim != nil { return .granted }
+        // The reservation of a stream covers its chunk.
+        guard case .finished = turn else { return .deferred(wanted) }
+        if type == .read || type == .multiRead || (type.isRepeatable && isCheap && !isStream) {
+            dropOutput()
+            return .dropped(wanted)
+        }
+        context.retain(response: output.byteCount)
+        return .deferred(wanted)
+    }
+
+    fileprivate func dropOutput() {
+        output.removeAll(keepingCapacity: false)
+        concern = nil
+    }
+}
