@@ -15,6 +15,8 @@ package struct MemoryPolicy {
     package let targetByteCount: Int
     private let memoryByteCount: Int
     private var changedAt: UInt64 = 0
+    /// What the last look has added to `withheldByteCount`.
+    private var addedByteCount: Int = 0
     private var lookedAt: UInt64 = 0
     /// What the last trim has left, and when it ended.
     private var trimmed = (byteCount: 0, at: UInt64(0), nanoseconds: UInt64(0))
@@ -28,7 +30,7 @@ package struct MemoryPolicy {
 
     /// Takes the resident bytes of the process, and answers whether to trim now, once the cache has shrunk.
     package mutating func look(resident: Int, now: UInt64) -> Bool {
-        lookedAt = now
+        (lookedAt, addedByteCount) = (now, 0)
         let (step, withheldMax) = (memoryByteCount / 64, memoryByteCount / 2)
         guard resident > targetByteCount else {
             if resident < targetByteCount - 2 * step, now - changedAt >= Self.second {
@@ -37,17 +39,27 @@ package struct MemoryPolicy {
             return false
         }
         if withheldByteCount < withheldMax {
-            (withheldByteCount, changedAt) = (min(withheldMax, withheldByteCount + resident - targetByteCount + step), now)
+            addedByteCount = min(withheldMax - withheldByteCount, resident - targetByteCount + step)
+            (withheldByteCount, changedAt) = (withheldByteCount + addedByteCount, now)
             return true
         }
         // Something else needs the memory. A trim takes some 50 ms for each GiB, during which other threads may wait for the
         // allocator: so the next one waits for growth, or ten seconds, and they take a twentieth of the time at most.
         let rest = now - trimmed.at
+        // Growth beyond the limit itself cannot wait that long.
+        if resident > max(targetByteCount + memoryByteCount / 12, trimmed.byteCount + 2 * step), rest >= 4 * trimmed.nanoseconds {
+            return true
+        }
         return rest >= max(Self.second / 2, 19 * trimmed.nanoseconds)
             && (resident > trimmed.byteCount || rest >= 10 * Self.second)
     }
 
-    package mutating func noteTrim(resident: Int, now: UInt64) { trimmed = (resident, now, now - lookedAt) }
+    /// The cache gets back what the trim has shown to be unnecessary. Otherwise it would pay twice
+    /// for memory that it lends: blocks evicted for a request stay resident until a trim.
+    package mutating func noteTrim(resident: Int, now: UInt64) {
+        trimmed = (resident, now, now - lookedAt)
+        withheldByteCount -= min(addedByteCount, max(0, targetByteCount - memoryByteCount / 32 - resident))
+    }
 
     /// Until the next look: as long as a process that grows by a byte a nanosecond needs to reach the target.
     package func restNanoseconds(resident: Int) -> UInt64 {

@@ -34,6 +34,8 @@ package final class BlockCache: @unchecked Sendable {
     private let uncached = Atomic<UInt64>(0)
     /// Bytes of blocks that had been read and were dropped with their tables: see `replace`.
     let vacated = Atomic<Int>(0)
+    /// How often a large block was loaded or entered by an iterator.
+    let largeUseCount = Atomic<UInt64>(0)
     private let flights: [BlockFlights]
 
     /// - Parameters:
@@ -174,6 +176,9 @@ package final class BlockCache: @unchecked Sendable {
     package var blockCapacity: Int {
         max(capacity - slotByteCount - charged.load(ordering: .relaxed) - lent.load(ordering: .relaxed), capacity / 8)
     }
+
+    /// Bytes that are lent but that the blocks, at their minimum, could not give up.
+    var overdrawnByteCount: Int { max(0, lent.load(ordering: .relaxed) - (capacity - capacity / 8)) }
 
     private var slotByteCount: Int { (mask + 1) * MemoryLayout<CacheSlot>.stride }
 

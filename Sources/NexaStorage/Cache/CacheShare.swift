@@ -36,9 +36,19 @@ extension Engine {
         CacheShare(tableStore.cache, capacity: tableStore.cache.capacity / divisor)
     }
 
+    /// Changes when readers and iterators may have come to hold much memory: a flushed memtable or
+    /// a large block. One that pauses should be released if this has changed since it last was.
+    package var pinGeneration: UInt64 {
+        counters.flushCount.load(ordering: .relaxed) &+ tableStore.cache.largeUseCount.load(ordering: .relaxed)
+    }
+
     /// Takes `byteCount` from the block cache for other use, evicting blocks; a negative count returns it.
     package func lendCache(_ byteCount: Int) { tableStore.cache.lend(byteCount) }
 
-    /// The block cache leaves so many bytes unused from now on, and evicts blocks for that.
-    package func withholdCache(_ byteCount: Int) { tableStore.cache.withhold(byteCount) }
+    /// The block cache leaves so many bytes unused from now on, and evicts blocks for that. What
+    /// is lent and withheld beyond the cache's minimum is taken from the memtables' limit.
+    package func withholdCache(_ byteCount: Int) {
+        tableStore.cache.withhold(byteCount)
+        pipeline.memTablePool.limit(to: plan.memTableByteCountMax - tableStore.cache.overdrawnByteCount)
+    }
 }

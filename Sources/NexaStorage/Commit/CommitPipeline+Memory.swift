@@ -42,6 +42,6 @@ extension CommitPipeline {
     /// Under the gate.
     private func needsNextArena(_ table: MemTable) -> Bool {
         table.byteCount > table.capacity / 2 && memTablePool.spareCount == 0
-            && state.pointee.memTableCount < plan.memTableCountMax
+            && state.pointee.memTableCount < plan.memTableCountMax && memTablePool.hasRoom(for: plan.memTableByteCount)
     }
 }

@@ -22,7 +22,7 @@ extension CommitPipeline {
             let waited = MonotonicClock.nanoseconds() - start
             if !mayBlock, missing == .memTable || waited >= Self.inlineWaitNanoseconds { throw .wouldBlock }
             guard isPatient || waited < UInt64(options.writeStallMilliseconds) * 1_000_000 else {
-                throw .overloaded(reason: "no room in the \(missing.rawValue) for \(options.writeStallMilliseconds) ms")
+                throw .overloaded(reason: "no room in the \(missing.rawValue) for \(options.writeStallMilliseconds) ms (memory)")
             }
             try wait(for: missing)
         }
@@ -31,6 +31,10 @@ extension CommitPipeline {
     /// How long a thread that must not block waits for the log to take a group: about one sync. Handing the write to another
     /// thread costs as much.
     static let inlineWaitNanoseconds: UInt64 = 1_000_000
+
+    /// A batch of this size also waits while memtables are at their limit in bytes. It waits for
+    /// flushes only, never for a reader: with one memtable left it always gets a second.
+    private static let largeBatchByteCount: Int = 1 << 20
 
     private func missingRoom(
         _ recordByteCount: Int, _ tableByteCount: Int, _ rangeDeletes: Int, _ recordCount: Int
@@ -45,6 +49,12 @@ extension CommitPipeline {
                 return nil
             }
             guard state.pointee.memTableCount < plan.memTableCountMax else { return .memTable }
+            if tableByteCount >= Self.largeBatchByteCount, state.pointee.memTableCount > 1,
+                !memTablePool.hasRoom(for: max(plan.memTableByteCount, tableByteCount))
+            {
+                needsFlush.store(true, ordering: .relaxed)
+                return .memTable
+            }
             try rotateMemTable(capacityAtLeast: tableByteCount)
         }
     }
@@ -88,6 +98,7 @@ extension CommitPipeline {
     func releaseMemTables(_ count: Int) {
         gate.withLock {
             state.pointee.memTableCount -= count
+            needsFlush.store(false, ordering: .relaxed)
             if state.pointee.waiterCount > 0 { gate.broadcast() }
         }
     }

@@ -23,6 +23,8 @@ final class CommitPipeline: Sendable {
     let currentEpoch: Atomic<Epoch>
     /// Memory of flushed memtables, for the next ones.
     let memTablePool: MemTablePool
+    /// A large batch waits for the closed memtables to be flushed, however few they are.
+    let needsFlush = Atomic<Bool>(false)
     /// Are given the payload of each batch while there is a `KeyWatch`.
     let watches = LogObservers<UnsafeRawBufferPointer>()
 
@@ -78,6 +80,7 @@ final class CommitPipeline: Sendable {
         self.plan = plan
         currentEpoch = Atomic(epoch)
         memTablePool = MemTablePool(capacity: plan.memTableByteCount, spareCountMax: plan.memTableCountMax / 2)
+        memTablePool.limit(to: plan.memTableByteCountMax)
         ring = AppliedRing(applied: lastLSN)
         positions = LogPositions(lastLSN)
         state = .allocate(capacity: 1)

@@ -97,6 +97,9 @@ package struct MemoryPlan: Sendable, Equatable {
     /// Capacity of the block cache, to which indexes and filters of open tables are charged.
     package let cacheByteCount: Int
 
+    /// Capacity of all memtables together.
+    var memTableByteCountMax: Int { memTableByteCount * memTableCountMax }
+
     /// Memtables get at most three eighths, log buffers a thirty-second, the cache the rest.
     package init(_ options: EngineOptions) {
         let total = max(options.memoryByteCount, 4 << 20)

@@ -13,7 +13,7 @@ extension Engine {
     /// False when there was none. One flush at a time.
     func flushClosedMemTables(isForced: Bool = false) throws(StorageError) -> Bool {
         try flushing.withLock { () throws(StorageError) -> Bool in
-            let slots = flushableMemTables(isForced: isForced)
+            let slots = flushableMemTables(isForced: isForced || pipeline.needsFlush.load(ordering: .relaxed))
             guard let newest = slots.first else { return false }
             let flushedLSN = newest.lastLSN.load(ordering: .acquiring)
             try waitUntilFlushable(flushedLSN)

@@ -33,6 +33,7 @@ package final class MemTable: @unchecked Sendable {
         self.id = id
         if let spare = pool?.take(capacity: capacity) {
             list = spare
+            pool?.noteUse(of: spare)
             return
         }
         var list: OpaquePointer?
@@ -43,6 +44,7 @@ package final class MemTable: @unchecked Sendable {
                 : .overloaded(reason: "the system refused \(capacity) bytes for a memtable")
         }
         self.list = list
+        pool?.noteUse(of: list)
     }
 
     deinit {

@@ -81,6 +81,7 @@ extension Engine {
                 if isFollowing { noteFailure(failure) }
                 throw .writesRefused(reason: "memtables cannot be flushed: \(failure)")
             }
+            if pipeline.needsFlush.load(ordering: .relaxed) { background.wakeFlush() }
             return false
         }
     }

@@ -42,6 +42,21 @@ import Testing
         #expect((2...8).contains(trimCount) && policy.withheldByteCount == 512 * Self.mebibyte)
     }
 
+    @Test func theCacheDoesNotPayForMemoryThatATrimReturns() {
+        var policy = MemoryPolicy(memoryByteCount: 1_024 * Self.mebibyte)
+        _ = policy.look(resident: policy.targetByteCount + 100 * Self.mebibyte, now: Self.second)
+        policy.noteTrim(resident: policy.targetByteCount - 200 * Self.mebibyte, now: Self.second + 1_000_000)
+        #expect(policy.withheldByteCount == 0)
+    }
+
+    @Test func growthBeyondTheLimitIsTrimmedAtTheNextLook() {
+        var policy = MemoryPolicy(memoryByteCount: 1_024 * Self.mebibyte)
+        _ = policy.look(resident: 2_048 * Self.mebibyte, now: Self.second)
+        policy.noteTrim(resident: 1_000 * Self.mebibyte, now: Self.second + 1_000_000)
+        let trims = policy.look(resident: 1_100 * Self.mebibyte, now: Self.second + Self.second / 50)
+        #expect(trims)
+    }
+
     @Test func aProcessFarBelowTheTargetIsLookedAtSeldom() {
         let policy = MemoryPolicy(memoryByteCount: 1_024 * Self.mebibyte)
         #expect(policy.restNanoseconds(resident: 30 * Self.mebibyte) == Self.second / 2)
