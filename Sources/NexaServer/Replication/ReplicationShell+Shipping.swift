@@ -32,6 +32,7 @@ extension ReplicationShell {
                 previousChain: shipment.previousChain)
             let sent = connection.sendBatch(
                 header, records: UnsafeRawBufferPointer(rebasing: shipBuffer[..<shipment.byteCount]))
+            shrinkShipBuffer()
             counters.shipped(shipment.byteCount, wire: sent)
             handle(.shipped(session, last: shipment.lastLSN, byteCount: UInt64(shipment.byteCount)))
         case .caughtUp, .needsRoom: handle(.shipped(session, last: order.first - 1, byteCount: 0))

@@ -149,6 +149,13 @@ final class ReplicationShell {
         shipBuffer = .allocate(byteCount: count, alignment: 16)
     }
 
+    /// The memory for a large record is not kept.
+    func shrinkShipBuffer() {
+        guard shipBuffer.count > 4 << 20 else { return }
+        shipBuffer.deallocate()
+        shipBuffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    }
+
     static func now() -> Microseconds { BootTime.microseconds() }
 
     /// Looks at the clock this often; deadlines are kept to within it.

@@ -50,6 +50,7 @@ extension Engine {
             let start = try appendPoint()
             if let previousChain, previousChain != start.chain { throw .chainMismatch(lsn: start.lsn) }
             let end = try replicatedInput.verify(input, after: start)
+            defer { replicatedInput.shrink() }
             var next = 0
             while next < replicatedInput.records.count {
                 let chunk = try replicatedInput.prepareChunk(from: next, plan: plan)

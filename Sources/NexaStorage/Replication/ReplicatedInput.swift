@@ -105,6 +105,13 @@ final class ReplicatedInput: @unchecked Sendable {
         return chunk
     }
 
+    /// Frees the memory of a record that was larger than a chunk; `payloads` are invalid afterwards.
+    func shrink() {
+        guard expanded.count > Self.chunkExpandedByteCountMax else { return }
+        expanded.deallocate()
+        expanded = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    }
+
     private func measure(from start: Int, plan: MemoryPlan) -> Chunk {
         var chunk = Chunk(records: start..<start)
         let byteCountMax = plan.logBufferByteCount / 2

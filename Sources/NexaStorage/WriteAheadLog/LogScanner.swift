@@ -10,6 +10,7 @@ package final class LogScanner {
     package let limit: UInt64
     package private(set) var offset: UInt64
     private var window: UnsafeMutableRawBufferPointer
+    private let windowByteCountMin: Int
     private var windowOffset: UInt64 = 0
     private var windowByteCount = 0
     /// Bytes in front of this never change; nil when nothing is known.
@@ -24,6 +25,7 @@ package final class LogScanner {
         self.fileID = fileID
         self.offset = offset
         self.limit = limit
+        windowByteCountMin = windowByteCount
         window = .allocate(byteCount: windowByteCount, alignment: 8)
     }
 
@@ -48,6 +50,14 @@ package final class LogScanner {
         let kept = isFinal > windowOffset ? Int(min(isFinal - windowOffset, UInt64(windowByteCount))) : 0
         windowByteCount = kept
         self.finalEnd = finalEnd
+    }
+
+    /// Frees a window that has grown for a large record.
+    func shrinkWindow() {
+        guard window.count > max(windowByteCountMin, Self.defaultWindowByteCount) else { return }
+        window.deallocate()
+        window = .allocate(byteCount: windowByteCountMin, alignment: 8)
+        windowByteCount = 0
     }
 
     /// The highest LSN that the file's witness slot proves to have been durable; 0 when the slot is empty or damaged. Does not

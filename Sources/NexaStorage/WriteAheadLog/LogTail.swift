@@ -92,10 +92,11 @@ package final class LogTail {
         }
     }
 
-    /// Moves behind the record that `next` gave.
+    /// Moves behind the record that `next` gave, whose bytes are invalid afterwards.
     func advance(over header: RecordHeader) {
         let scanner = current!.scanner
         scanner.move(to: scanner.offset + UInt64(header.recordByteCount))
+        scanner.shrinkWindow()
         nextLSN = header.lsn + 1
         chain = LogChain.advanced(chain!, by: header.recordHash)
     }
