@@ -62,7 +62,32 @@ void nexa_block_builder_destroy(nexa_block_builder *builder) {
     free(builder);
 }
 
+/* From this size on, values are not copied when a block is finished, and their memory is not kept. */
+enum { LARGE_BYTE_COUNT = 1 << 20 };
+
+/* Puts the values behind the keys, with room for `total` bytes. */
+static bool join_values(nexa_block_builder *builder, size_t total) {
+    buffer *keys = &builder->keys, *values = &builder->values;
+    if (values->len < LARGE_BYTE_COUNT) {
+        if (!reserve(keys, total - keys->len)) return false;
+        append(keys, values->bytes, values->len);
+        return true;
+    }
+    if (!reserve(values, total - values->len)) return false;
+    memmove(values->bytes + keys->len, values->bytes, values->len);
+    memcpy(values->bytes, keys->bytes, keys->len);
+    values->len += keys->len;
+    free(keys->bytes);
+    *keys = *values;
+    *values = (buffer){0};
+    return true;
+}
+
 static void start_block(nexa_block_builder *builder) {
+    if (builder->keys.len >= LARGE_BYTE_COUNT) {
+        free(builder->keys.bytes);
+        builder->keys = (buffer){0};
+    }
     builder->keys.len = builder->values.len = builder->restarts.len = 0;
     builder->entry_count = 0;
     builder->key_len_max = 0;
@@ -135,9 +160,8 @@ nexa_status nexa_block_builder_add(nexa_block_builder *builder, const uint8_t *k
 const uint8_t *nexa_block_builder_finish(nexa_block_builder *builder, size_t *raw_len) {
     *raw_len = 0;
     size_t total = nexa_block_builder_byte_count(builder);
-    if (total == 0 || !reserve(&builder->keys, total - builder->keys.len)) return NULL;
     uint32_t values_offset = (uint32_t)builder->keys.len;
-    append(&builder->keys, builder->values.bytes, builder->values.len);
+    if (total == 0 || !join_values(builder, total)) return NULL;
     uint32_t restarts_offset = (uint32_t)builder->keys.len;
     append(&builder->keys, builder->restarts.bytes, builder->restarts.len);
 

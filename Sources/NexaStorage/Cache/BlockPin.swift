@@ -22,6 +22,8 @@ package struct BlockPin: ~Copyable {
         loaded = nil
     }
 
+    var isLarge: Bool { (loaded?.pointee.byteCount ?? 0) >= LoadedBlock.largeByteCount }
+
     private static func letGo(_ slot: UnsafeMutablePointer<CacheSlot>?, _ loaded: UnsafeMutablePointer<LoadedBlock>?) {
         if let slot {
             slot.pointee.unpin()

@@ -12,6 +12,9 @@ struct LoadedBlock {
     /// Bytes of the whole allocation: what the cache is charged.
     var byteCount: Int
 
+    /// A block from this size on holds one large value. No second copy of it is kept anywhere.
+    static var largeByteCount: Int { 512 << 10 }
+
     private static var headerByteCount: Int { (MemoryLayout<LoadedBlock>.size + 63) & ~63 }
 
     /// Decodes and checks a stored block as it was read from `offset` of the file with that context. Nil: damaged.
@@ -24,6 +27,27 @@ struct LoadedBlock {
             return nil
         }
         return make(rawByteCount: Int(trailer.raw_len)) { nexa_block_expand(bytes, stored.count, &trailer, $0) == NEXA_OK }
+    }
+
+    /// As `decode`, for a large data block that `read` reads: an uncompressed one stays where it
+    /// was read to. Its trailer lies in the room of the prefixes until those are written.
+    static func load(
+        storedByteCount: Int, context: UInt64, offset: UInt64, read: (UnsafeMutableRawBufferPointer) -> Bool
+    ) -> UnsafeMutablePointer<LoadedBlock>? {
+        let rawByteCount: Int = storedByteCount - Int(NEXA_TRAILER_BYTE_COUNT)
+        var expanded: UnsafeMutablePointer<LoadedBlock>?
+        let inPlace = make(rawByteCount: rawByteCount) { bytes in
+            var trailer = nexa_trailer()
+            guard read(UnsafeMutableRawBufferPointer(start: bytes, count: storedByteCount)),
+                nexa_block_check_stored(bytes, storedByteCount, BlockType.data.rawValue, context, offset, &trailer) == NEXA_OK
+            else { return false }
+            if Int(trailer.codec) == Int(NEXA_CODEC_RAW) { return true }
+            expanded = make(rawByteCount: Int(trailer.raw_len)) {
+                nexa_block_expand(bytes, storedByteCount, &trailer, $0) == NEXA_OK
+            }
+            return false
+        }
+        return inPlace ?? expanded
     }
 
     /// A copy of a raw block. Nil: damaged.

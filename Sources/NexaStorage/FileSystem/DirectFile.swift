@@ -5,6 +5,7 @@ import Glibc
 final class DirectFile: ReadableFile {
     /// A multiple of the logical block size of all common devices.
     private static let alignment = 4096
+    private static let pieceByteCount: Int = 1 << 20
 
     private let file: PosixFile
 
@@ -16,7 +17,19 @@ final class DirectFile: ReadableFile {
         file = PosixFile(descriptor: descriptor, path: path)
     }
 
+    /// In pieces, so that the aligned buffer stays small.
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
+        var done: Int = 0
+        while done < buffer.count {
+            let piece = UnsafeMutableRawBufferPointer(rebasing: buffer[done...].prefix(Self.pieceByteCount))
+            let count: Int = try readPiece(into: piece, at: offset + UInt64(done))
+            done += count
+            if count < piece.count { break }
+        }
+        return done
+    }
+
+    private func readPiece(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
         let skipped = Int(offset % UInt64(Self.alignment))
         let byteCount = (skipped + buffer.count + Self.alignment - 1) / Self.alignment * Self.alignment
         let aligned = UnsafeMutableRawBufferPointer.allocate(byteCount: byteCount, alignment: Self.alignment)

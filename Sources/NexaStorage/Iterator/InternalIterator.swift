@@ -21,6 +21,10 @@ package class InternalIterator {
     }
 
     private final var ownsEntry = true
+    /// The entry lies in a large block, which `releaseValue` would release.
+    final var holdsLargeBlock: Bool = false
+    /// After `releaseValue`: key, LSN and kind are valid, but `value` and `next` need `reloadValue`.
+    final var isValueReleased: Bool = false
 
     deinit {
         if ownsEntry { entry.deallocate() }
@@ -51,6 +55,9 @@ package class InternalIterator {
     package func seek(_ key: UnsafeRawBufferPointer, _ lsn: LSN) throws(StorageError) { preconditionFailure("abstract") }
     /// To the next entry; the iterator must be valid.
     package func next() throws(StorageError) { preconditionFailure("abstract") }
+
+    func releaseValue() {}
+    func reloadValue() throws(StorageError) {}
 
     /// Moves over entries that a range tombstone of `tombstone` hides: to the first entry at or behind `end`, or, where this
     /// source may hold newer entries than the tombstone, not at all. False: did not move.

@@ -1,4 +1,5 @@
 import CSupport
+import Synchronization
 
 /// Walks tables that do not overlap, given in key order, as one run; a single table is a run of one. Holds one block at a time.
 ///
@@ -73,6 +74,17 @@ package final class LevelIterator: InternalIterator {
         return true
     }
 
+    override func releaseValue() {
+        pin.release()
+        (holdsLargeBlock, isValueReleased) = (false, true)
+    }
+
+    override func reloadValue() throws(StorageError) {
+        let (key, lsn): ([UInt8], LSN) = (Array(self.key), self.lsn)
+        try attach()
+        nexa_block_cursor_seek(cursor, key, key.count, lsn)
+    }
+
     // MARK: tables
 
     private func firstTable(endingAtOrAfter key: UnsafeRawBufferPointer) -> Int {
@@ -124,6 +136,7 @@ package final class LevelIterator: InternalIterator {
     private func attach() throws(StorageError) {
         let table = tables[tableIndex]
         guard let index = table.index else { return }
+        if holdsLargeBlock, pin.block(context: table.footer.fileContext, offset: index.offset(ordinal)) == nil { releaseValue() }
         let block: UnsafePointer<nexa_block>
         if readAhead == nil {
             block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
@@ -136,6 +149,8 @@ package final class LevelIterator: InternalIterator {
             let loaded = try readAhead!.block(ordinal, of: index, in: table)
             block = pin.hold(loaded, in: nil, context: table.footer.fileContext, offset: index.offset(ordinal))
         }
+        (holdsLargeBlock, isValueReleased) = (pin.isLarge, false)
+        if holdsLargeBlock { table.cache.largeUseCount.add(1, ordering: .relaxed) }
         growKeyBuffer(Int(block.pointee.key_len_max) + Int(NEXA_KEY_BUFFER_SLACK))
         let status = nexa_block_cursor_attach(cursor, block)
         precondition(status == NEXA_OK, "the key buffer was grown to the block's longest key")

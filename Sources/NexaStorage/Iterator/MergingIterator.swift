@@ -5,6 +5,9 @@ import CSupport
 /// A heap of heads, each with the prefix of its child's key, so that most comparisons are of two integers. The runner-up is
 /// remembered: as long as the same child stays in front of it, a step costs the child's own step and one comparison.
 /// No reference counting per entry: the heap holds plain pointers, `children` keeps the objects.
+///
+/// Only the child in front holds a large block; the others load theirs again when they get there.
+/// So a merge of many tables of large values needs the memory of one, and reads each at most twice.
 package final class MergingIterator: InternalIterator {
     private struct Head {
         var prefix: UInt64
@@ -18,6 +21,8 @@ package final class MergingIterator: InternalIterator {
     private var headCount = 0
     /// The better of the root's two children in the heap; 0: to be found.
     private var runnerUp = 0
+    /// Some child has held a large block.
+    private var hasLargeBlocks: Bool = false
 
     package init(_ children: [InternalIterator]) {
         self.children = children
@@ -29,14 +34,20 @@ package final class MergingIterator: InternalIterator {
 
     package override func seekToFirst() throws(StorageError) {
         invalidate()
-        for child in children { try child.seekToFirst() }
-        rebuild()
+        for child in children {
+            try child.seekToFirst()
+            releaseLargeBlock(of: child)
+        }
+        try rebuild()
     }
 
     package override func seek(_ key: UnsafeRawBufferPointer, _ lsn: LSN) throws(StorageError) {
         invalidate()
-        for child in children { try child.seek(key, lsn) }
-        rebuild()
+        for child in children {
+            try child.seek(key, lsn)
+            releaseLargeBlock(of: child)
+        }
+        try rebuild()
     }
 
     package override func next() throws(StorageError) {
@@ -46,15 +57,36 @@ package final class MergingIterator: InternalIterator {
             throw error
         }
         settle()
+        guard hasLargeBlocks || child.holdsLargeBlock else { return }
+        if headCount == 0 || heads[0].entry != child.entry { releaseLargeBlock(of: child) }
+        try reloadFront()
     }
 
     override func skipHidden(to end: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool {
         var moved = false
         for child in children where child.isValid && compareKeys(child.key, end) < 0 {
             if try child.skipHidden(to: end, by: tombstone) { moved = true }
+            if moved { releaseLargeBlock(of: child) }
         }
-        if moved { rebuild() }
-        return moved
+        guard moved else { return false }
+        for child in children { releaseLargeBlock(of: child) }
+        try rebuild()
+        return true
+    }
+
+    private func releaseLargeBlock(of child: InternalIterator) {
+        guard child.holdsLargeBlock else { return }
+        hasLargeBlocks = true
+        child.releaseValue()
+    }
+
+    private func reloadFront() throws(StorageError) {
+        guard hasLargeBlocks, headCount > 0, children[heads[0].child].isValueReleased else { return }
+        do throws(StorageError) { try children[heads[0].child].reloadValue() } catch {
+            invalidate()
+            throw error
+        }
+        show()
     }
 
     // MARK: the heap
@@ -77,7 +109,7 @@ package final class MergingIterator: InternalIterator {
         return order == 0 ? left.child < right.child : order < 0
     }
 
-    private func rebuild() {
+    private func rebuild() throws(StorageError) {
         headCount = 0
         for (index, child) in children.enumerated() where child.isValid {
             let entry = child.entry
@@ -88,6 +120,7 @@ package final class MergingIterator: InternalIterator {
         for position in stride(from: headCount / 2 - 1, through: 0, by: -1) { siftDown(position) }
         runnerUp = 0
         show()
+        try reloadFront()
     }
 
     /// The child in front has moved: puts it where it belongs.

@@ -3,6 +3,7 @@ import CSupport
 /// The file that a table writer writes: stores blocks behind each other, remembers what the digest needs, writes in large chunks.
 final class TableOutput {
     static let chunkByteCount = 1 << 20
+    private static let bufferByteCount: Int = chunkByteCount + (64 << 10)
 
     let file: any File
     let path: String
@@ -19,7 +20,7 @@ final class TableOutput {
         self.file = file
         self.path = path
         self.fileContext = fileContext
-        buffer = .allocate(byteCount: TableOutput.chunkByteCount + (64 << 10), alignment: 64)
+        buffer = .allocate(byteCount: TableOutput.bufferByteCount, alignment: 64)
         compressionState = compresses ? .allocate(byteCount: nexa_codec_state_size(), alignment: 16) : nil
     }
 
@@ -80,5 +81,8 @@ final class TableOutput {
         try file.write(UnsafeRawBufferPointer(rebasing: buffer[..<pending]), at: written)
         file.writeBack(written..<offset)
         written = offset
+        guard buffer.count > TableOutput.bufferByteCount else { return }
+        buffer.deallocate()
+        buffer = .allocate(byteCount: TableOutput.bufferByteCount, alignment: 64)
     }
 }

@@ -17,7 +17,10 @@ struct TableReadAhead: ~Copyable {
     mutating func block(
         _ ordinal: Int, of index: TableIndex, in table: TableReader
     ) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
-        try table.decodeDataBlock(try stored(ordinal, of: index, in: table), at: index.offset(ordinal))
+        if Int(index.handle(ordinal).byteCount) >= LoadedBlock.largeByteCount {
+            return try table.readDataBlock(ordinal, of: index)
+        }
+        return try table.decodeDataBlock(try stored(ordinal, of: index, in: table), at: index.offset(ordinal))
     }
 
     /// The block as it is on disk; valid until the next call.

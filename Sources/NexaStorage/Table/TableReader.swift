@@ -1,4 +1,5 @@
 import CSupport
+import Synchronization
 
 /// What a table has for a key at an LSN. The value's bytes live as long as the pin that was passed.
 package enum TableLookup {
@@ -121,18 +122,34 @@ package final class TableReader: Sendable {
         for ordinal in 0..<index.count { cache.drop(context: footer.fileContext, offset: index.offset(ordinal)) }
     }
 
-    private func readDataBlock(_ ordinal: Int, of index: TableIndex) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
+    func readDataBlock(_ ordinal: Int, of index: TableIndex) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
         let handle = index.handle(ordinal)
+        if Int(handle.byteCount) >= LoadedBlock.largeByteCount { return try readLargeDataBlock(handle) }
         let stored = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(handle.byteCount), alignment: 16)
         defer { stored.deallocate() }
         try readDataBlocks(into: stored, at: handle.offset)
         return try decodeDataBlock(UnsafeRawBufferPointer(stored), at: handle.offset)
     }
 
+    private func readLargeDataBlock(_ handle: BlockHandle) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
+        cache.largeUseCount.add(1, ordering: .relaxed)
+        var failure: StorageError?
+        let loaded = LoadedBlock.load(storedByteCount: Int(handle.byteCount), context: footer.fileContext, offset: handle.offset)
+        {
+            stored in
+            do throws(StorageError) { try readDataBlocks(into: stored, at: handle.offset) } catch { failure = error }
+            return failure == nil
+        }
+        guard let loaded else { throw failure ?? blockDamage(at: handle.offset) }
+        return loaded
+    }
+
+    /// Nil also for a large block, whose reading would hold up an event loop for milliseconds.
     private func readCachedDataBlock(
         _ ordinal: Int, of index: TableIndex
     ) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock>? {
         let handle = index.handle(ordinal)
+        guard Int(handle.byteCount) < LoadedBlock.largeByteCount else { return nil }
         let stored = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(handle.byteCount), alignment: 16)
         defer { stored.deallocate() }
         guard file.readCached(into: stored, at: handle.offset) else { return nil }
@@ -143,9 +160,13 @@ package final class TableReader: Sendable {
         LoadedBlock
     > {
         guard let loaded = LoadedBlock.decode(stored, type: .data, context: footer.fileContext, offset: offset) else {
-            throw recorded(TableReader.damage(path, offset, "the data block does not match its checksum or its format"), offset)
+            throw blockDamage(at: offset)
         }
         return loaded
+    }
+
+    private func blockDamage(at offset: UInt64) -> StorageError {
+        recorded(TableReader.damage(path, offset, "the data block does not match its checksum or its format"), offset)
     }
 
     /// Fills `buffer` with the stored data blocks from `offset` on.

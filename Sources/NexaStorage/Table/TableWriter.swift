@@ -104,6 +104,8 @@ package final class TableWriter {
     /// Appends an entry; it must come behind the last one in internal order.
     package func add(key: UnsafeRawBufferPointer, lsn: LSN, kind: OpKind, value: UnsafeRawBufferPointer) throws(StorageError) {
         precondition(kind != .rangeDelete, "range tombstones have a block of their own")
+        // A large value gets a block of its own, so that reading its neighbour does not load it.
+        if value.count >= LoadedBlock.largeByteCount, nexa_block_builder_entry_count(data) > 0 { try finishDataBlock() }
         if pendingBlock != nil { try addIndexEntry(before: key) }
         if info.entryCount == 0 { info.smallest = Array(key) }
         let status = nexa_block_builder_add(
@@ -162,7 +164,9 @@ package final class TableWriter {
         }
         let bytes = UnsafeRawBufferPointer(start: raw, count: rawByteCount)
         let handle = try output.append(type, bytes, compressed: compressed)
-        if type == .data, let cache { cache.replace(context: output.fileContext, offset: handle.offset, raw: bytes) }
+        if type == .data, rawByteCount < LoadedBlock.largeByteCount {
+            cache?.replace(context: output.fileContext, offset: handle.offset, raw: bytes)
+        }
         return handle
     }
 
