@@ -1,4 +1,6 @@
 """Large values in many tables: merges release and reload their blocks, and memory stays bounded."""
+import threading
+
 from rig import wire
 from rig.stress import kinds, run
 
@@ -42,3 +44,41 @@ def test_rewriting_documents_of_a_whole_frame_stays_within_the_limit(make_node):
             assert connection.recv().type == wire.SUCCESS
             assert connection.ask(wire.COUNT, {"collection": "huge", "filters": {"n": {"$gte": 0}}}).value["count"] == min(n + 1, 3)
     assert run.peak_resident(node) < 320 << 20
+
+
+def test_scans_that_release_their_iterators_between_slices_return_the_same(make_node):
+    """Another client's writes cause flushes, after which paused scans release their iterators."""
+    node = make_node("node", "--memory", "16MiB", "--durability", "os").start()
+    count, stopping = 40_000, threading.Event()
+
+    def write():
+        request = kinds.batch("other", [kinds.put(kinds.blob(0))]).data
+        with node.wire(timeout=60) as connection:
+            while not stopping.is_set():
+                connection.raw(request)
+                connection.recv()
+
+    with node.wire(timeout=60) as connection:
+        def ask(message_type, **fields):
+            response = connection.ask(message_type, {"collection": "c", **fields})
+            assert response.type == wire.SUCCESS, response.value
+            return response.value
+
+        ask(wire.BATCH_WRITE, documents=[{"n": n, "rank": n * 7_919 % count, "pair": n // 2} for n in range(count)])
+        for field in ("rank", "pair"):
+            ask(wire.CREATE_INDEX, keys={field: 1}, name=field)
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            for hint in ("none", "rank"):
+                matching = {"filters": {"rank": {"$gte": 1}}, "hint": hint}
+                assert ask(wire.COUNT, **matching)["count"] == count - 1
+                for direction in (1, -1):
+                    found = ask(wire.QUERY, sort={"rank": direction}, projection={"rank": 1}, **matching)
+                    assert [each["rank"] for each in found] == [*range(1, count)][::direction]
+                pipeline = [{"$match": matching["filters"]}, kinds.total("$n")]
+                assert ask(wire.AGGREGATE, pipeline=pipeline, hint=hint)[0]["total"] == sum(range(count))
+            assert ask(wire.DISTINCT, field="pair")["values"] == [*range(count // 2)]
+        finally:
+            stopping.set()
+            writer.join()
