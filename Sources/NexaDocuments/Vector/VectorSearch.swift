@@ -38,6 +38,7 @@ package final class VectorSearch {
     private var abandoned: VectorIndexSearch?
     /// Targets whose results are sorted; nil while documents are scored.
     private var sortedCount: Int?
+    private var filterMemory: MemoryReservation
 
     /// `other`: a search whose state is read, too.
     init(
@@ -51,7 +52,9 @@ package final class VectorSearch {
                 .badRequest, "'\(name)' of a vector search is 0 to \(VectorSearchSpec.limitMax)",
                 details: [.init("field", .string(name))])
         }
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape)
+        var memory = MemoryReservation(context, for: "The filter")
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
+        filterMemory = memory
         let field = try VectorFieldName(spec.field)
         let snapshot = other?.source.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let presence = Presence(of: collection, store.clock)
