@@ -3,10 +3,10 @@ import re
 from pathlib import Path
 
 import pytest
+from test_updates import random_update, unordered
 
 from rig import update_model, wire
 from rig.changes import Replica, Watcher, stored
-from test_updates import random_update, unordered
 
 MIB = 1 << 20
 KEYS = [f"k{number}" for number in range(6)]
@@ -212,3 +212,24 @@ def test_changes_by_filter_that_wait_for_memory_change_each_document_once(make_n
     assert ask(links[0], wire.COUNT, filters={"n": 1})["count"] == 18
     for link in links:
         link.close()
+
+
+def test_a_change_by_filter_that_enlarges_documents_continues_after_its_timeout(small):
+    _, link = small
+    ask(link, wire.BATCH_WRITE, documents=[{"_id": f"{number:02}", "n": 0, "a": []} for number in range(20)])
+    request = {"filters": {}, "updates": {"$inc": {"n": 1}, "$set": {"a.1100000": 1}}, "many": True, "timeout_ms": 20}
+    result, modified = {"done": False}, 0
+    while not result["done"]:
+        answer = link.ask(wire.UPDATE_BY_FILTER, {"collection": "c", **request, **({"start_after": result["next"]} if "next" in result else {})})
+        if answer.code != "TIMEOUT":
+            assert answer.type == wire.SUCCESS, answer.value
+            result = answer.value
+            modified += result["modified"]
+    assert modified == ask(link, wire.COUNT, filters={"n": 1})["count"] == 20
+
+
+def test_many_renames_in_one_update(small):
+    _, link = small
+    ask(link, wire.CREATE, data={"_id": "k", "old": {f"f{number}": number for number in range(20_000)}})
+    result = ask(link, wire.UPDATE, key="k", updates={"$rename": {f"old.f{number}": f"new.g{number}" for number in range(20_000)}})
+    assert (result["old"], result["new"]) == ({}, {f"g{number}": number for number in range(20_000)})

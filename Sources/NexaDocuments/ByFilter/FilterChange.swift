@@ -38,6 +38,8 @@ package final class FilterChange {
     private let startKey: [UInt8]
     private var search: MatchSearch?
     private let found = FoundKeys()
+    /// The search result that `found` still holds part of, after a batch that was full.
+    private var unsettled: (isLast: Bool, searched: LSN)?
     /// Some documents that the search found have changed and no longer match, or were deleted.
     var hasLostMatches = false
     /// The position of the record with the request's latest progress; 0: there is none.
@@ -105,6 +107,7 @@ package final class FilterChange {
             if error.isWouldBlock, context.wantedByteCount > 0 {
                 // `progress` has only what is committed, and the next search starts behind its last key.
                 search = nil
+                unsettled = nil
                 found.removeAll()
             }
             throw error
@@ -114,16 +117,24 @@ package final class FilterChange {
     private func advance(_ worker: DocumentWorker, budget: StepBudget) throws(DocumentError) -> Bool {
         var clock = StepClock(budget, deadline: spec.deadline)
         do throws(DocumentError) {
+            try beginBatch(worker)
             while true {
+                if let rest = unsettled {
+                    if try clock.look(context) { return false }
+                    unsettled = nil
+                    if try settle(worker, isLast: rest.isLast, searched: rest.searched, pauses: true) { return true }
+                    continue
+                }
                 let search = try currentSearch(worker)
                 let outcome = try search.find(
                     found, countMax: spec.isMany ? Self.batchCountMax : 1, byteCountMax: Self.batchByteCountMax, &clock,
                     context)
                 if outcome == .paused { return false }
-                if try settle(worker, isLast: outcome == .done, searched: search.lsn) { return true }
+                if try settle(worker, isLast: outcome == .done, searched: search.lsn, pauses: spec.isMany) { return true }
             }
         } catch {
             guard error.code == .timeout, spec.isMany else { throw error }
+            if unsettled != nil { return true }
             return try endInTime(worker)
         }
     }
@@ -178,7 +189,7 @@ package final class FilterChange {
         if updates == nil { worker.budget.begin() }
         // A change of many documents completes its batch after the deadline, so that each repeat makes progress.
         worker.budget.hasDeadline = !spec.isMany
-        try worker.budget.reserve(.input, spec.filter.count + spec.body.count)
+        try worker.budget.reserve(.input, spec.filter.count + spec.body.count + filter.byteCount)
     }
 
     /// Runs `body` with the updates, compiled for the document with this key.
@@ -195,8 +206,10 @@ package final class FilterChange {
 
     // MARK: Batches
 
-    /// Changes the documents that were found; true if the request is done. `isLast`: the search has found all documents.
-    private func settle(_ worker: DocumentWorker, isLast: Bool, searched: LSN) throws(DocumentError) -> Bool {
+    /// Changes the documents that were found; true if the request is done. `isLast`: the search has found all documents. With
+    /// `pauses` it returns after one batch, and sets `unsettled` if documents remain.
+    private func settle(_ worker: DocumentWorker, isLast: Bool, searched: LSN, pauses: Bool = false) throws(DocumentError) -> Bool
+    {
         while !found.isEmpty {
             guard
                 try share(
@@ -205,6 +218,10 @@ package final class FilterChange {
             else { return progress.isDone }
             hasBegun = true
             if progress.isDone { return true }
+            if pauses, !found.isEmpty {
+                unsettled = (isLast, searched)
+                return false
+            }
         }
         guard isLast else { return false }
         if progress.matchedCount == 0, spec.options.upserts || !spec.isMany, hasLostMatches {

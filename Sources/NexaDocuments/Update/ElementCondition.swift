@@ -54,6 +54,14 @@ enum ElementCondition {
         }
     }
 
+    /// The memory of a filter with regular expressions; 0 for other conditions.
+    var patternByteCount: Int {
+        switch self {
+        case .equal: 0
+        case .fields(let filter), .value(let filter): filter.patternSize > 0 ? filter.byteCount : 0
+        }
+    }
+
     /// The work of one match, for `WriteBudget.spend`.
     var unitCount: Int {
         switch self {

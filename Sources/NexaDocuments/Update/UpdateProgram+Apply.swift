@@ -40,7 +40,7 @@ extension UpdateProgram {
         removedNames.removeAll(keepingCapacity: true)
         truncatedArrays.removeAll(keepingCapacity: true)
         note.removeAll(keepingCapacity: true)
-        for rename in renames { try findMoved(rename, in: stored) }
+        if !renames.isEmpty { try findMoved(in: stored) }
         var walk: FieldWalk?
         if let stored {
             walk = FieldWalk(stored.bytes)

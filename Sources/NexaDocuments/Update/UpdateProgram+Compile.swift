@@ -115,7 +115,11 @@ extension UpdateProgram {
         case .pull, .pullAll:
             nodes[node].detail = conditions.count
             try reserveProgram(adding: ElementCondition.byteCount(of: operand, operation))
-            conditions.append(try ElementCondition(operand, operation, path, budget))
+            let condition: ElementCondition = try ElementCondition(operand, operation, path, budget)
+            try budget.spend(operand.count >> 3 + condition.patternSize)
+            // Patterns cache states while they match.
+            try reserveProgram(adding: condition.patternByteCount)
+            conditions.append(condition)
         case .pop:
             var reader = MessagePackReader(operand)
             guard let end = try? reader.readInt64(), end == 1 || end == -1 else {

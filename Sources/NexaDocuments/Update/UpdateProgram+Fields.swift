@@ -54,39 +54,46 @@ extension UpdateProgram {
 
     // MARK: $rename
 
-    /// Finds the value that a `$rename` moves, before anything changes, and makes it the operand of the new path.
-    mutating func findMoved(_ rename: (from: Int, to: Int), in stored: DocumentView?) throws(DocumentError) {
-        nodes[rename.to].operand = .none
-        guard let stored else { return }
-        let path = nodes[rename.from].path
-        let value = try value(at: path, of: rename.from, in: stored.bytes)
-        guard !value.isEmpty else { return }
-        _ = try self.value(at: nodes[rename.to].path, of: rename.from, in: stored.bytes)
-        var depth = 1
-        for byte in nodes[rename.to].path where byte == UInt8(ascii: ".") { depth += 1 }
-        try checkDepth(value, depth, .rename, path)
-        nodes[rename.to].operand = value
+    /// Finds the values that `$rename` moves, before anything changes, and makes them the operands of the new paths. One walk
+    /// serves all of them.
+    mutating func findMoved(in stored: DocumentView?) throws(DocumentError) {
+        var values: [UnsafeRawBufferPointer] = Array(repeating: .none, count: nodes.count)
+        if let stored { try locate(0, stored.bytes, &values) }
+        for rename in renames {
+            try budget.spend()
+            nodes[rename.to].operand = .none
+            let path: UnsafeRawBufferPointer = nodes[rename.from].path
+            _ = try depth(of: rename.from, values, path)
+            let value: UnsafeRawBufferPointer = values[rename.from]
+            if value.isEmpty { continue }
+            try checkDepth(value, try depth(of: rename.to, values, path), .rename, path)
+            nodes[rename.to].operand = value
+        }
     }
 
-    /// The value at the end of a path through maps; no bytes if there is none.
-    private func value(
-        at path: UnsafeRawBufferPointer, of node: Int, in document: UnsafeRawBufferPointer
-    ) throws(DocumentError) -> UnsafeRawBufferPointer {
-        var value = document
-        for name in path.split(separator: UInt8(ascii: ".")) {
-            if case .array = MessagePackReader(value).nextKind {
-                throw UpdateOperator.rename.refusal(nodes[node].path, "it does not go through arrays")
-            }
-            guard var walk = FieldWalk(value) else { return .none }
-            value = .none
-            while walk.next() {
-                if areEqual(walk.name, UnsafeRawBufferPointer(rebasing: name)) {
-                    value = walk.value
-                    break
-                }
-            }
-            if value.isEmpty { return .none }
+    /// Records the values of `node` and of the nodes below it that are reached through maps.
+    private func locate(
+        _ node: Int, _ value: UnsafeRawBufferPointer, _ values: inout [UnsafeRawBufferPointer]
+    ) throws(DocumentError) {
+        values[node] = value
+        guard nodes[node].childCount > 0, var walk: FieldWalk = FieldWalk(value) else { return }
+        try budget.spend(walk.fieldCount >> 2)
+        while walk.next() {
+            if let child: Int = child(of: node, named: walk.name) { try locate(child, walk.value, &values) }
         }
-        return value
+    }
+
+    /// The number of segments of a node's path. Refuses the `$rename` of `path` if one of them is in an array.
+    private func depth(
+        of node: Int, _ values: [UnsafeRawBufferPointer], _ path: UnsafeRawBufferPointer
+    ) throws(DocumentError) -> Int {
+        var node: Int = node
+        var depth: Int = 0
+        while node != 0 {
+            node = nodes[node].parent
+            depth += 1
+            if values[node].kind == .array { throw UpdateOperator.rename.refusal(path, "it does not go through arrays") }
+        }
+        return depth
     }
 }

@@ -19,7 +19,7 @@ struct ToonImport {
         var memory: MemoryReservation = MemoryReservation(context, for: "The import", code: .tooLarge)
         let parsedByteCount: Int = Self.parsedByteCount(of: text)
         try memory.grow(to: parsedByteCount)
-        let documents = try Self.documents(from: text)
+        let (documents, holdsJSON) = try Self.documents(from: text)
         try context.check()
         guard documents.count <= BatchRequest.itemCountMax else {
             throw DocumentError(.tooLarge, "An import has at most \(BatchRequest.itemCountMax) documents, not \(documents.count)")
@@ -31,7 +31,7 @@ struct ToonImport {
             // The list exists twice while it doubles.
             try memory.grow(to: parsedByteCount + 2 * list.byteCount)
             // A column's name stands once in the text and once in each document: the text does not bound them.
-            document.encode(into: list)
+            Self.expanded(document, holdsJSON).encode(into: list)
             guard list.byteCount <= byteCountMax else {
                 throw DocumentError(
                     .tooLarge, "The documents have more than \(byteCountMax) bytes (max-frame): import them in several parts",
@@ -57,8 +57,13 @@ struct ToonImport {
         return byteCount
     }
 
+    /// Which strings may be the JSON text of a list or map.
+    private enum JSONFields {
+        case none, vector, all
+    }
+
     /// The field `documents`, a list that is the whole text, or the whole map as one document.
-    private static func documents(from text: String) throws(DocumentError) -> [MessagePackValue] {
+    private static func documents(from text: String) throws(DocumentError) -> ([MessagePackValue], JSONFields) {
         let parsed: TOONParser.Result
         do throws(TOONError) {
             parsed = try TOONParser.parse(text, isTolerant: true)
@@ -72,15 +77,17 @@ struct ToonImport {
             throw DocumentError(.badRequest, "Failed to import TOON data: 'documents' is not a list of documents")
         }
         let isExport = parsed.value["collection"] != nil && parsed.value["count"] != nil
-        if isExport && !parsed.hasBareColons { return documents }
-        return documents.map { document in
-            .map(
-                (document.mapValue ?? []).map { entry in
-                    let isVector = entry.key.stringValue == "vector"
-                    guard parsed.hasBareColons || isVector, let held = held(in: entry.value) else { return entry }
-                    return isVector && held.arrayValue == nil ? entry : .init(key: entry.key, value: held)
-                })
-        }
+        return (documents, parsed.hasBareColons ? .all : isExport ? .none : .vector)
+    }
+
+    private static func expanded(_ document: MessagePackValue, _ fields: JSONFields) -> MessagePackValue {
+        if fields == .none { return document }
+        return .map(
+            (document.mapValue ?? []).map { entry in
+                let isVector = entry.key.stringValue == "vector"
+                guard fields == .all || isVector, let held = held(in: entry.value) else { return entry }
+                return isVector && held.arrayValue == nil ? entry : .init(key: entry.key, value: held)
+            })
     }
 
     /// The list or map whose JSON text a string is.
