@@ -1,4 +1,6 @@
 """AGGREGATE within the work memory: a stage that spills returns what it returns in memory, and a refusal names `memory`."""
+import contextlib
+import os
 import random
 import re
 
@@ -122,3 +124,13 @@ def test_large_operands_that_are_hashed_or_selected(node):
     numbers, shares = sorted(document["k"] for document in DOCUMENTS), [0.75, 0, 0.5, 0.5, 1]
     row = run(node, "slim", {"$group": {"_id": None, "p": {"$percentile": {"input": "$k", "p": shares, "method": "approximate"}}}})[0]
     assert row["p"] == [numbers[max(0, int(share * COUNT) - 1)] for share in shares]
+
+
+def test_nested_unwinds_share_their_threads(node):
+    endless = [{"$project": {name: "$list" for name in "abcd"}}, *({"$unwind": f"${name}"} for name in "abcd"), {"$count": "n"}]
+    with contextlib.ExitStack() as stack:
+        for _ in range(2 * os.cpu_count()):
+            stack.enter_context(node.wire()).send(wire.AGGREGATE, {"collection": "one", "pipeline": endless})
+        for _ in range(2):
+            assert run(node, "one", {"$unwind": "$list"}, {"$group": {"_id": "$_id", "n": {"$sum": "$list"}}}, {"$limit": 1}) == [
+                {"_id": "one", "n": 499_500}]

@@ -4,8 +4,8 @@ import NexaWire
 ///
 ///     run = entry ...        entry = [u64 key][u64 byte count][record]
 ///
-/// The buffer has a page for each run so far, and the merge needs as much, so the memory grows with the square root of the data:
-/// 12 MiB for 16 GiB. The merge keeps only the key of each run's next record, which makes that independent of the records' sizes.
+/// The buffer has a page for each run so far, and the merge needs as much, so the buffer grows with the square root of the data:
+/// 23 MiB for 16 GiB. The merge keeps only the key of each run's next record, which makes that independent of the records' sizes.
 final class RecordSorter {
     private struct Head: BitwiseCopyable {
         let key: UInt64
@@ -23,7 +23,9 @@ final class RecordSorter {
     }
 
     private static let headerByteCount: Int = 16
-    private static let pageByteCount: Int = 4096
+    private static let pageByteCount: Int = 16 << 10
+    /// Larger reads would save little.
+    private static let windowByteCountMax: Int = 64 << 10
 
     private let work: WorkClock
     private let byteCountMax: Int
@@ -75,7 +77,7 @@ final class RecordSorter {
 
     /// The buffer has to be empty.
     private func resizeBuffer() throws(DocumentError) {
-        let count = max(min(MemoryReservation.spillFloorByteCount, byteCountMax), (runs.count / 16 + 1) * 16 * Self.pageByteCount)
+        let count = max(min(MemoryReservation.spillFloorByteCount, byteCountMax), (runs.count / 4 + 1) * 4 * Self.pageByteCount)
         guard count > buffer.count else { return }
         // The heads, and the scratch memory of their sort.
         try memory.grow(to: count + count / 2 + count / 4)
@@ -135,7 +137,14 @@ final class RecordSorter {
         try writeRun()
         try resizeBuffer()
         try file!.finish()
-        windowByteCount = buffer.count / runs.count
+        // The memory of the heads goes to the windows, since each refill may be a read from the disk.
+        heads = []
+        let ample = runs.count * min(Self.windowByteCountMax, byteCountMax)
+        let count = memory.tryGrow(to: ample) ? ample : memory.byteCount
+        buffer.deallocate()
+        buffer = .allocate(byteCount: count, alignment: 16)
+        memory.shrink(to: count)
+        windowByteCount = count / runs.count
         for run in runs.indices {
             try work.note(windowByteCount)
             if let head = try head(of: run) { heads.append(head) }

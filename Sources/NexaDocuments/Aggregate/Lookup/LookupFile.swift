@@ -34,7 +34,7 @@ final class LookupFile {
     init(_ path: FieldPath, byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
         self.path = path
         self.work = work
-        file = try SpillStore(work.context, isCached: true)
+        file = try SpillStore(work.context)
         sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work)
         firstHashes = RowBuffer(work.context, for: "$lookup")
         page = RowBuffer(work.context, for: "$lookup")

@@ -1,6 +1,9 @@
 import NexaWire
 
 /// A temporary file of unframed bytes, which are appended and then read at any offset.
+///
+/// Its pages stay in the page cache, where they are clean and can be reclaimed. Most reads are small, and from the disk they
+/// would take longer than all other work of the stage.
 final class SpillStore {
     private static let bufferByteCount: Int = 64 << 10
 
@@ -9,9 +12,8 @@ final class SpillStore {
     /// Appended so far.
     private(set) var byteCount: Int = 0
 
-    /// `isCached`: as in `SpillFile`.
-    init(_ context: WorkContext, isCached: Bool = false) throws(DocumentError) {
-        file = try SpillFile(context, isCached: isCached)
+    init(_ context: WorkContext) throws(DocumentError) {
+        file = try SpillFile(context, isCached: true)
         buffer = RowBuffer(context, for: "A temporary file's buffer")
         try buffer.reserve(Self.bufferByteCount)
     }
