@@ -183,20 +183,6 @@ package final class WorkContext: @unchecked Sendable {
         return wantedByteCount == 0
     }
 
-    /// For a job with a thread of its own: blocks until `wantedByteCount` is granted (true) or `isStopped` (false).
-    package func awaitGrant(unless isStopped: () -> Bool) -> Bool {
-        let (condition, held) = (NexaCondition(), Self.steps(required + spillable))
-        wait(client: 0) { condition.withLock { condition.signal() } }
-        while !isCancelled, !isStopped() {
-            let isGranted = condition.withLock {
-                if memoryByteCount <= held { _ = condition.wait(nanoseconds: 50_000_000) }
-                return memoryByteCount > held
-            }
-            if isGranted { break }
-        }
-        return endWait()
-    }
-
     /// Called by the accountant under its lock. Returns the grant before.
     func receive(_ byteCount: Int) -> Int {
         floor = byteCount

@@ -1,0 +1,117 @@
+"""Long requests end with their client, their deadline or a kill, and take turns for work memory."""
+import socket
+import time
+
+import pytest
+
+from rig import wire
+from rig.certificates import Authority
+
+LIST_OPERATIONS, KILL_OPERATION = 0x34, 0x35
+# 1.8 billion rows, which outlasts every test.
+ENDLESS = {"collection": "pairs", "pipeline": [{"$unwind": "$a"}, {"$unwind": "$b"}, {"$count": "n"}]}
+
+
+def ask(link, kind, **fields):
+    answer = link.ask(kind, fields)
+    assert answer.type == wire.SUCCESS, answer
+    return answer.value
+
+
+def operations(link):
+    return ask(link, LIST_OPERATIONS)["operations"]
+
+
+def until(condition, seconds=20):
+    end = time.monotonic() + seconds
+    while not (value := condition()):
+        assert time.monotonic() < end
+        time.sleep(0.005)
+    return value
+
+
+def load_pairs(link):
+    ask(link, wire.BATCH_WRITE, collection="pairs", documents=[{"a": list(range(3000)), "b": list(range(3000))}] * 200)
+
+
+@pytest.mark.parametrize("transport", ["epoll", "nio", "tls"])
+def test_a_closed_connection_ends_its_read_and_a_half_closed_one_gets_its_response(make_node, tmp_path, transport):
+    if transport == "tls":
+        authority = Authority(tmp_path)
+        certificate, key = authority.sign("node")
+        node, tls = make_node("node", "--tls-cert", str(certificate), "--tls-key", str(key)).start(), authority.context()
+    else:
+        node, tls = make_node("node", "--network", transport).start(), None
+    with node.wire(tls=tls) as watcher:
+        load_pairs(watcher)
+        with node.wire(tls=tls) as link:
+            link.send(wire.AGGREGATE, ENDLESS)
+            until(lambda: operations(watcher))
+        until(lambda: not operations(watcher), 10)
+        with node.wire(tls=tls) as link:
+            link.send(wire.AGGREGATE, ENDLESS)
+            socket.socket.shutdown(link.socket, socket.SHUT_WR)
+            (running,) = until(lambda: [each for each in operations(watcher) if each["age_ms"] > 100])
+            assert ask(watcher, KILL_OPERATION, operation=running["id"]) == {"killed": True}
+            answer = link.recv()
+            assert (answer.code, answer.value["error"]) == ("CANCELLED", "The request was killed (KILL_OPERATION)")
+
+
+def test_request_timeout_ends_a_stream_that_produces_nothing_but_not_one_that_is_slow(make_node):
+    with make_node("node", "--request-timeout", "1s").start().wire() as link:
+        load_pairs(link)
+        answer = link.ask(wire.AGGREGATE, {**ENDLESS, "stream": True})
+        assert answer.code == "TIMEOUT" and "request-timeout" in answer.value["error"]
+        # A row for every 3,000 examined, and a chunk that never fills: rows arrive for longer than the timeout.
+        sparse = [{"$unwind": "$a"}, {"$unwind": "$b"}, {"$match": {"b": 0}}, {"$project": {"_id": 0, "none": 1}}]
+        link.send(wire.AGGREGATE, {"collection": "pairs", "pipeline": sparse, "stream": True, "batch_size": 100_000})
+        stream = link.recv().value["stream"]
+        link.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 100})
+        for _ in range(6):
+            chunk = link.recv()
+            assert chunk.type == wire.STREAM_CHUNK and chunk.value["documents"], chunk
+
+
+def test_a_short_query_passes_many_endless_ones(make_node):
+    node = make_node().start()
+    with node.wire() as other:
+        load_pairs(other)
+        links = [node.wire() for _ in range(8)]
+        for link in links:
+            link.connect(features=["request_id"])
+            for number in range(8):
+                link.send(wire.AGGREGATE, ENDLESS, request_id=number + 1)
+        until(lambda: len(operations(other)) == 64)
+        assert ask(other, wire.COUNT, collection="pairs", filters={"a": 0})["count"] == 200
+        assert len(operations(other)) == 64
+        for link in links:
+            link.close()
+        until(lambda: not operations(other), 10)
+
+
+def test_idle_streams_are_spooled_when_a_request_waits_for_their_memory(make_node):
+    node = make_node("node", "--memory", "256MiB", "--durability", "os").start()
+    count = 2_400
+    with node.wire(timeout=60) as link:
+        for start in range(0, count, 400):
+            ask(link, wire.BATCH_WRITE, collection="c", documents=[{"n": n, "text": "x" * 10_000} for n in range(start, start + 400)])
+        streams = []
+        for _ in range(2):
+            reader = node.wire(timeout=60)
+            reader.send(wire.QUERY, {"collection": "c", "sort": {"n": -1}, "stream": True, "batch_size": 10})
+            streams.append((reader, reader.recv().value["stream"]))
+        held = until(lambda: (now := operations(link)) and all(each["state"] == "idle" for each in now) and now)
+        assert [each["memory_bytes"] > 20 << 20 for each in held] == [True, True]
+        # The result and its copy need 30 MiB, which the two sorts do not leave.
+        assert len(ask(link, wire.QUERY, collection="c", limit=1_500, stream=False)) == 1_500
+        until(lambda: any(each["temporary_bytes"] > 20 << 20 and each["memory_bytes"] < 2 << 20 for each in operations(link)))
+        for reader, stream in streams:
+            reader.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 10_000})
+            numbers = []
+            while (answer := reader.recv()).type == wire.STREAM_CHUNK:
+                assert len(answer.value["documents"]) <= 10
+                numbers += [document["n"] for document in answer.value["documents"]]
+            assert (answer.type, answer.value["count"]) == (wire.STREAM_END, count)
+            assert numbers == list(reversed(range(count)))
+            reader.close()
+        until(lambda: not any(ask(link, LIST_OPERATIONS)["memory"][name] for name in ("granted_bytes", "temporary_bytes")))
