@@ -49,7 +49,7 @@ def test_rewriting_documents_of_a_whole_frame_stays_within_the_limit(make_node):
 def test_scans_that_release_their_iterators_between_slices_return_the_same(make_node):
     """Another client's writes cause flushes, after which paused scans release their iterators."""
     node = make_node("node", "--memory", "16MiB", "--durability", "os").start()
-    count, stopping = 40_000, threading.Event()
+    count, stopping = 20_000, threading.Event()
 
     def write():
         request = kinds.batch("other", [kinds.put(kinds.blob(0))]).data

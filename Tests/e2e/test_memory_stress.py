@@ -4,6 +4,7 @@ import os
 import subprocess
 
 import pytest
+
 from rig.control_group import ControlGroup
 from rig.node import BINARY, environment
 from rig.stress import run

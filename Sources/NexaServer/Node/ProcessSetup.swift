@@ -19,8 +19,10 @@ package enum ProcessSetup {
     /// By default glibc raises its mmap threshold to the largest block freed so far (up to 32 MiB)
     /// and keeps twice that at the top of every thread's arena. With fixed thresholds, a large
     /// buffer returns to the system when it is freed, at the cost of page faults on the next one.
+    /// That nearly doubles the processor time of batches of several mebibytes, so the threshold
+    /// grows with the cache that can make up for kept memory: it is a whole frame at 1 GiB.
     package static func tuneAllocator(memory: ByteCount) {
-        let threshold = Int32(min(max(memory.value / 256, 1 << 20), 16 << 20))
+        let threshold = Int32(min(max((memory.value - (256 << 20)) / 48, 1 << 20), 32 << 20))
         mallopt(M_MMAP_THRESHOLD, threshold)
         mallopt(M_TRIM_THRESHOLD, 2 * threshold)
     }
