@@ -114,14 +114,18 @@ public final class OutputBytes {
 
     /// Frees all memory but that of the readable bytes.
     package func shrinkToFit() {
-        let fitted = OutputBytes(capacity: max(byteCount, 4096))
-        fitted.append(bytes)
-        swap(&state.pointee, &fitted.state.pointee)
+        let used: Int = byteCount
+        let memory = UnsafeMutableRawPointer.allocate(byteCount: max(used, 4096), alignment: 16)
+        memory.copyMemory(from: base + head, byteCount: used)
+        base.deallocate()
+        state.pointee = State(base: memory, capacity: max(used, 4096), head: 0, tail: used)
     }
 
     /// Appends the bytes of `other` and empties it. If this buffer is empty, many bytes are moved without a copy.
     package func append(draining other: OutputBytes) {
-        if isEmpty, other.byteCount > 64 << 10 { return swap(&state.pointee, &other.state.pointee) }
+        if isEmpty, other.byteCount > 64 << 10 {
+            return withExtendedLifetime(other) { swap(&state.pointee, &other.state.pointee) }
+        }
         append(other.bytes)
         other.removeAll()
     }
