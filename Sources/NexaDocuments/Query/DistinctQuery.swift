@@ -72,6 +72,9 @@ package final class DistinctQuery {
         return .done
     }
 
+    /// Releases the engine's memory between two steps.
+    package func park() { matches.park() }
+
     /// Appends the values as a list.
     package func appendValues(to output: OutputBytes) throws(DocumentError) {
         output.writeArrayHeader(values.count)

@@ -344,6 +344,8 @@ final class IndexScan: DocumentSource, SourceDocuments {
     }
 
     func park() {
+        // `load` counts its entry again.
+        if document != nil { entryCount -= 1 }
         if isDistinct {
             batch.removeAll()
             isLookedUp = false

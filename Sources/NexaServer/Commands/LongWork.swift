@@ -55,6 +55,8 @@ package final class LongWork {
     /// Documents that were found and not yet framed.
     private let page = OutputBytes(capacity: 4 << 10)
     private var pageCount = 0
+    /// The cursor's progress at the last `releaseIterator`.
+    private var releasedAtCount: Int = 0
     private(set) var isStreaming = false
     /// Covers the page, its copy in the response, and the cursor's own buffers. Made by the first step.
     private var buffers: MemoryReservation?
@@ -94,6 +96,22 @@ package final class LongWork {
         else { return }
         executor.node.indexAdvisor.consider(
             search.collection, examined: search.cursor.scannedCount, found: found, filter: search.filter, sort: search.sort)
+    }
+
+    /// Between two steps: releases the cursor's iterator, which the next step opens again. That may
+    /// take a whole slice, so the iterator is kept until it has yielded a document.
+    func releaseIterator() {
+        func hasAdvanced(to count: Int) -> Bool {
+            defer { releasedAtCount = count }
+            return count != releasedAtCount
+        }
+        switch kind {
+        case .query(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount) { cursor.park() }
+        case .count(let cursor, _), .explain(let cursor, _, _), .vectorIndex(let cursor, _):
+            if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
+        case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
+        default: if let cursor = search?.cursor, hasAdvanced(to: cursor.scannedCount) { cursor.park() }
+        }
     }
 
     /// The client is slow: give back what need not be held meanwhile.

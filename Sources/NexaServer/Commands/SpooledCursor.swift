@@ -51,5 +51,5 @@ final class SpooledCursor: RowCursor {
         return (count, .full)
     }
 
-    func park() {}
+    func park() { source?.park() }
 }

@@ -24,6 +24,8 @@ final class LoopContext {
     /// Milliseconds since the node's start, advanced by the timer.
     private(set) var now: UInt64 = 0
     private var tickCount = 0
+    /// `Engine.pinGeneration` at the last tick.
+    private var pinGeneration: UInt64 = 0
     /// Reused for what is handed to channels.
     var scratch = ByteBuffer()
 
@@ -112,7 +114,9 @@ final class LoopContext {
         if node.replication != nil { releaseHeldAnswers(isWake: false) }
         if !watchers.isEmpty { port.noteOldestChange(watchers.lazy.compactMap(\.oldestChange).min()) }
         tickCount &+= 1
-        if tickCount % 20 == 0 { executor.releaseViews() }
+        let generation: UInt64 = node.engine.pinGeneration
+        if tickCount % 20 == 0 || generation != pinGeneration { executor.releaseViews() }
+        pinGeneration = generation
     }
 
     // MARK: Turns

@@ -62,7 +62,8 @@ package final class NodeContext: Sendable {
         self.tls = tls
         authenticator = Authenticator(
             mode: configuration.authentication, catalog: store.catalog, logger: logger,
-            threadCount: max(1, UsableCores.count / 2))
+            // Each hash takes 19 MiB.
+            threadCount: max(1, min(UsableCores.count / 2, configuration.memory.value / (256 << 20))))
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)

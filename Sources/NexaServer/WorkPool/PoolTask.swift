@@ -60,6 +60,9 @@ package final class PoolTask: @unchecked Sendable {
     private var isValidated: Bool
     private(set) var session: Session
     private var work: LongWork?
+    /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
+    private var pinGeneration: UInt64?
+    private var sliceCount: Int = 0
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
     /// When it first went to the pool, in `MonotonicClock`: its time limit counts from then.
     var submittedAt: UInt64 = 0
@@ -189,7 +192,9 @@ package final class PoolTask: @unchecked Sendable {
         operation?.update { $0.state = .running }
         // The time between two chunks belongs to the client.
         if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
+        if pinGeneration == nil { pinGeneration = executor.engine.pinGeneration }
         let turn = run(executor, othersWait: othersWait)
+        if turn != .chunk || othersWait() { releasePins(executor) }
         switch turn {
         case .chunk, .spooled: context.deadline = .max
         case .finished: context.finish()
@@ -226,6 +231,9 @@ package final class PoolTask: @unchecked Sendable {
                     call.wait.isDelayed = false
                     try context.settle()
                     if othersWait() { return .again }
+                    // A request that runs alone keeps its iterator for some 300 ms.
+                    sliceCount += 1
+                    if sliceCount % 64 == 0 { releasePins(executor) }
                     operation?.update { work.report(to: &$0) }
                 case .chunk:
                     try context.settle()
@@ -248,6 +256,15 @@ package final class PoolTask: @unchecked Sendable {
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
         }
+    }
+
+    /// A paused request, and the thread that ran it, hold no flushed memtable and no large block.
+    private func releasePins(_ executor: Executor) {
+        let generation: UInt64 = executor.engine.pinGeneration
+        guard generation != pinGeneration else { return }
+        pinGeneration = generation
+        work?.releaseIterator()
+        executor.releaseViews()
     }
 
     private func spool(_ work: LongWork) throws(DocumentError) -> LongWork.Step {
