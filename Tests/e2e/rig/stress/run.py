@@ -99,11 +99,18 @@ def run(mebibytes: int, seconds: float, seed: int, only: list[str] | None = None
         result.points = json.loads(reader.communicate()[0])
         crowd.stop()
         result.outcomes, result.peak = crowd.outcomes, max(result.peak, peak_resident(node))
+        try:
+            busy = busy_gauges(node)
+        except OSError as error:
+            busy = [f"no metrics: {error!r}"]
+            # A killed process closes its sockets before it can be waited for.
+            with suppress(subprocess.TimeoutExpired):
+                node.process.wait(10)
         if not node.alive:
             cause = "was killed for its memory" if group and group.kill_count() else f"ended with {node.process.returncode}"
             result.faults = [f"the node {cause} after {elapsed:.1f} s:\n{node.output()[-2000:]}"]
             return result
-        result.faults = [f"{fault} ({count} times)" for fault, count in crowd.faults.most_common()] + busy_gauges(node)
+        result.faults = [f"{fault} ({count} times)" for fault, count in crowd.faults.most_common()] + busy
         if result.points["fault"]:
             result.faults.append(f"point read: {result.points['fault']}")
         # In a group the kernel decides: the pages of the program's file are resident but reclaimable.
