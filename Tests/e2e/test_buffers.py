@@ -1,7 +1,6 @@
 """`max-buffers` bounds the requests and responses of all connections: large ones wait their turn, and stalled clients are evicted."""
 import json
 import re
-import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -159,6 +158,16 @@ def test_responses_that_nobody_reads_are_not_made(server):
     assert server.peak() - before < 80 * MiB
 
 
+def test_streams_that_have_waited_for_memory_release_their_room_on_disconnect(server):
+    clients = [server.wire(receive_buffer=4096) for _ in range(12)]
+    for client in clients:
+        client.send(wire.QUERY, {"collection": "large", "stream": True, "timeout_ms": 600_000})
+    server.wait_for("buffer_waiters", lambda waiters: waiters > 0)
+    for client in clients:
+        client.close()
+    server.wait_for("buffered_bytes", lambda count: count == 0)
+
+
 def test_stalled_clients_are_evicted_for_those_that_wait(server):
     evicted = server.metric("connections_evicted_total")
     # The two kinds of connection swap roles on the two transports.
@@ -237,7 +246,7 @@ def test_a_disconnect_is_noticed_while_the_connection_is_not_read(server, pipeli
     try:
         for _ in range(pipelined // len(pings)):
             client.raw(pings)
-    except socket.timeout:
+    except TimeoutError:
         pass
     client.close()
     wait_until(lambda: not operations(), "the aggregation ends", within=10)

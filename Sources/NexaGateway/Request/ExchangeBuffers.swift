@@ -31,12 +31,22 @@ extension Exchange {
         let wanted = byteCount * Self.bodyWeight
         if let claim = node.buffers.claim(wanted, for: .input) { return claim }
         clock?.stop()
-        defer { clock?.restart() }
+        setWaitsForRoom(true)
+        defer {
+            clock?.restart()
+            setWaitsForRoom(false)
+        }
         var claim: BufferClaim?
         await withCheckedContinuation { (granted: CheckedContinuation<Void, Never>) in
             claim = node.buffers.wait(wanted, for: .input, on: channel.eventLoop) { granted.resume() }
         }
         return claim!
+    }
+
+    private func setWaitsForRoom(_ waits: Bool) {
+        channel.eventLoop.execute { [channel] in
+            (try? channel.pipeline.syncOperations.handler(type: HTTPCodec.self))?.waitsForRoom = waits
+        }
     }
 
     /// Reports that `claim` is held until the client has sent more, so that it is evicted if it stalls; nil: no longer.

@@ -26,6 +26,10 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     private var lastActive = NIODeadline.now()
     /// The last answer is written.
     private var isClosing = false
+    /// The body of the request waits for room in the node's buffers, so its client is not idle.
+    var waitsForRoom: Bool = false {
+        didSet { lastActive = .now() }
+    }
 
     init(drainTime: TimeAmount?, idleTime: TimeAmount?) {
         self.drainTime = drainTime
@@ -131,7 +135,7 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     private func watchIdleTime(_ context: ChannelHandlerContext) {
         guard let idleTime else { return }
         idleTimer = context.eventLoop.assumeIsolated().scheduleTask(deadline: lastActive + idleTime) {
-            let isIdle = (self.isClosing || self.life.awaitsClient) && context.channel.isWritable
+            let isIdle = (self.isClosing || self.life.awaitsClient) && context.channel.isWritable && !self.waitsForRoom
             if !isIdle { self.lastActive = .now() }
             if self.lastActive + idleTime <= .now() { context.close(promise: nil) } else { self.watchIdleTime(context) }
         }

@@ -17,6 +17,8 @@ package final class ChangeSubscription: @unchecked Sendable {
         case more
         /// What comes next has to be read from the files.
         case needsFiles
+        /// The next record has a document of this size, which is too large to copy on an event loop.
+        case needsPool(Int)
         /// The subscription cannot go on.
         case ended(SubscriptionEnd)
     }
@@ -116,6 +118,11 @@ package final class ChangeSubscription: @unchecked Sendable {
             var isStopped = false
             chunk.forEach(from: nextLSN) { record in
                 logByteCount += record.payload.count
+                if record.payload.count > Self.inlineByteCountMax, let byteCount = largeDocumentByteCount(in: record) {
+                    outcome = output.byteCount == start ? .needsPool(byteCount) : .more
+                    isStopped = true
+                    return false
+                }
                 switch tell(record, searches: false, start: start, into: output) {
                 case .done: return output.byteCount - start < Self.turnByteCount
                 case .paused: outcome = .more
@@ -130,6 +137,20 @@ package final class ChangeSubscription: @unchecked Sendable {
         }
         told = decoder.position
         return outcome
+    }
+
+    private static let inlineByteCountMax: Int = 1 << 20
+
+    /// The size of the document that is too large for an event loop, if the next turn's events in `record` have one.
+    private func largeDocumentByteCount(in record: ChangeRecord) -> Int? {
+        var (ahead, total, last) = (decoder, 0, 0)
+        _ = try? ahead.decode(record) { change, _ in
+            last = change.document?.bytes.count ?? 0
+            // An event has at least as many bytes as are counted here.
+            total += last + 64
+            return total < Self.turnByteCount
+        }
+        return last > Self.inlineByteCountMax ? last : nil
     }
 
     private func tell(

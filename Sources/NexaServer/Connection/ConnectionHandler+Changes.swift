@@ -186,7 +186,8 @@ extension ConnectionHandler {
         case .chunks(let chunks):
             let start = machine.answers.byteCount
             let outcome = subscription.tell(chunks, into: machine.answers.bytes)
-            let byteCount = machine.answers.byteCount - start
+            var byteCount = machine.answers.byteCount - start
+            if case .needsPool(let documentByteCount) = outcome { byteCount = documentByteCount }
             guard subscription.cover(byteCount, in: buffers) else {
                 machine.answers.bytes.truncate(to: start)
                 subscription.rewind()
@@ -194,10 +195,12 @@ extension ConnectionHandler {
                 updateAccount()
                 return false
             }
-            adopt(subscription.claim.take())
-            note(subscription, byteCount: byteCount)
+            if machine.answers.byteCount > start {
+                adopt(subscription.claim.take())
+                note(subscription, byteCount: byteCount)
+            }
             switch outcome {
-            case .needsFiles: depart(subscription)
+            case .needsFiles, .needsPool: depart(subscription)
             case .ended(let reason): end(subscription, reason)
             case .more, .caughtUp:
                 // None of these records made an event. `pumpChanges` schedules the next turn only after output, so it is

@@ -52,7 +52,10 @@ extension ConnectionHandler {
         task.isWaitingForMemory = true
         poolCount += 1
         let home = TaskHome(handler: self, loop: loop)
-        let wake: @Sendable () -> Void = { home.handler.value.resumeAfterMemoryWait(task) }
+        // A cancelled timer keeps its closure until the deadline, and must not keep the task's payload and claims that long.
+        let wake: @Sendable () -> Void = { [weak task] in
+            if let task { home.handler.value.resumeAfterMemoryWait(task) }
+        }
         let deadline = task.context.deadline
         if deadline != .max {
             let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))

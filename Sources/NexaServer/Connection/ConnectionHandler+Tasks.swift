@@ -163,6 +163,7 @@ extension ConnectionHandler {
         poolCount -= 1
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
+            (task.inputClaim, task.outputClaim) = (nil, nil)
             _ = loop.pools.work.submit { _ in task.discard() }
             return
         }
