@@ -1,5 +1,6 @@
 import argparse
 import re
+import signal
 import sys
 import time
 
@@ -26,6 +27,8 @@ parser.add_argument("--clients", type=int, default=64)
 parser.add_argument("--only", type=kind_names, metavar="KIND,...", help=", ".join(kinds.KINDS))
 parser.add_argument("--no-group", action="store_true", help="no control group: shows how far the node exceeds the limit")
 given = parser.parse_args()
+# The node, its data and its control group are removed on SIGTERM as well.
+signal.signal(signal.SIGTERM, signal.default_int_handler)
 result = run.run(given.memory, given.seconds, given.seed, given.only, given.clients, uses_group=not given.no_group)
 print("\n".join(result.report() + [f"FAULT {fault}" for fault in result.faults]))
 sys.exit(1 if result.faults else 0)
