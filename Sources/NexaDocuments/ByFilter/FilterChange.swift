@@ -104,7 +104,7 @@ package final class FilterChange {
         do throws(DocumentError) {
             return try advance(worker, budget: budget)
         } catch {
-            if error.isWouldBlock, context.wantedByteCount > 0 {
+            if error.isWouldBlock, context.mustWait {
                 // `progress` has only what is committed, and the next search starts behind its last key.
                 search = nil
                 unsettled = nil

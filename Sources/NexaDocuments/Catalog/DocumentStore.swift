@@ -23,11 +23,11 @@ package final class DocumentStore: Sendable {
     package init(
         engine: Engine, clock: WallClock = .system, age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
         operations options: OperationOptions = OperationOptions(), vectors: VectorIndexOptions = VectorIndexOptions(),
-        firstID: UInt32 = 1, temporaryByteCountMax: Int = .max
+        firstID: UInt32 = 1, grants: GrantPolicy? = nil, temporaryByteCountMax: Int = .max
     ) throws(DocumentError) {
         self.engine = engine
         self.clock = clock
-        memory = MemoryAccountant(engine, temporaryByteCountMax: temporaryByteCountMax)
+        memory = MemoryAccountant(engine, policy: grants, temporaryByteCountMax: temporaryByteCountMax)
         vectorOptions = vectors
         vectorCache = VectorCache(engine)
         let operations = try DocumentError.mapping { () throws(StorageError) in

@@ -26,11 +26,19 @@ package struct GrantPolicy: Sendable {
     }
 
     package let capacity: Int
+    /// How many requests may spill at once; more wait for their turn. Otherwise each would get a sliver of the memory and of the
+    /// threads, write all of its input to disk, and time out together with the others.
+    package let spillerCountMax: Int
 
     /// Five sixteenths of `memory`. The minimum lets a node with little memory execute a request of the default `max-frame`.
-    package init(memoryByteCount: Int) { capacity = max(memoryByteCount / 16 * 5, 80 << 20) }
+    package init(memoryByteCount: Int, threadCount: Int = 2) {
+        self.init(capacity: max(memoryByteCount / 16 * 5, 80 << 20), spillerCountMax: max(2, threadCount) + 1)
+    }
 
-    package init(capacity: Int) { self.capacity = capacity }
+    package init(capacity: Int, spillerCountMax: Int = .max) {
+        self.capacity = capacity
+        self.spillerCountMax = spillerCountMax
+    }
 
     /// The most memory that one request can require.
     package var requestByteCountMax: Int { capacity / 4 * 3 }

@@ -3,21 +3,13 @@ import Synchronization
 
 /// The node's one budget for work memory and temporary files. `GrantPolicy` decides; this type keeps the totals and the queue.
 ///
-/// Granted memory is taken from the block cache, which evicts blocks for it and gets it back afterwards. Waiting requests are
-/// served round-robin by client (start-time fair queueing with equal weights), so one client's backlog delays another's request
-/// by one turn. Requests reach the accountant through their `WorkContext`, in steps, so the lock is off the per-row path.
+/// Granted memory is taken from the block cache, which evicts blocks for it and gets it back afterwards. Requests reach the
+/// accountant through their `WorkContext`, in steps, so the lock is off the per-row path.
 package final class MemoryAccountant: Sendable {
-    /// A place in the queue. `wake` is called once, on any thread, when the grant has been made.
-    struct Waiter {
-        let context: WorkContext
-        let byteCount: Int
-        let client: UInt64
-        var turn: UInt64 = 0
-        let wake: @Sendable () -> Void
-    }
-
     package struct Counters: Sendable {
         package var load = GrantPolicy.Load()
+        /// Requests that wait for memory or for their turn to spill.
+        package var waitingCount: Int = 0
         package var peakByteCount: Int = 0
         package var waitCount: Int = 0
         package var refusalCount: Int = 0
@@ -30,8 +22,9 @@ package final class MemoryAccountant: Sendable {
     private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var totals = Counters()
-    nonisolated(unsafe) private var queue: [Waiter] = []
-    nonisolated(unsafe) private var turn: UInt64 = 0
+    nonisolated(unsafe) private var memoryQueue = WaitQueue()
+    nonisolated(unsafe) private var spillQueue = WaitQueue()
+    nonisolated(unsafe) private var spillerCount: Int = 0
 
     private let waiting = Atomic<Int>(0)
     let temporary = Atomic<Int>(0)
@@ -69,18 +62,29 @@ package final class MemoryAccountant: Sendable {
 
     func noteRefusal() { lock.withLock { totals.refusalCount += 1 } }
 
-    func enqueue(_ waiter: Waiter) {
+    func takeSpillSlot() -> Bool {
+        lock.withLock {
+            guard spillerCount < policy.spillerCountMax else { return false }
+            spillerCount += 1
+            return true
+        }
+    }
+
+    func releaseSpillSlot() { serve { spillerCount -= 1 } }
+
+    func enqueue(_ waiter: WaitQueue.Waiter, forSpillSlot: Bool) {
         serve {
-            var waiter = waiter
-            waiter.turn = max(turn, queue.last { $0.client == waiter.client }?.turn ?? 0) + 1
-            queue.insert(waiter, at: (queue.lastIndex { $0.turn <= waiter.turn } ?? -1) + 1)
+            if forSpillSlot { spillQueue.add(waiter) } else { memoryQueue.add(waiter) }
             totals.waitCount += 1
         }
     }
 
-    /// Removes `context` from the queue. If its grant was made first, it keeps that.
+    /// Removes `context` from the queues. If it was served first, it keeps what it got.
     func dequeue(_ context: WorkContext) {
-        serve { if let index = queue.firstIndex(where: { $0.context === context }) { queue.remove(at: index) } }
+        serve {
+            memoryQueue.remove(context)
+            spillQueue.remove(context)
+        }
     }
 
     private func record(from held: Int, to total: Int) {
@@ -90,18 +94,22 @@ package final class MemoryAccountant: Sendable {
 
     /// Runs `change` under the lock, then makes the grants that it has made possible.
     private func serve(after change: () -> Void) {
-        var served: [Waiter] = []
+        var served: [WaitQueue.Waiter] = []
         lock.withLock {
             change()
-            while let first = queue.first, policy.admits(first.byteCount, under: totals.load) {
-                queue.removeFirst()
-                turn = first.turn
+            while let first = memoryQueue.first, policy.admits(first.byteCount, under: totals.load) {
                 let held = first.context.receive(first.byteCount)
                 record(from: held, to: held + first.byteCount)
-                served.append(first)
+                served.append(memoryQueue.removeFirst())
             }
-            totals.load.waitingCount = queue.count
-            waiting.store(queue.count, ordering: .relaxed)
+            while let first = spillQueue.first, spillerCount < policy.spillerCountMax {
+                spillerCount += 1
+                first.context.receiveSpillSlot()
+                served.append(spillQueue.removeFirst())
+            }
+            totals.load.waitingCount = memoryQueue.count
+            totals.waitingCount = memoryQueue.count + spillQueue.count
+            waiting.store(totals.waitingCount, ordering: .relaxed)
         }
         for waiter in served {
             engine.lendCache(waiter.byteCount)

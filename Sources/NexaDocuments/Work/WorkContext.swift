@@ -13,7 +13,7 @@ package final class WorkContext: @unchecked Sendable {
     package enum Mode: Sendable {
         /// For point requests: more than the allowance throws `wouldBlock`, which moves the request to the work pool.
         case inline
-        /// A shortage throws `wouldBlock` and sets `wantedByteCount`: the caller drops the work, calls `wait` and starts again.
+        /// A shortage throws `wouldBlock` and sets `mustWait`: the caller drops the work, calls `wait` and starts again.
         case restartable
         /// The work has effects that rule out a restart: a shortage is OVERLOADED.
         case committed
@@ -26,6 +26,9 @@ package final class WorkContext: @unchecked Sendable {
     package var mode: Mode
     /// The grant that the work has to wait for; 0: none.
     package private(set) var wantedByteCount: Int = 0
+    /// It has to wait for its turn to spill, or has that turn: see `GrantPolicy.spillerCountMax`.
+    private var wantsSpillSlot: Bool = false
+    private var hasSpillSlot: Bool = false
     private var required: Int = 0
     private var spillable: Int = 0
     /// The grant that was waited for. It stays available for required memory.
@@ -41,7 +44,10 @@ package final class WorkContext: @unchecked Sendable {
         self.mode = mode
     }
 
-    deinit { releaseGrant(keeping: 0) }
+    deinit {
+        releaseGrant(keeping: 0)
+        releaseSpillSlot()
+    }
 
     // MARK: Time
 
@@ -110,7 +116,10 @@ package final class WorkContext: @unchecked Sendable {
 
     /// The work is about to give up its thread: all that it holds needs a grant now. Throws like `MemoryReservation.grow`.
     package func settle() throws(DocumentError) {
-        if mode == .committed { floor = 0 }
+        if mode == .committed {
+            floor = 0
+            releaseSpillSlot()
+        }
         let (held, total) = (memoryByteCount, Self.steps(usedByteCount))
         guard total > held else { return releaseGrant(keeping: total) }
         guard accountant.grow(from: held, to: total, mode == .committed ? nil : .restartable) else {
@@ -121,6 +130,11 @@ package final class WorkContext: @unchecked Sendable {
 
     /// The work is over, or has ended an attempt: releases the grant, except for reservations that still exist.
     package func finish() {
+        releaseSpillSlot()
+        releaseFloor()
+    }
+
+    private func releaseFloor() {
         floor = 0
         releaseGrant(keeping: Self.steps(usedByteCount))
     }
@@ -168,20 +182,29 @@ package final class WorkContext: @unchecked Sendable {
 
     // MARK: Waiting for memory
 
-    /// Queues for `wantedByteCount`; `wake` is called on any thread once that is granted. Call `endWait` before the work runs
+    /// The last `wouldBlock` came from a shortage.
+    package var mustWait: Bool { wantedByteCount > 0 || wantsSpillSlot }
+
+    /// Queues for what was short; `wake` is called on any thread once that is granted. Call `endWait` before the work runs
     /// again or is dropped. `client` identifies whose turn the request takes.
+    ///
+    /// A spill slot is kept during a wait for memory, but no memory during a wait for a slot, so the two cannot form a cycle.
     package func wait(client: UInt64, wake: @escaping @Sendable () -> Void) {
-        finish()
-        accountant.enqueue(MemoryAccountant.Waiter(context: self, byteCount: wantedByteCount, client: client, wake: wake))
+        releaseFloor()
+        let waiter = WaitQueue.Waiter(context: self, byteCount: wantedByteCount, client: client, wake: wake)
+        accountant.enqueue(waiter, forSpillSlot: wantedByteCount == 0)
     }
 
-    /// Leaves the queue. Returns whether the memory was granted.
+    /// Leaves the queue. Returns whether the wait had succeeded.
     @discardableResult
     package func endWait() -> Bool {
         accountant.dequeue(self)
-        defer { wantedByteCount = 0 }
-        return wantedByteCount == 0
+        defer { (wantedByteCount, wantsSpillSlot) = (0, false) }
+        return !mustWait
     }
+
+    /// Called by the accountant under its lock.
+    func receiveSpillSlot() { (wantsSpillSlot, hasSpillSlot) = (false, true) }
 
     /// Called by the accountant under its lock. Returns the grant before.
     func receive(_ byteCount: Int) -> Int {
@@ -195,9 +218,23 @@ package final class WorkContext: @unchecked Sendable {
     /// Bytes in this work's temporary files.
     package var temporaryByteCount: Int { temporary.load(ordering: .relaxed) }
 
+    /// Call before creating a temporary file. Throws like `MemoryReservation.grow`.
+    func beginSpill() throws(DocumentError) {
+        if mode == .inline { throw .wouldBlock }
+        guard mode == .restartable, !hasSpillSlot else { return }
+        hasSpillSlot = accountant.takeSpillSlot()
+        wantsSpillSlot = !hasSpillSlot
+        if wantsSpillSlot { throw .wouldBlock }
+    }
+
+    private func releaseSpillSlot() {
+        guard hasSpillSlot else { return }
+        hasSpillSlot = false
+        accountant.releaseSpillSlot()
+    }
+
     /// Call before writing `count` bytes to a temporary file.
     func reserveTemporary(_ count: Int) throws(DocumentError) {
-        if mode == .inline { throw .wouldBlock }
         let limit = accountant.temporaryByteCountMax
         guard accountant.temporary.add(count, ordering: .relaxed).newValue <= limit else {
             accountant.temporary.subtract(count, ordering: .relaxed)

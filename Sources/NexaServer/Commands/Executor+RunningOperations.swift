@@ -19,7 +19,7 @@ extension Executor {
         let totals: MessagePackValue = .map([
             .init("limit_bytes", .int(Int64(memory.policy.capacity))),
             .init("granted_bytes", .int(Int64(load.grantedByteCount))),
-            .init("waiting", .int(Int64(load.waitingCount))),
+            .init("waiting", .int(Int64(memory.counters.waitingCount))),
             .init("temporary_bytes", .int(Int64(memory.temporaryByteCount))),
             .init("temporary_limit_bytes", memory.temporaryLimitValue),
         ])

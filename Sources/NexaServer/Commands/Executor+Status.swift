@@ -58,7 +58,7 @@ struct StatusReport {
             .init("limit_bytes", .int(Int64(memory.policy.capacity))),
             .init("granted_bytes", .int(Int64(counters.load.grantedByteCount))),
             .init("peak_bytes", .int(Int64(counters.peakByteCount))),
-            .init("waiting", .int(Int64(counters.load.waitingCount))),
+            .init("waiting", .int(Int64(counters.waitingCount))),
             .init("waits", .int(Int64(counters.waitCount))),
             .init("refusals", .int(Int64(counters.refusalCount))),
             .init("temporary_bytes", .int(Int64(memory.temporaryByteCount))),

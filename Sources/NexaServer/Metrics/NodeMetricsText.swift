@@ -80,7 +80,7 @@ extension NodeContext {
         text.gauge("nexadb_work_memory_limit_bytes", "Work memory of all operations together.", memory.policy.capacity)
         text.gauge("nexadb_work_memory_bytes", "Work memory granted.", counters.load.grantedByteCount)
         text.gauge("nexadb_work_memory_peak_bytes", "Most work memory granted at once since the start.", counters.peakByteCount)
-        text.gauge("nexadb_work_memory_waiting", "Operations that wait for work memory.", counters.load.waitingCount)
+        text.gauge("nexadb_work_memory_waiting", "Operations that wait for work memory.", counters.waitingCount)
         text.counter("nexadb_work_memory_waits_total", "Waits for work memory.", UInt64(counters.waitCount))
         text.counter(
             "nexadb_work_memory_refusals_total", "Operations refused for lack of work memory or temporary space.",

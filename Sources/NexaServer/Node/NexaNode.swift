@@ -73,7 +73,7 @@ package final class NexaNode: Sendable {
             throw error
         }
         let cores = UsableCores.count
-        let pools = RequestPools(context, threadCount: configuration.workerCount > 0 ? configuration.workerCount : max(2, cores))
+        let pools = RequestPools(context, threadCount: workerCount(configuration))
         let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let sockets = SocketLoops()
@@ -159,6 +159,7 @@ package final class NexaNode: Sendable {
             let firstID: UInt32 = getenv("NEXA_TEST_FIRST_ID").flatMap { UInt32(String(cString: $0)) } ?? 1
             let store = try DocumentStore(
                 engine: engine, operations: configuration.operationOptions, firstID: firstID,
+                grants: GrantPolicy(memoryByteCount: options.memoryByteCount, threadCount: workerCount(configuration)),
                 temporaryByteCountMax: configuration.temporaryByteCountMax.value)
             // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
             if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
@@ -185,6 +186,10 @@ package final class NexaNode: Sendable {
             try? engine.close()
             throw error
         }
+    }
+
+    private static func workerCount(_ configuration: ServerConfiguration) -> Int {
+        configuration.workerCount > 0 ? configuration.workerCount : max(2, UsableCores.count)
     }
 
     private static func startAdmin(

@@ -276,7 +276,7 @@ package final class PoolTask: @unchecked Sendable {
     private func suspend(_ executor: Executor) -> Turn? {
         if let wait = executor.pendingWait.take() { return .waiting(wait) }
         if context.mode == .inline { return .outgrown }
-        guard context.wantedByteCount > 0 else { return nil }
+        guard context.mustWait else { return nil }
         // A read starts again, so that it holds nothing while it waits. A change by filter keeps its progress.
         if !type.isWrite { work = nil }
         output.removeAll(keepingCapacity: false)

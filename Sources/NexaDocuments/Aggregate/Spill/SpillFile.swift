@@ -38,7 +38,7 @@ final class SpillFile {
 
     /// `isCached`: pages stay in the page cache once they are written back, for a file that is read repeatedly and at random.
     init(_ context: WorkContext, isCached: Bool = false) throws(DocumentError) {
-        try context.reserveTemporary(0)
+        try context.beginSpill()
         let engine = context.accountant.engine
         let (fileSystem, path) = (engine.fileSystem, engine.layout.spillPath)
         let opened: Result<any File, StorageError> = Self.creation.withLock {
