@@ -137,6 +137,7 @@ package final class IndexBuild {
         let lower = position.map { space.lower + $0 + [0] } ?? space.lower
         quietLSN = store.engine.appliedLSN
         let opened = reader.makeIterator(lowerBound: lower, upperBound: space.upper, at: quietLSN)
+        opened.releaseUnneededMemTables()
         do throws(StorageError) { try opened.seekToFirst() } catch { throw DocumentError(error) }
         (documents, iteratorDocumentCount) = (opened, 0)
         return opened

@@ -45,6 +45,8 @@ final class IndexChanges {
     }
 
     /// Releases memory.
+    func releaseReader() { unique.releaseReader() }
+
     func release() {
         removeAll()
         trim()

@@ -66,9 +66,11 @@ final class UniqueValues {
     }
 
     /// Releases the engine's memory.
+    func releaseReader() { if holdsReader { reader.release() } }
+
     func release() {
         removeAll()
-        if holdsReader { reader.release() }
+        releaseReader()
     }
 
     /// Notes an entry that a document gets; DUPLICATE if it is known to be taken.

@@ -42,6 +42,8 @@ final class CollectionScan: DocumentSource {
         if let iterator { return iterator }
         if isAtEnd || !lower.lexicographicallyPrecedes(upper) { return nil }
         let fresh = reader.makeIterator(lowerBound: resumeKey ?? lower, upperBound: upper, at: lsn)
+        reader.release()
+        if targets == nil { fresh.releaseUnneededMemTables() }
         do { try fresh.seekToFirst() } catch { throw DocumentError(error) }
         iterator = fresh
         return fresh
@@ -74,10 +76,9 @@ final class CollectionScan: DocumentSource {
     }
 
     func park() {
-        guard let iterator else { return }
+        guard let iterator else { return reader.release() }
         if iterator.isValid { resumeKey = Array(iterator.key) } else { isAtEnd = true }
         self.iterator = nil
-        reader.release()
     }
 }
 

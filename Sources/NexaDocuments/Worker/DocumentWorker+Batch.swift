@@ -12,6 +12,8 @@ extension DocumentWorker {
     /// executed.
     package func batch(_ request: BatchRequest) throws(DocumentError) -> BatchResult {
         beginWrite()
+        returnsReadDocument = false
+        defer { returnsReadDocument = true }
         if request.ownsItems { try budget.reserve(.input, request.items.bytes.count) }
         guard let operation = request.operation else {
             return try removingEnded(request.options) { () throws(DocumentError) in try run(request, nil) }
@@ -30,6 +32,8 @@ extension DocumentWorker {
         stampNow()
         try planItems(request, &failures)
         let stripes = plan.stripes()
+        // The wait for the latches may outlast a flush.
+        if budget.isLarge { reader.release() }
         if plan.hasUndeclaredVectors {
             // A vector declares the dimensions of its collection only if it is stored. So the items are applied once to see which
             // are, and again below, after the declaration.

@@ -34,6 +34,8 @@ package final class DocumentWorker {
     var batchIDs: DocumentIDGenerator.Run?
     /// A copy of a document that the same batch wrote before.
     var pendingValue = ByteArena()
+    /// False while the current write uses nothing after its commit that `reader` has returned.
+    var returnsReadDocument: Bool = true
     let vectorBuffer = VectorBuffer()
     private var collections = CollectionCache()
     /// For queries by one value.
@@ -55,7 +57,7 @@ package final class DocumentWorker {
         self.store = store
         let context: WorkContext = WorkContext(store.memory, .committed)
         self.context = context
-        let budget: WriteBudget = WriteBudget(recordByteCountMax: store.engine.options.batchByteCountMax)
+        let budget: WriteBudget = WriteBudget(recordByteCountMax: WriteBudget.recordByteCountMax(store.engine.options))
         budget.context = context
         self.budget = budget
         updateFields = UpdateFields(budget)
@@ -241,6 +243,11 @@ package final class DocumentWorker {
     @inline(never)
     func reserveCommit(_ byteCount: Int) throws(DocumentError) {
         try budget.reserveRecord(byteCount)
+        if !returnsReadDocument {
+            reader.release()
+            changes.indexes.releaseReader()
+            changes.batch.waitsForReaders = true
+        }
         guard engine.options.compressesLog else { return }
         budget.free(.compression)
         let room: Int = max(0, min(byteCount - byteCount / 8, budget.spareByteCount))

@@ -1,3 +1,4 @@
+import NexaStorage
 import NexaWire
 
 /// The memory and time of one write, shared by all parts of a worker that build it.
@@ -38,6 +39,12 @@ final class WriteBudget {
     private var checkCount: Int = 0
 
     init(recordByteCountMax: Int = .max) { self.recordByteCountMax = recordByteCountMax }
+
+    /// A record exists at once in the batch, the log buffer and a memtable, beside the memtable of
+    /// the record before it. So it has an eighth of `memory` at most, but room for a full frame.
+    static func recordByteCountMax(_ options: EngineOptions) -> Int {
+        min(options.batchByteCountMax, max(options.memoryByteCount / 8, 32 << 20))
+    }
 
     /// The write has needed more than a small one, so there may be scratch memory or a reservation to free.
     private(set) var isLarge: Bool = false
@@ -118,7 +125,7 @@ final class WriteBudget {
         return DocumentError(
             .tooLarge,
             "The documents and index entries of the write exceed the \(recordByteCountMax >> 20) MiB of one log record: "
-                + "send smaller batches",
+                + (recordByteCountMax < 64 << 20 ? "send smaller batches, or raise memory" : "send smaller batches"),
             details: [.init("limit", .int(Int64(recordByteCountMax)))])
     }
 

@@ -121,14 +121,14 @@ package final class ChangeFeed: Sendable {
     private func read(_ tail: LogTail, upTo limit: LSN) throws(StorageError) -> (chunk: ChangeChunk, skipped: LSN?) {
         let chunk = ChangeChunk()
         let expander = PayloadExpander()
+        tail.admits = { Int(max($0.rawByteCount, $0.storedByteCount)) <= ChangeWindow.byteCountMax }
         var skipped: LSN?
         while tail.nextLSN <= limit, chunk.byteCount < Self.chunkByteCount, skipped == nil {
-            let progress = try tail.readRecord(upTo: limit, expander) { record in
-                if record.payload.count > ChangeWindow.byteCountMax {
-                    skipped = record.position.lsn
-                } else {
-                    chunk.append(record)
-                }
+            let progress: LogTail.Progress
+            do throws(StorageError) {
+                progress = try tail.readRecord(upTo: limit, expander) { chunk.append($0) }
+            } catch .wouldBlock {
+                return (chunk, tail.nextLSN)
             }
             if case .gone(let oldest) = progress { skipped = max(oldest, tail.nextLSN) - 1 }
         }

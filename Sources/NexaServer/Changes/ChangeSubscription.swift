@@ -220,7 +220,16 @@ package final class ChangeSubscription: @unchecked Sendable {
     private static let keptRecordByteCountMax = 1 << 20
 
     /// Writes the events of records in the log's files, until the window has the next record.
-    func readFiles(_ feed: ChangeFeed, _ engine: Engine) {
+    /// Stops in front of a record for which `context` has to wait.
+    func readFiles(_ feed: ChangeFeed, _ engine: Engine, _ context: WorkContext) {
+        var memory = MemoryReservation(context, for: "The change stream")
+        func admits(_ header: RecordHeader) -> Bool {
+            let (stored, raw) = (Int(header.storedByteCount), Int(header.rawByteCount))
+            // The record, its expanded payload if it is compressed, and one event.
+            let needed: Int = stored + (raw > stored ? raw : 0) + min(raw, 16 << 20)
+            return (try? memory.grow(to: min(needed, context.accountant.policy.requestByteCountMax & ~0xFFFF))) != nil
+        }
+        defer { tail?.admits = nil }
         outcome = .more
         checkpoint = decoder
         var recordByteCountMax = 0
@@ -236,6 +245,7 @@ package final class ChangeSubscription: @unchecked Sendable {
                     return
                 }
                 if tail?.nextLSN != nextLSN { tail = engine.tail(from: nextLSN) }
+                tail!.admits = admits
                 var progress = ChangeDecoder.Progress.done
                 let read = try tail!.readRecord(upTo: limit, expander) { record throws(StorageError) in
                     recordByteCountMax = max(recordByteCountMax, record.payload.count)
@@ -263,6 +273,7 @@ package final class ChangeSubscription: @unchecked Sendable {
                 }
             } while output.byteCount < Self.turnByteCount && MonotonicClock.nanoseconds() < deadline
         } catch {
+            if context.mustWait { return }
             outcome = .ended(engine.oldestLogLSN.map { $0 > nextLSN } ?? false ? .slow : .logUnreadable)
         }
     }

@@ -235,19 +235,31 @@ extension ConnectionHandler {
     }
 
     private func depart(_ subscription: ChangeSubscription) {
-        let (feed, engine, eventLoop) = (loop.node.changes, loop.node.engine, loop.eventLoop)
-        let handler = bound
         subscription.isAway = true
         loop.metrics.add(to: .jobs)
-        let isTaken = loop.pools.work.submit { executor in
-            subscription.readFiles(feed, engine)
-            let byteCount = subscription.output.byteCount
-            let hasRoom = subscription.cover(byteCount, in: executor.node.buffers)
-            if !hasRoom { subscription.rewind() }
-            eventLoop.execute { handler.value.returned(subscription, wanting: hasRoom ? nil : byteCount) }
-        }
+        let context = WorkContext(loop.node.store.memory, .restartable)
+        let isTaken = Self.readFiles(subscription, context, in: loop.pools.work, home: TaskHome(handler: self, loop: loop))
         // The pool's queue is full: the next tick of the loop tries again.
         if !isTaken { subscription.isAway = false }
+    }
+
+    private static func readFiles(
+        _ subscription: ChangeSubscription, _ context: WorkContext, in pool: WorkPool<Executor>, home: TaskHome
+    ) -> Bool {
+        // After a wait for memory the turn must not be lost to a full queue.
+        pool.submit(isContinued: context.memoryByteCount > 0) { executor in
+            subscription.readFiles(executor.node.changes, executor.engine, context)
+            let byteCount = subscription.output.byteCount
+            if context.mustWait, byteCount == 0 {
+                return context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(subscription)))) {
+                    _ = readFiles(subscription, context, in: pool, home: home)
+                }
+            }
+            let hasRoom = subscription.cover(byteCount, in: executor.node.buffers)
+            if !hasRoom { subscription.rewind() }
+            context.finish()
+            home.eventLoop.execute { home.handler.value.returned(subscription, wanting: hasRoom ? nil : byteCount) }
+        }
     }
 
     /// `byteCount`: the events were dropped, and need this much room.

@@ -31,7 +31,7 @@ extension ConnectionHandler {
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         machine.depart(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
-        if task.lane == .work { register(task) }
+        if !task.lane.isPoint { register(task) }
         if machine.inputHasEnded { watchForDeparture() }
         if large != nil || inflatedByteCount != nil { claimedAwayByteCount += task.payloadByteCount }
         if large == nil, let inflatedByteCount {
@@ -130,7 +130,9 @@ extension ConnectionHandler {
         task.operation?.update { $0.state = .queued }
         loop.metrics.add(to: .jobs)
         let home = TaskHome(handler: self, loop: loop)
-        if !Self.run(task, in: loop.pools[task.lane], for: task.lane == .work ? share : nil, home: home) {
+        if !Self.run(
+            task, in: loop.pools[task.lane], for: task.lane.isPoint ? nil : task.lane == .work ? share : writeShare, home: home)
+        {
             return end(task, DocumentError(.overloaded, "Too many scans and searches wait already"))
         }
         poolCount += 1
@@ -183,7 +185,7 @@ extension ConnectionHandler {
             park(task, wait)
         case .waitingForMemory: awaitMemory(task)
         case .outgrown:
-            task.moveToWorkLane()
+            task.leavePointLane()
             register(task)
             submit(task)
         case .spooled:

@@ -23,8 +23,9 @@ final class ConnectionHandler {
     var tasks: [PoolTask] = []
     /// Those of them that are in the pool, on their way back, or waiting for memory.
     var poolCount = 0
-    /// This connection's share of the work pool.
+    /// This connection's shares of the threads for long work and for large writes.
     let share = ClientShare()
+    let writeShare = ClientShare()
     /// The client's address, once a request has needed it.
     var peer: SocketAddress?
     var isWatchingDeparture = false
@@ -269,6 +270,7 @@ final class ConnectionHandler {
         if outlet.isRemote, evictIfStalled(now, outlet) { return }
         expireStreams(now)
         spoolIdleStreams(now)
+        for task in tasks where !task.isAway { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
         tickChanges(now)

@@ -22,7 +22,7 @@ package final class PoolTask: @unchecked Sendable {
         case waiting(RequestWait)
         /// It waits for the grant that its `context` wants.
         case waitingForMemory
-        /// A point request needs work memory: it is executed again in the lane `work`.
+        /// A point request needs work memory: it is executed again in another lane.
         case outgrown
         /// The rest of the stream is in a temporary file now.
         case spooled
@@ -126,7 +126,7 @@ package final class PoolTask: @unchecked Sendable {
         payloadByteCount = inflatedByteCount ?? payload.count
         isCompressed = inflatedByteCount != nil
         lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
-        context = WorkContext(accountant, lane == .work ? .restartable : .inline)
+        context = WorkContext(accountant, lane.isPoint ? .inline : .restartable)
         self.storage = storage
         self.payload = payload
         guard storage == nil else { return }
@@ -146,8 +146,8 @@ package final class PoolTask: @unchecked Sendable {
     let payloadByteCount: Int
 
     /// After `Turn.outgrown`.
-    func moveToWorkLane() {
-        lane = .work
+    func leavePointLane() {
+        lane = lane == .pointWrite ? .largeWrite : .work
         context.mode = .restartable
     }
 
@@ -335,6 +335,13 @@ package final class PoolTask: @unchecked Sendable {
             type.isWrite ? .overloaded : .timeout,
             "The request waited until its timeout for work memory: other requests use all \(limit >> 20) MiB (memory)",
             details: [.init("limit", .int(Int64(limit))), .init("setting", "memory")])
+    }
+
+    /// A task that is not in the pool holds no flushed memtable either.
+    func releasePins(_ engine: Engine) {
+        let generation: UInt64 = engine.pinGeneration
+        if generation != pinGeneration { work?.releaseIterator() }
+        pinGeneration = generation
     }
 
     /// The stream waits for its client.

@@ -10,13 +10,13 @@ extension CommitPipeline {
     /// limit: for work that no client waits for, and for records that cannot be refused.
     func waitForRoom(
         recordByteCount: Int, tableByteCount: Int, rangeDeletes: Int, recordCount: Int = 1, mayBlock: Bool = true,
-        isPatient: Bool = false
+        isPatient: Bool = false, waitsForReaders: Bool = false
     ) throws(StorageError) {
         var stalledSince: UInt64?
         defer {
             if let start = stalledSince { state.pointee.stallNanoseconds += MonotonicClock.nanoseconds() - start }
         }
-        while let missing = try missingRoom(recordByteCount, tableByteCount, rangeDeletes, recordCount) {
+        while let missing = try missingRoom(recordByteCount, tableByteCount, rangeDeletes, recordCount, waitsForReaders) {
             let start = stalledSince ?? MonotonicClock.nanoseconds()
             stalledSince = start
             let waited = MonotonicClock.nanoseconds() - start
@@ -32,12 +32,14 @@ extension CommitPipeline {
     /// thread costs as much.
     static let inlineWaitNanoseconds: UInt64 = 1_000_000
 
-    /// A batch of this size also waits while memtables are at their limit in bytes. It waits for
-    /// flushes only, never for a reader: with one memtable left it always gets a second.
-    private static let largeBatchByteCount: Int = 1 << 20
+    /// A batch of this size also waits while memtables are at their limit in bytes. With one
+    /// memtable left it gets a second, at the latest after `readerWaitNanoseconds`.
+    private static let largeBatchByteCount: Int = 128 << 10
+    /// Longer than the server's readers keep a stale view.
+    private static let readerWaitNanoseconds: UInt64 = 500_000_000
 
     private func missingRoom(
-        _ recordByteCount: Int, _ tableByteCount: Int, _ rangeDeletes: Int, _ recordCount: Int
+        _ recordByteCount: Int, _ tableByteCount: Int, _ rangeDeletes: Int, _ recordCount: Int, _ waitsForReaders: Bool
     ) throws(StorageError) -> Room? {
         while true {
             if let refusal = state.pointee.refusal { throw refusal }
@@ -49,14 +51,34 @@ extension CommitPipeline {
                 return nil
             }
             guard state.pointee.memTableCount < plan.memTableCountMax else { return .memTable }
-            if tableByteCount >= Self.largeBatchByteCount, state.pointee.memTableCount > 1,
-                !memTablePool.hasRoom(for: max(plan.memTableByteCount, tableByteCount))
+            if tableByteCount >= Self.largeBatchByteCount, !memTablePool.hasRoom(for: max(plan.memTableByteCount, tableByteCount))
             {
-                needsFlush.store(true, ordering: .relaxed)
-                return .memTable
+                if state.pointee.memTableCount > 1 {
+                    needsFlush.store(true, ordering: .relaxed)
+                    return .memTable
+                }
+                if waitsForReaders, awaitsReaders() { return .memTable }
             }
+            state.pointee.readerWaitStart = nil
+            if memTablePool.hasRoom(for: plan.memTableByteCount) { state.pointee.toleratedByteCount = 0 }
             try rotateMemTable(capacityAtLeast: tableByteCount)
         }
+    }
+
+    /// Whether to wait for readers to release flushed memtables. What they still hold when the wait
+    /// has timed out is not waited for again, so a long reader such as a backup delays writes once.
+    private func awaitsReaders() -> Bool {
+        let pinned: Int = memTablePool.usedByteCount - state.pointee.active.table.capacity
+        state.pointee.toleratedByteCount = min(state.pointee.toleratedByteCount, max(0, pinned))
+        guard pinned > state.pointee.toleratedByteCount + plan.memTableByteCount / 2, options.backgroundWork == .threads else {
+            return false
+        }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        let start: UInt64 = state.pointee.readerWaitStart ?? now
+        state.pointee.readerWaitStart = start
+        if now - start < Self.readerWaitNanoseconds { return true }
+        state.pointee.toleratedByteCount = pinned
+        return false
     }
 
     /// Closes the active memtable for writers and opens another one. Under the gate.

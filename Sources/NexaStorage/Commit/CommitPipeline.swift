@@ -51,6 +51,9 @@ final class CommitPipeline: Sendable {
         var operationCount: UInt64 = 0
         var batchByteCount: UInt64 = 0
         var stallNanoseconds: UInt64 = 0
+        /// See `awaitsReaders`.
+        var readerWaitStart: UInt64?
+        var toleratedByteCount: Int = 0
     }
 
     /// The functions of the engine that the pipeline calls.
@@ -123,7 +126,7 @@ final class CommitPipeline: Sendable {
         do throws(StorageError) {
             try waitForRoom(
                 recordByteCount: recordByteCount, tableByteCount: tableByteCount, rangeDeletes: batch.rangeDeleteCount,
-                mayBlock: mayBlock)
+                mayBlock: mayBlock, waitsForReaders: batch.waitsForReaders)
             if state.pointee.isFollowing { throw StorageError.following }
         } catch {
             gate.unlock()

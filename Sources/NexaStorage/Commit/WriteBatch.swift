@@ -25,6 +25,8 @@ package final class WriteBatch {
     var compressionTrials = CompressionTrials()
     /// The most memory for the compressed form of the next commit. A payload that needs more is logged raw.
     package var compressedByteCountMax: Int = .max
+    /// The committer holds no view, so the next commit may wait for readers to release flushed memtables.
+    package var waitsForReaders: Bool = false
     private var storage: UnsafeMutableRawPointer
     private var capacity: Int
     private var scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
@@ -49,6 +51,7 @@ package final class WriteBatch {
         byteCount = 0
         rangeDeleteCount = 0
         compressedByteCountMax = .max
+        waitsForReaders = false
         if capacity > Self.keptByteCountMax {
             free(storage)
             capacity = 4096

@@ -3,7 +3,7 @@
 
 /// An iterator over user keys. Confined to a thread; keeps its view alive until it is dropped.
 package final class EngineIterator {
-    private let view: View
+    private var view: View
     private let lowerBound: [UInt8]?
     private let upperBound: [UInt8]?
     private let position: LSN
@@ -29,6 +29,28 @@ package final class EngineIterator {
     /// Deleted keys that were passed over so far: each costs as much as an entry, until a compaction drops it.
     package var deletedCount: Int { merged?.deletedCount ?? 0 }
 
+    /// For an iterator that may live long; call it before the first seek. Releases the closed
+    /// memtables that have nothing within the bounds, at the cost of one seek in each.
+    package func releaseUnneededMemTables() {
+        guard merged == nil, view.memTables.count > 1 else { return }
+        let needed: [MemTableSlot] = view.memTables.prefix(1) + view.memTables.dropFirst().filter { overlaps($0.table) }
+        view = View(memTables: needed, version: view.version, floor: view.floor, counts: view.counts)
+    }
+
+    private func overlaps(_ table: MemTable) -> Bool {
+        guard tombstones(of: table).isEmpty else { return true }
+        let entries: InternalIterator = table.makeIterator()
+        guard (try? (lowerBound ?? []).withUnsafeBytes({ try entries.seek($0, .max) })) != nil else { return true }
+        return entries.isValid && (upperBound.map { entries.key.lexicographicallyPrecedes($0) } ?? true)
+    }
+
+    private func tombstones(of table: MemTable) -> RangeTombstoneSet {
+        (lowerBound ?? []).withUnsafeBytes { lower in
+            guard let upperBound else { return table.rangeTombstones(from: lower, below: nil) }
+            return upperBound.withUnsafeBytes { table.rangeTombstones(from: lower, below: $0) }
+        }
+    }
+
     /// To the first entry within the bounds.
     package func seekToFirst() throws(StorageError) { try opened().seekToFirst() }
     /// To the first entry at or after `key`.
@@ -47,11 +69,7 @@ package final class EngineIterator {
         var tombstones: [RangeTombstoneSet] = []
         for slot in view.memTables where !slot.table.isEmpty {
             children.append(slot.table.makeIterator())
-            tombstones.append(
-                (lowerBound ?? []).withUnsafeBytes { lower in
-                    guard let upperBound else { return slot.table.rangeTombstones(from: lower, below: nil) }
-                    return upperBound.withUnsafeBytes { slot.table.rangeTombstones(from: lower, below: $0) }
-                })
+            tombstones.append(self.tombstones(of: slot.table))
         }
         for level in 0..<Version.levelCount {
             var readers: [TableReader] = []

@@ -91,9 +91,11 @@ package final class Reader {
     ) -> EngineIterator {
         refresh()
         let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
-        return EngineIterator(
+        let iterator: EngineIterator = EngineIterator(
             view: view, lowerBound: lowerBound, upperBound: upperBound, at: lsn,
             TableReadOptions(fillCache: fillCache, mayBlock: mayBlock))
+        if !fillCache { iterator.releaseUnneededMemTables() }
+        return iterator
     }
 
     /// Copies the entries in `lower..<upper` as of `lsn` to `range`, or the first ones of them: `countMax` less one are there at

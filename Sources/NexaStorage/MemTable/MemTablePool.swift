@@ -32,6 +32,8 @@ package final class MemTablePool: Sendable {
     /// Arenas that are ready for use.
     package var spareCount: Int { lock.withLock { spares.count } }
 
+    var usedByteCount: Int { used.load(ordering: .relaxed) }
+
     /// Whether another arena of this size is within the limit, not counting spares.
     func hasRoom(for byteCount: Int) -> Bool {
         used.load(ordering: .relaxed) + byteCount <= byteCountMax.load(ordering: .relaxed)

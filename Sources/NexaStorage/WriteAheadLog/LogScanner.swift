@@ -43,6 +43,13 @@ package final class LogScanner {
         return (LogRecordDecoder.decode(bytes, fileID: fileID, offset: offset), bytes)
     }
 
+    /// The sealed header at `offset`, without a look at the payload; nil if there is none.
+    func peekHeader() throws(StorageError) -> RecordHeader? {
+        let bytes: UnsafeRawBufferPointer = try load(at: offset, atLeast: RecordHeader.byteCount)
+        guard bytes.count >= RecordHeader.byteCount else { return nil }
+        return LogRecordDecoder.sealedHeader(bytes.baseAddress!, fileID: fileID, offset: offset)
+    }
+
     /// Forgets what was read and may have changed, because the file is still being written. With `finalEnd`, bytes in front of it
     /// are known never to change: they are read only once, and a read ends there unless a record reaches beyond.
     package func refresh(finalEnd: UInt64? = nil) {

@@ -21,6 +21,9 @@ package final class LogTail {
     package private(set) var nextLSN: LSN
     /// The chain of everything in front of `nextLSN`; nil until the first read has found its place.
     package private(set) var chain: UInt64?
+    /// Asked before a record is loaded. If it refuses, `read` throws `wouldBlock` and stays in front
+    /// of the record. With it, records in front of the first one are passed by their headers alone.
+    package var admits: ((RecordHeader) -> Bool)?
     private var current: (segment: LogSegments.Segment, scanner: LogScanner)?
 
     package init(segments: LogSegments, from lsn: LSN) {
@@ -76,6 +79,7 @@ package final class LogTail {
     func next() throws(StorageError) -> Step {
         while true {
             guard let scanner = try scannerAtNext() else { return .gone(oldest: segments.oldestLSN(after: nextLSN)) }
+            if let admits, let header = try scanner.peekHeader(), !admits(header) { throw .wouldBlock }
             let (decoded, bytes) = try scanner.peek()
             guard case .record(let header) = decoded else {
                 guard segments.segment(id: scanner.fileID) != nil else {
@@ -124,11 +128,17 @@ package final class LogTail {
         return try seek(scanner, from: mark.map { $0.lsn + 1 } ?? segment.firstLSN) ? scanner : nil
     }
 
+    private func headerToPass(_ scanner: LogScanner) throws(StorageError) -> RecordHeader? {
+        if admits != nil { return try scanner.peekHeader() }
+        if case .record(let header) = try scanner.peek().record { return header }
+        return nil
+    }
+
     /// Steps over the records before the next one. False when the segment was given up meanwhile.
     private func seek(_ scanner: LogScanner, from firstLSN: LSN) throws(StorageError) -> Bool {
         var lsn = firstLSN
         while lsn < nextLSN {
-            guard case .record(let header) = try scanner.peek().record else {
+            guard let header = try headerToPass(scanner) else {
                 if segments.segment(id: scanner.fileID) == nil { return false }
                 throw damage(scanner, "the record with LSN \(lsn) cannot be read")
             }

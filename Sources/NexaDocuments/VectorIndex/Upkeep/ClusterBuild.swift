@@ -150,6 +150,7 @@ final class ClusterBuild {
     private func open(_ lower: [UInt8], _ upper: [UInt8]) throws(DocumentError) -> EngineIterator {
         let lsn = try store.engine.settledLSN()
         let opened = reader.makeIterator(lowerBound: lower, upperBound: upper, at: lsn, fillCache: false)
+        reader.release()
         try DocumentError.mapping { () throws(StorageError) in try opened.seekToFirst() }
         entries = opened
         return opened
