@@ -82,8 +82,6 @@ extension DocumentWorker {
         // key, and change documents that were created since.
         guard !changes.isEmpty || (progress.isDone && request.isRemembered) else { return nil }
         remember(progress, of: request)
-        returnsReadDocument = !request.spec.isMany
-        defer { returnsReadDocument = true }
         return try commitWrites(request.spec.options)
     }
 

@@ -21,6 +21,8 @@ package struct GrantPolicy: Sendable {
         /// The number of grants above `smallByteCount`.
         package var largeCount: Int = 0
         package var waitingCount: Int = 0
+        /// The process exceeds `memory`, because of what no budget counts: large grants get half the capacity, or run alone.
+        package var isOverLimit: Bool = false
 
         package init() {}
     }
@@ -48,22 +50,29 @@ package struct GrantPolicy: Sendable {
     /// Whether a grant may grow from `held` to `total` bytes.
     package func allows(from held: Int, to total: Int, _ need: Need, under load: Load) -> Bool {
         let granted = load.grantedByteCount - held + total
+        let others = load.largeCount - (held > smallByteCount ? 1 : 0)
         switch need {
         case .spillable:
-            let others = load.largeCount - (held > smallByteCount ? 1 : 0)
+            if load.isOverLimit, granted > capacity / 2 { return false }
             let share = min(capacity / 2, requestByteCountMax / (others + 1))
             return load.waitingCount == 0 && granted <= requestByteCountMax && total <= share
         case .restartable:
             if total <= smallByteCount, load.smallByteCount - held + total <= capacity / 8 { return granted <= capacity }
             // A request that has begun passes those that wait, because it releases its memory sooner that way.
-            return (held > 0 || load.waitingCount == 0) && admits(total - held, under: load)
+            return (held > 0 || load.waitingCount == 0) && fits(granted, isAlone: others == 0, load)
         case .committed:
             return granted <= capacity
         }
     }
 
     /// Whether the first waiting request gets its `byteCount`.
-    package func admits(_ byteCount: Int, under load: Load) -> Bool { load.grantedByteCount + byteCount <= capacity / 8 * 7 }
+    package func admits(_ byteCount: Int, under load: Load) -> Bool {
+        fits(load.grantedByteCount + byteCount, isAlone: load.largeCount == 0, load)
+    }
+
+    private func fits(_ granted: Int, isAlone: Bool, _ load: Load) -> Bool {
+        granted <= (load.isOverLimit && !isAlone ? capacity / 2 : capacity / 8 * 7)
+    }
 
     /// Records in `load` that a grant has changed.
     package func record(from held: Int, to total: Int, in load: inout Load) {

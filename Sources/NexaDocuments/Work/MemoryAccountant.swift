@@ -60,6 +60,9 @@ package final class MemoryAccountant: Sendable {
         serve { record(from: held, to: total) }
     }
 
+    /// See `GrantPolicy.Load.isOverLimit`.
+    package func setOverLimit(_ isOver: Bool) { serve { totals.load.isOverLimit = isOver } }
+
     func noteRefusal() { lock.withLock { totals.refusalCount += 1 } }
 
     func takeSpillSlot() -> Bool {

@@ -12,8 +12,6 @@ extension DocumentWorker {
     /// executed.
     package func batch(_ request: BatchRequest) throws(DocumentError) -> BatchResult {
         beginWrite()
-        returnsReadDocument = false
-        defer { returnsReadDocument = true }
         if request.ownsItems { try budget.reserve(.input, request.items.bytes.count) }
         guard let operation = request.operation else {
             return try removingEnded(request.options) { () throws(DocumentError) in try run(request, nil) }

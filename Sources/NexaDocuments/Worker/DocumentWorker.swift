@@ -34,8 +34,6 @@ package final class DocumentWorker {
     var batchIDs: DocumentIDGenerator.Run?
     /// A copy of a document that the same batch wrote before.
     var pendingValue = ByteArena()
-    /// False while the current write uses nothing after its commit that `reader` has returned.
-    var returnsReadDocument: Bool = true
     let vectorBuffer = VectorBuffer()
     private var collections = CollectionCache()
     /// For queries by one value.
@@ -243,11 +241,10 @@ package final class DocumentWorker {
     @inline(never)
     func reserveCommit(_ byteCount: Int) throws(DocumentError) {
         try budget.reserveRecord(byteCount)
-        if !returnsReadDocument {
-            reader.release()
-            changes.indexes.releaseReader()
-            changes.batch.waitsForReaders = true
-        }
+        // Results are taken from `changes` or copied, so nothing that was read is needed any more.
+        reader.release()
+        changes.indexes.releaseReader()
+        changes.batch.waitsForReaders = true
         guard engine.options.compressesLog else { return }
         budget.free(.compression)
         let room: Int = max(0, min(byteCount - byteCount / 8, budget.spareByteCount))

@@ -107,6 +107,7 @@ extension ConnectionHandler {
         task.isAway = true
         poolCount += 1
         task.operation?.update { $0.state = .waitingForMemory }
+        task.resumeClock()
         let (deadline, bound) = (task.context.deadline, bound)
         guard deadline != .max, !task.type.isWrite else { return }
         let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
@@ -129,7 +130,7 @@ extension ConnectionHandler {
         if let turn, isGranted || task.type.isWrite {
             // A write has happened, so its response is sent even if it was cancelled.
             if !isGranted { task.outputClaim = buffers.force(task.output.byteCount, for: .output) }
-            if case .finished = turn { task.context.finish() }
+            if case .finished = turn { task.context.finish() } else { task.context.deadline = .max }
             task.operation?.update { $0.state = .idle }
             return settle(task, turn)
         }

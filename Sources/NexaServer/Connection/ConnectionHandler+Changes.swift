@@ -251,6 +251,8 @@ extension ConnectionHandler {
             subscription.readFiles(executor.node.changes, executor.engine, context)
             let byteCount = subscription.output.byteCount
             if context.mustWait, byteCount == 0 {
+                // The holders of work memory may be waiting for this room.
+                subscription.claim = nil
                 return context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(subscription)))) {
                     _ = readFiles(subscription, context, in: pool, home: home)
                 }

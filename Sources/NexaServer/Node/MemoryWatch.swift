@@ -1,5 +1,6 @@
 import CSupport
 import Glibc
+import NexaDocuments
 import NexaStorage
 
 /// A thread that keeps the whole process within the setting `memory`, as `MemoryPolicy` decides.
@@ -10,12 +11,12 @@ final class MemoryWatch: Sendable {
     nonisolated(unsafe) private var thread: NexaThread?
 
     /// Does nothing where there is no /proc.
-    init(_ engine: Engine) {
+    init(_ engine: Engine, _ accountant: MemoryAccountant) {
         // The file stays open, because connections may take all other descriptors.
         let figures = open("/proc/self/statm", O_RDONLY | O_CLOEXEC)
         guard figures >= 0 else { return }
         let thread = NexaThread(name: "nexa-trim") { [self] in
-            run(engine, figures)
+            run(engine, accountant, figures)
             close(figures)
         }
         condition.withLock { self.thread = thread }
@@ -30,7 +31,7 @@ final class MemoryWatch: Sendable {
         thread?.join()
     }
 
-    private func run(_ engine: Engine, _ figures: Int32) {
+    private func run(_ engine: Engine, _ accountant: MemoryAccountant, _ figures: Int32) {
         var policy = MemoryPolicy(memoryByteCount: engine.options.memoryByteCount)
         while true {
             var resident = Self.residentByteCount(figures)
@@ -41,6 +42,7 @@ final class MemoryWatch: Sendable {
                 resident = Self.residentByteCount(figures)
                 policy.noteTrim(resident: resident, now: MonotonicClock.nanoseconds())
             }
+            accountant.setOverLimit(resident > max(engine.options.memoryByteCount, 256 << 20))
             let goesOn = condition.withLock {
                 if !isStopping { _ = condition.wait(nanoseconds: policy.restNanoseconds(resident: resident)) }
                 return !isStopping

@@ -3,6 +3,7 @@
 /// same ports.
 
 import Logging
+import NexaDocuments
 import NexaStorage
 import Synchronization
 import UnixSignals
@@ -100,7 +101,7 @@ package struct NodeService: Sendable {
             }
         }
         defer { reloading?.cancel() }
-        let memory = MemoryWatch(node.context.engine)
+        let memory = MemoryWatch(node.context.engine, node.context.store.memory)
         defer { memory.stop() }
         let (restarts, continuation) = AsyncStream<ReplicationShell.RestartReason>.makeStream()
         node.context.replication?.whenRestartIsNeeded { continuation.yield($0) }

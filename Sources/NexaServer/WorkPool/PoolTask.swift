@@ -190,8 +190,7 @@ package final class PoolTask: @unchecked Sendable {
         executor.worker.context = context
         defer { executor.worker.context = own }
         operation?.update { $0.state = .running }
-        // The time between two chunks belongs to the client.
-        if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
+        resumeClock()
         if pinGeneration == nil { pinGeneration = executor.engine.pinGeneration }
         let turn = run(executor, othersWait: othersWait)
         if turn != .chunk || othersWait() { releasePins(executor) }
@@ -205,6 +204,11 @@ package final class PoolTask: @unchecked Sendable {
             work?.report(to: &status)
         }
         return turn
+    }
+
+    /// Starts the time limit of a stream's next chunk. The time between two chunks belongs to the client.
+    func resumeClock() {
+        if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
     }
 
     private func run(_ executor: Executor, othersWait: () -> Bool) -> Turn {

@@ -60,6 +60,17 @@ struct MemoryAccountantTests {
         #expect(error?.message == "The test needs more than the 96 MiB of work memory that one request may use (memory)")
     }
 
+    @Test func aProcessOverItsLimitGrantsHalfButLetsOneRequestRun() {
+        accountant.setOverLimit(true)
+        let (first, second) = (Holder(accountant), Holder(accountant))
+        #expect(first.grow(to: 80 * mib) == nil)
+        #expect(second.grow(to: 10 * mib)?.isWouldBlock == true)
+        second.context.wait(client: 1) {}
+        #expect(accountant.isContended)
+        accountant.setOverLimit(false)
+        #expect(second.context.endWait())
+    }
+
     @Test func aPointRequestLeavesItsThreadForMoreThanTheAllowance() {
         let holder = Holder(accountant, .inline)
         #expect(holder.grow(to: 2 * mib) == nil)
