@@ -153,7 +153,7 @@ def test_writes_that_cancel_out_are_remembered(small):
     assert ask(link, wire.COUNT)["count"] == 1
 
 
-@pytest.mark.parametrize(("memory", "fitting", "limit", "named"), [("256MiB", 55, 60 * MIB, "(memory)"), ("1GiB", 67, 64 * MIB, "log record")])
+@pytest.mark.parametrize(("memory", "fitting", "limit", "named"), [("256MiB", 33, 32 * MIB, "raise memory"), ("1GiB", 67, 64 * MIB, "log record")])
 def test_a_batch_that_rewrites_too_much_is_refused_whole(make_node, memory, fitting, limit, named):
     with make_node("node", "--memory", memory).start().wire(timeout=60) as link:
         link.connect(dialect="plain")
@@ -186,6 +186,7 @@ def test_updates_that_blow_up_are_refused_within_the_memory(small):
     ]:
         answer = link.ask(wire.UPDATE, {"collection": "c", "key": "k", "updates": updates})
         assert answer.code == "TOO_LARGE", answer.value
+    assert (answer.value["setting"], answer.value["limit"]) == ("memory", 60 * MIB), answer.value
     assert peak_bytes(node) - before < 96 * MIB
 
 
