@@ -116,9 +116,9 @@ package final class VectorSearch {
             sortedCount = 0
         }
         while let next: Int = sortedCount, next < targets.count {
-            if next > 0, try clock.look(context) { return .paused }
             targets[next].finish()
             sortedCount = next + 1
+            if next + 1 < targets.count, try clock.look(context) { return .paused }
         }
         return .done
     }
