@@ -24,6 +24,9 @@ package final class FilterChange {
     /// How the current search finds its documents, and how many it has read.
     package var scan: (plan: QueryPlan, scannedCount: Int)? { search?.scan }
 
+    /// Releases the engine's memory between two steps.
+    package func park() { search?.park() }
+
     /// The request; its bytes lie in `memory`.
     let spec: FilterChangeSpec
     let filter: CompiledFilter

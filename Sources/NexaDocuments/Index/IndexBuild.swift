@@ -74,6 +74,7 @@ package final class IndexBuild {
         guard index.state == .building, let collection = store.catalog.view.collection(id: index.collectionID),
             collection.indexes.contains(where: { $0 === index })
         else { return true }
+        defer { reader.release() }
         if memory.isWaiting { return false }
         do throws(DocumentError) {
             let isAtEnd = try scan(collection)

@@ -110,6 +110,7 @@ package final class LongWork {
         case .count(let cursor, _), .explain(let cursor, _, _), .vectorIndex(let cursor, _):
             if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
         case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
+        case .change(let change): if hasAdvanced(to: change.scan?.scannedCount ?? 0) { change.park() }
         default: if let cursor = search?.cursor, hasAdvanced(to: cursor.scannedCount) { cursor.park() }
         }
     }

@@ -66,7 +66,7 @@ extension CommitPipeline {
     }
 
     /// Whether to wait for readers to release flushed memtables. What they still hold when the wait
-    /// has timed out is not waited for again, so a long reader such as a backup delays writes once.
+    /// has timed out is not waited for again, up to half of the limit: one long reader delays writes once.
     private func awaitsReaders() -> Bool {
         let pinned: Int = memTablePool.usedByteCount - state.pointee.active.table.capacity
         state.pointee.toleratedByteCount = min(state.pointee.toleratedByteCount, max(0, pinned))
@@ -77,7 +77,7 @@ extension CommitPipeline {
         let start: UInt64 = state.pointee.readerWaitStart ?? now
         state.pointee.readerWaitStart = start
         if now - start < Self.readerWaitNanoseconds { return true }
-        state.pointee.toleratedByteCount = pinned
+        state.pointee.toleratedByteCount = min(pinned, plan.memTableByteCountMax / 2)
         return false
     }
 

@@ -34,7 +34,8 @@ extension Engine {
     package func beginMemTable() throws(StorageError) {
         try pipeline.gate.withLock { () throws(StorageError) in
             guard pipeline.state.pointee.active.firstLSN < pipeline.state.pointee.nextLSN,
-                pipeline.state.pointee.memTableCount < plan.memTableCountMax
+                pipeline.state.pointee.memTableCount < plan.memTableCountMax,
+                pipeline.memTablePool.hasRoom(for: plan.memTableByteCount)
             else { return }
             try pipeline.rotateMemTable(capacityAtLeast: 0)
         }

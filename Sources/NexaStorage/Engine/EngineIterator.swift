@@ -9,6 +9,8 @@ package final class EngineIterator {
     private let position: LSN
     private let options: TableReadOptions
     private var merged: UserIterator?
+    /// All writes up to its position are in the view, so no memtable gets an entry that it would show.
+    var isSettled: Bool = false
 
     init(view: View, lowerBound: [UInt8]?, upperBound: [UInt8]?, at lsn: LSN, _ options: TableReadOptions) {
         self.view = view
@@ -29,11 +31,11 @@ package final class EngineIterator {
     /// Deleted keys that were passed over so far: each costs as much as an entry, until a compaction drops it.
     package var deletedCount: Int { merged?.deletedCount ?? 0 }
 
-    /// For an iterator that may live long; call it before the first seek. Releases the closed
-    /// memtables that have nothing within the bounds, at the cost of one seek in each.
+    /// For an iterator that may live long; call it before the first seek. Releases the memtables
+    /// that have nothing within the bounds, at the cost of one seek in each.
     package func releaseUnneededMemTables() {
-        guard merged == nil, view.memTables.count > 1 else { return }
-        let needed: [MemTableSlot] = view.memTables.prefix(1) + view.memTables.dropFirst().filter { overlaps($0.table) }
+        guard merged == nil, isSettled else { return }
+        let needed: [MemTableSlot] = view.memTables.filter { !$0.table.isEmpty && overlaps($0.table) }
         view = View(memTables: needed, version: view.version, floor: view.floor, counts: view.counts)
     }
 

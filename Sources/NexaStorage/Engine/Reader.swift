@@ -26,7 +26,7 @@ package final class Reader {
     init(engine: Engine, mayBlock: Bool) {
         self.engine = engine
         self.mayBlock = mayBlock
-        (view, generation) = engine.views.load()
+        (view, generation) = (engine.emptyView, 0)
         pin = .allocate(capacity: 1)
         pin.initialize(to: BlockPin())
     }
@@ -89,11 +89,13 @@ package final class Reader {
     package func makeIterator(
         lowerBound: [UInt8]? = nil, upperBound: [UInt8]? = nil, at lsn: LSN, fillCache: Bool = true
     ) -> EngineIterator {
+        let applied: LSN = engine.appliedLSN
         refresh()
         let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
         let iterator: EngineIterator = EngineIterator(
             view: view, lowerBound: lowerBound, upperBound: upperBound, at: lsn,
             TableReadOptions(fillCache: fillCache, mayBlock: mayBlock))
+        iterator.isSettled = lsn <= applied
         if !fillCache { iterator.releaseUnneededMemTables() }
         return iterator
     }

@@ -176,7 +176,8 @@ final class ClusterBuild {
     }
 
     private func note(_ kind: UInt8) throws(DocumentError) -> [UInt8]? {
-        try DocumentError.mapping { () throws(StorageError) in
+        defer { reader.release() }
+        return try DocumentError.mapping { () throws(StorageError) in
             try noteKey(kind).span.withUnsafeBytes { key throws(StorageError) -> [UInt8]? in
                 try reader.get(key, at: .max).map { Array($0.bytes.dropFirst()) }
             }

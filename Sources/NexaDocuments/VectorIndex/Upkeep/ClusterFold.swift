@@ -28,6 +28,7 @@ final class ClusterFold {
         self.clusters = clusters
         reader = store.engine.makeReader()
         writer = ClusterBlockWriter(try clusters.centroids(reader))
+        reader.release()
     }
 
     /// An estimate of the memory for a cluster: its newer entries in buffers that double, and one block in the writer and in
