@@ -143,7 +143,7 @@ class Topology {
 
   /** The node for an operation, or null. */
   choose(operation) {
-    if (operation.node !== null) return this.hosts.get(operation.node) ?? null;
+    if (operation.node) return this.hosts.get(operation.node) ?? null;
     if (operation.isWrite || operation.needsPrimary || operation.readPreference === 'primary') return this.primary;
     return chooseForRead([...this.hosts.values()], operation.readPreference, this.settings.localThresholdMS);
   }
