@@ -42,7 +42,7 @@ if stale $out/obj/csupport.stamp CSupport/src CSupport/include CSupport/regex Te
 fi
 
 wire=$(find Sources/NexaWire -name '*.swift')
-filter="$(find Sources/NexaDocuments/Filter -name '*.swift') Sources/NexaDocuments/Basics/DocumentError.swift
+filter="$(find Sources/NexaDocuments/Filter -name '*.swift' ! -name 'CompiledFilter+Memory.swift') Sources/NexaDocuments/Basics/DocumentError.swift
     $(printf 'Sources/NexaDocuments/%s.swift ' Changes/{ChangePosition,ResumeToken} Basics/Bytes Aggregate/Values/Timestamp+Calendar)
     $(printf 'Sources/NexaDocuments/Document/%s.swift ' ComputedFields DocumentView FieldWalk Timestamp)"
 storage="$(find Sources/NexaStorage/Basics -name '*.swift') Sources/NexaStorage/FileSystem/FileSystem.swift
