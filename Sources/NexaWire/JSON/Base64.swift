@@ -21,6 +21,14 @@ package enum Base64 {
         return output
     }
 
+    /// Appends the text in pieces, so that a large value has no second copy.
+    package static func encode(_ bytes: UnsafeRawBufferPointer, into output: OutputBytes) {
+        let pieceByteCount: Int = 3 << 14
+        for start in stride(from: 0, to: bytes.count, by: pieceByteCount) {
+            output.append(encode(UnsafeRawBufferPointer(rebasing: bytes[start...].prefix(pieceByteCount))))
+        }
+    }
+
     /// nil when `text` is not well-formed padded base64.
     package static func decode(_ text: String) -> [UInt8]? {
         var text = text

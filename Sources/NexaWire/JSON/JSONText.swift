@@ -120,7 +120,7 @@ private struct Writer {
         case .binary:
             openSingle("$binary")
             append("\"")
-            output.append(Base64.encode(try reader.readBinBytes()))
+            Base64.encode(try reader.readBinBytes(), into: output)
             append("\"}")
         case .ext: try writeExt(&reader)
         case .array: try writeArray(&reader, depth: depth)
@@ -198,7 +198,7 @@ private struct Writer {
         case .string: writeString(try reader.readStringBytes())
         case .array, .map:
             append("\"")
-            output.append(Base64.encode(try reader.readRawValue()))
+            Base64.encode(try reader.readRawValue(), into: output)
             append("\"")
         default:
             let text = try JSONText.write(try reader.readRawValue())
@@ -220,7 +220,7 @@ private struct Writer {
             append(style.isCompact ? ",\"data\"" : ", \"data\"")
             append(colon)
             append("\"")
-            output.append(Base64.encode(body))
+            Base64.encode(body, into: output)
             append("\"}}")
         }
     }

@@ -113,7 +113,8 @@ def run(mebibytes: int, seconds: float, seed: int, only: list[str] | None = None
         result.faults = [f"{fault} ({count} times)" for fault, count in crowd.faults.most_common()] + busy
         if result.points["fault"]:
             result.faults.append(f"point read: {result.points['fault']}")
-        # In a group the kernel decides: the pages of the program's file are resident but reclaimable.
-        if not group and result.peak > result.limit:
+        # The pages of the program's file are resident, but a group would reclaim them.
+        program = node.resident_bytes() - node.own_bytes()
+        if not group and result.peak - program > result.limit:
             result.faults.append(f"resident memory reached {result.peak >> 20} MiB")
     return result
