@@ -57,7 +57,7 @@ def items(count: int) -> list[Request]:
 
 def vectors(count: int) -> list[Request]:
     rng = random.Random(count)
-    return batches("vectors", [{"vector": [rng.random() for _ in range(16)]} for _ in range(count // 10)])
+    return batches("vectors", [{"vector": [rng.random() for _ in range(16)]} for _ in range(count // 4)])
 
 
 def single(name: str, kind: int, fields: Callable[[int], dict], **options: Any) -> Operator:
