@@ -164,7 +164,11 @@ struct PipelineCompiler {
 
     private func filter(_ value: ValueBytes) throws(DocumentError) -> CompiledFilter {
         guard value.isMap else { throw refuse("$match", "needs a filter, a map") }
-        do throws(DocumentError) { return try CompiledFilter.compile(value, on: fields.rows) } catch {
+        do throws(DocumentError) {
+            let compiled: CompiledFilter = try CompiledFilter.compile(value, on: fields.rows)
+            try program.charge(compiled.byteCount)
+            return compiled
+        } catch {
             throw PipelineError.located(error, stage: number)
         }
     }

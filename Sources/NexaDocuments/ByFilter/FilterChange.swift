@@ -30,6 +30,7 @@ package final class FilterChange {
     /// The request; its bytes lie in `memory`.
     let spec: FilterChangeSpec
     let filter: CompiledFilter
+    private let filterMemory: MemoryReservation
     let note: OperationNote?
     let projection: Projection?
     private let memory: [RequestCopy]
@@ -53,7 +54,9 @@ package final class FilterChange {
     init(_ collection: Collection, _ given: FilterChangeSpec, _ context: WorkContext) throws(DocumentError) {
         self.context = context
         self.collection = collection
-        filter = try CompiledFilter.compile(given.filter, shape: given.shape)
+        var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
+        filter = try CompiledFilter.compile(given.filter, shape: given.shape, reserving: &filterMemory)
+        self.filterMemory = filterMemory
         projection = try Projection.compile(given.projection, shape: given.shape)
         sort = try SortSpec(given.sort)
         var spec = given

@@ -5,9 +5,13 @@
 /// The header of a list or a table.
 struct TOONHeader {
     struct Field {
-        var name: String
+        let name: String
+        /// `name` as the key of each row, which all rows share.
+        let key: MessagePackValue
         /// The columns of the map under this name; empty: a plain value.
         var inner: [Field] = []
+
+        init(name: String) { (self.name, key) = (name, .string(name)) }
 
         var cellCount: Int { inner.isEmpty ? 1 : inner.reduce(0) { $0 + $1.cellCount } }
     }

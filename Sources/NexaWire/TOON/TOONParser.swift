@@ -236,7 +236,7 @@ package struct TOONParser {
         entries.reserveCapacity(fields.count)
         for field in fields {
             let value = field.inner.isEmpty ? cells.removeFirst() : map(field.inner, &cells)
-            entries.append(.init(field.name, value))
+            entries.append(.init(key: field.key, value: value))
         }
         return plain(entries)
     }

@@ -246,6 +246,7 @@ struct ExpressionCompiler {
             let filter = try withExtendedLifetime(condition) { () throws(DocumentError) in
                 try CompiledFilter.compile(condition: condition.bytes, path: name)
             }
+            try program.charge(filter.byteCount)
             program.patterns.append(filter)
         } catch {
             throw PipelineError.located(error, stage: stage)

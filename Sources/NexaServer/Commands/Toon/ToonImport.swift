@@ -45,12 +45,12 @@ struct ToonImport {
 
     /// An estimate of the memory of the text and its parsed values. Each value ends at a delimiter or at the end of a line.
     private static func parsedByteCount(of text: String) -> Int {
+        // A value is a box of 48 bytes and an entry of 16. A line may also have a key, a map and a line record.
         var byteCount: Int = 2 * text.utf8.count
         for byte: UInt8 in text.utf8 {
             switch byte {
-            case UInt8(ascii: ","), UInt8(ascii: "\t"), UInt8(ascii: "|"):
-                byteCount += MemoryLayout<MessagePackValue.Entry>.stride
-            case UInt8(ascii: "\n"): byteCount += MemoryLayout<MessagePackValue.Entry>.stride + 64
+            case UInt8(ascii: ","), UInt8(ascii: "\t"), UInt8(ascii: "|"): byteCount += 64
+            case UInt8(ascii: "\n"): byteCount += 208
             default: break
             }
         }
