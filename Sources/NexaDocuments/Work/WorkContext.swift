@@ -239,9 +239,11 @@ package final class WorkContext: @unchecked Sendable {
         guard accountant.temporary.add(count, ordering: .relaxed).newValue <= limit else {
             accountant.temporary.subtract(count, ordering: .relaxed)
             accountant.noteRefusal()
+            let isAlone: Bool = temporaryByteCount + count > limit
             throw DocumentError(
-                temporaryByteCount + count > limit ? .resultTooLarge : .overloaded,
-                "The request spills to disk, and temporary files would exceed \(limit >> 20) MiB (max-temp-space)",
+                isAlone ? .resultTooLarge : .overloaded,
+                "The request spills to disk, and temporary files would exceed \(limit >> 20) MiB (max-temp-space)"
+                    + (isAlone ? "" : " with those of other requests and open streams"),
                 details: [.init("limit", .int(Int64(limit))), .init("setting", "max-temp-space")])
         }
         temporary.add(count, ordering: .relaxed)

@@ -128,6 +128,10 @@ package final class BufferBudget: Sendable {
     /// connection calls this once in each `EvictionPolicy.periodMilliseconds`.
     package func evicts(_ byteCount: Int, stalled: UInt64, now: UInt64, client: @autoclosure () -> SocketAddress?) -> Bool {
         let isEvicted: Bool = state.withLock { state in
+            // Large requests take turns among themselves, so a stream whose client pauses is not in their way.
+            let isOnlyLargeInput: Bool = state.waiterCount == state.queues[Kind.input.lane(.max)].count
+            let others: Int = state.used - state.claimed[Kind.input.lane(.max)]
+            if byteCount <= 1 << 20, isOnlyLargeInput, others <= capacity / 2 { return false }
             let (shortage, waiterCount) = (state.used + state.wanted - capacity, state.waiterCount)
             return state.eviction.evicts(byteCount, stalled: stalled, shortage: shortage, waiterCount: waiterCount, now: now)
         }
