@@ -3,7 +3,7 @@ import json
 import re
 import struct
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -250,3 +250,25 @@ def test_a_disconnect_is_noticed_while_the_connection_is_not_read(server, pipeli
         pass
     client.close()
     wait_until(lambda: not operations(), "the aggregation ends", within=10)
+
+
+def test_a_request_waits_for_room_until_the_request_timeout(make_node):
+    node = make_node("node", "--http-port", "0", "--max-buffers", "8MiB", "--request-timeout", "1s").start()
+    with node.wire() as client:
+        pairs = [{"a": list(range(3000)), "b": list(range(3000))}] * 200
+        assert client.ask(wire.BATCH_WRITE, {"collection": "pairs", "documents": pairs}).type == wire.SUCCESS
+    # Each holds all room for input until it times out, so most of them cannot get their turn.
+    pipeline = [{"$match": {"pad": {"$ne": TEXT}}}, {"$unwind": "$a"}, {"$unwind": "$b"}, {"$count": "n"}]
+
+    def ask(port, data):
+        with wire.Wire(port, timeout=60) as client:
+            with suppress(BrokenPipeError, ConnectionResetError):
+                client.raw(data)
+            return client.socket.recv(4096)
+
+    binary = wire.request(wire.AGGREGATE, {"collection": "pairs", "pipeline": pipeline})
+    responses = together(*5 * [lambda: ask(node.port, binary)])
+    assert all(b"TIMEOUT" in each or b"OVERLOADED" in each for each in responses), responses
+    assert any(b"OVERLOADED" in each and b"max-buffers" in each for each in responses)
+    text = http_request("POST", "/collections/pairs/aggregate", json.dumps({"pipeline": pipeline}).encode())
+    assert b"HTTP/1.1 429" in [each[:12] for each in together(*5 * [lambda: ask(node.http_port, text)])]

@@ -42,7 +42,7 @@ struct BodyReader {
                     let length = exchange.request.headers[.contentLength].flatMap { Int($0) }
                     allowed = length ?? (byteCount <= Self.guessedByteCount ? Self.guessedByteCount : byteCountMax)
                     if claim.take() != nil { exchange.expectBody(holding: nil) }
-                    claim = await exchange.claim(body: allowed, pausing: clock)
+                    claim = try await exchange.claim(body: allowed, pausing: clock)
                     exchange.expectBody(holding: claim)
                     if let length { whole.reserveCapacity(whole.readerIndex + length) }
                 }

@@ -26,8 +26,9 @@ extension Exchange {
     /// The claim for each byte of a body: it exists as text, as MessagePack and in the frame for the node.
     static let bodyWeight: Int = 3
 
-    /// Waits for room for `byteCount` bytes of a body. The wait does not count against `clock`.
-    func claim(body byteCount: Int, pausing clock: BodyClock?) async -> BufferClaim {
+    /// Waits for room for `byteCount` bytes of a body. The wait does not count against `clock`, and
+    /// lasts `request-timeout` at most.
+    func claim(body byteCount: Int, pausing clock: BodyClock?) async throws(Problem) -> BufferClaim {
         let wanted = byteCount * Self.bodyWeight
         if let claim = node.buffers.claim(wanted, for: .input) { return claim }
         clock?.stop()
@@ -36,11 +37,18 @@ extension Exchange {
             clock?.restart()
             setWaitsForRoom(false)
         }
-        var claim: BufferClaim?
-        await withCheckedContinuation { (granted: CheckedContinuation<Void, Never>) in
-            claim = node.buffers.wait(wanted, for: .input, on: channel.eventLoop) { granted.resume() }
-        }
-        return claim!
+        let (loop, limit) = (channel.eventLoop, node.configuration.requestLimit)
+        // Both outcomes arrive on the loop, and the promise keeps the first.
+        let isGranted: EventLoopPromise<Bool> = loop.makePromise()
+        let claim: BufferClaim = node.buffers.wait(wanted, for: .input, on: loop) { isGranted.succeed(true) }
+        let timer: Scheduled<Void>? =
+            limit.isOff ? nil : loop.scheduleTask(in: .milliseconds(Int64(limit.milliseconds))) { isGranted.succeed(false) }
+        defer { timer?.cancel() }
+        if (try? await isGranted.futureResult.get()) == true { return claim }
+        claim.release()
+        var problem = Problem(.overloaded, "The body waited for request-timeout: other connections use all buffers (max-buffers)")
+        problem.closesConnection = true
+        throw problem
     }
 
     private func setWaitsForRoom(_ waits: Bool) {

@@ -83,7 +83,7 @@ final class LineBatches: @unchecked Sendable {
             held.resize(to: text.readableBytes * Exchange.bodyWeight)
             claim = held
         } else if text.readableBytes > BufferBudget.smallByteCount {
-            claim = await exchange.claim(body: text.readableBytes, pausing: clock)
+            claim = try await exchange.claim(body: text.readableBytes, pausing: clock)
         }
         var batch = try await exchange.work(on: text.readableBytes) { () throws(Problem) in
             parse(text, ends, number: number, firstLine: first)
@@ -126,7 +126,7 @@ final class LineBatches: @unchecked Sendable {
                 throw problem
             }
             if lineClaim == nil, lines.partByteCount > max(byteCountMax, BufferBudget.smallByteCount) {
-                lineClaim = await exchange.claim(body: exchange.node.limits.frameByteCountMax, pausing: clock)
+                lineClaim = try await exchange.claim(body: exchange.node.limits.frameByteCountMax, pausing: clock)
                 exchange.expectBody(holding: lineClaim)
             }
             do {

@@ -43,7 +43,7 @@ extension ConnectionHandler {
                 loop.metrics.add(to: .readPauses)
                 claim = awaitRoom(wanted, for: .input)
             }
-            largeFrame = LargeFrame(claim: claim!, byteCount: count + missingByteCount)
+            largeFrame = LargeFrame(claim: claim!, byteCount: count + missingByteCount, claimedAt: loop.now)
         }
         guard let frame = largeFrame, !frame.hasRoom else { return true }
         guard !frame.claim.isPending else { return false }
@@ -53,6 +53,26 @@ extension ConnectionHandler {
         whole.writeImmutableBuffer(inbound ?? ByteBuffer())
         inbound = whole
         machine.clock.restartFrame(at: loop.now)
+        return true
+    }
+
+    /// Ends the connection if its frame has waited `request-timeout` for room. The frame cannot be
+    /// skipped without reading it. This also bounds the queue, in which closed connections go unnoticed.
+    func expireInputWait(_ now: UInt64) -> Bool {
+        guard let frame = largeFrame, !frame.hasRoom else { return false }
+        let limit = loop.node.configuration.requestLimit
+        guard !limit.isOff, now - min(now, frame.claimedAt) > UInt64(limit.milliseconds), frame.claim.isPending else {
+            return false
+        }
+        refuse(
+            DocumentError(
+                .overloaded,
+                "Closing: the request waited for request-timeout while other connections use all buffers (max-buffers)",
+                details: [.init("limit", .int(Int64(buffers.capacity))), .init("setting", "max-buffers")]),
+            requestID: nil)
+        (inbound, largeFrame) = (nil, nil)
+        drain()
+        goOn()
         return true
     }
 
@@ -241,6 +261,8 @@ extension ConnectionHandler {
 struct LargeFrame {
     let claim: BufferClaim
     let byteCount: Int
+    /// In milliseconds of the loop's clock.
+    let claimedAt: UInt64
     /// The claim is granted, and `inbound` has capacity for the whole frame.
     var hasRoom: Bool = false
 }

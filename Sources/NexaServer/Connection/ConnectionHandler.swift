@@ -267,7 +267,7 @@ final class ConnectionHandler {
         } else {
             machine.clock.taken(Int64(machine.answers.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
-        if outlet.isRemote, evictIfStalled(now, outlet) { return }
+        if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) { return }
         expireStreams(now)
         spoolIdleStreams(now)
         for task in tasks where !task.isAway { task.releasePins(loop.node.engine) }
