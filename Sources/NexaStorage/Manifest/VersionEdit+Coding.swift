@@ -9,6 +9,8 @@
 ///     5  removed table   level | number
 ///     7  lowest log segment        9  next file number        11  flushed lsn
 ///    13  epoch           epoch | first lsn                        15  end of epochs   lsn
+///    17  added table of format 2, as 3. The tag is odd, so a reader of format 1 alone refuses the
+///        store when it opens it, not at the first read of the table.
 extension VersionEdit {
     enum Tag {
         static let storeUUID: UInt64 = 1
@@ -21,6 +23,7 @@ extension VersionEdit {
         static let flushedLSN: UInt64 = 11
         static let epoch: UInt64 = 13
         static let epochsEnd: UInt64 = 15
+        static let addedInFormat2: UInt64 = 17
     }
 
     /// L6, the last one (`Version.levelCount`).
@@ -48,7 +51,9 @@ extension VersionEdit {
                 $0.appendVarint(file.number)
             }
         }
-        for file in added { encoder.field(Tag.added) { file.encode(into: &$0) } }
+        for file in added {
+            encoder.field(file.formatVersion == 1 ? Tag.added : Tag.addedInFormat2) { file.encode(into: &$0) }
+        }
         if let walLow { encoder.field(Tag.walLow) { $0.appendVarint(walLow) } }
         if let nextFile { encoder.field(Tag.nextFile) { $0.appendVarint(nextFile) } }
         if let flushedLSN { encoder.field(Tag.flushedLSN) { $0.appendVarint(flushedLSN) } }
@@ -108,8 +113,9 @@ extension VersionEdit {
                 let chain = reader.fixedLE()
             else { return nil }
             durableMark = DurableMark(segmentID: segmentID, offset: offset, lsn: lsn, chain: chain)
-        case Tag.added:
-            guard let file = TableFile(reading: &reader) else { return nil }
+        case Tag.added, Tag.addedInFormat2:
+            guard var file = TableFile(reading: &reader) else { return nil }
+            file.formatVersion = tag == Tag.added ? 1 : 2
             added.append(file)
         case Tag.removed:
             guard let level = reader.varint(), level <= VersionEdit.levelMax, let number = reader.number() else { return nil }

@@ -18,6 +18,8 @@ package struct TableFile: Hashable, Sendable {
     package var fileContext: UInt64
     /// XXH3-64 that the file's footer holds as well: a file of another store, or an older one under this name, does not fit.
     package var digest: UInt64
+    /// The table format, 1 or 2 (docs/formats/sstable.md).
+    package var formatVersion: UInt16 = 1
 
     package init(
         level: Int, number: UInt64, byteCount: UInt64, smallestKey: [UInt8], largestKey: [UInt8], smallestLSN: LSN,
