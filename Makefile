@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-indexes bench-vectors bench-import bench-replication bench-http bench-clients bench-scaling cluster failover docs-swift lint format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-import bench-replication bench-http bench-clients bench-scaling cluster failover docs-swift lint format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -32,8 +32,11 @@ test: ## Set up, build and pass every test: linters, Swift, C, fuzz smoke, relea
 e2e: build ## Only the end-to-end tests (Python, real clients)
 	@Tests/e2e/setup.sh && .venv-e2e/bin/python -m pytest -q Tests/e2e
 
-bench: build ## Compare with Redis (and the engine with RocksDB's db_bench) in one run
-	@Tests/bench/compare.py $(ARGS)
+bench: build ## Compare with MongoDB, Redis, Valkey and RocksDB in one run; churn, ingest and data beyond memory (ARGS="--help")
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/compare.py $(ARGS)
+
+bench-soak: build ## 30 minutes of churn: throughput, p99, memory and disk over time, as a chart (ARGS="--minutes 5")
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/soak.py $(ARGS)
 
 bench-indexes: build ## Queries by index, grouping and creates beside indexes, with PostgreSQL in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/indexes.py $(ARGS)

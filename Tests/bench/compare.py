@@ -1,13 +1,23 @@
 #!/usr/bin/env python3
-"""Compares a node with Redis and Valkey, side by side in one run, and prints how many times better it is in each cell.
+"""Compares a node with its peers, side by side in one run, and prints the ratios.
 
-All are driven by `nexadb bench`, the same loop with the same documents; every write of each is on disk before its answer.
-Redis's own redis-benchmark checks the generator. Results go to .bench/compare.md and .bench/compare.json, piece by piece: an
-interrupted run goes on with --resume.
+    reads creates updates ycsb-a   the wire beside Redis and Valkey, for each number of connections and depth
+    batch scan check               batches beside Redis; a full scan; the generator against redis-benchmark
+    engine                         the storage engine alone beside RocksDB
+    mongodb                        23 kinds of work on a shop's orders beside MongoDB, and the size on disk
+    large                          the same with ten times the orders
+    ingest                         durable batches without and with indexes; table files against tables in use
+    beyond                         queries on data that exceeds a memory control group; pages/s against fio
+    queue                          a job queue that holds one job, by tenth of its rounds
+    space                          tables after 90 % of the documents are deleted
+
+Results go to .bench/compare.md and .bench/compare.json, piece by piece: --resume continues an
+interrupted run, or adds parts to a finished one.
 """
 
 import argparse
 import contextlib
+import importlib.util
 import json
 import os
 import pathlib
@@ -16,16 +26,19 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 
 import grid
 import peers
+import production_report
 import report
 from grid import thousands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PARTS = [*grid.MIXES, "batch", "scan", "check", "engine"]
+WIRE_PARTS = [*grid.MIXES, "batch", "scan", "check"]
+PARTS = [*WIRE_PARTS, "engine", *production_report.TABLES]
 
 
 class Comparison:
@@ -39,11 +52,17 @@ class Comparison:
         self.file = self.output / "compare.json"
         self.results: list[dict] = []
         self.engine: list[str] = []
+        self.production_results: list[dict] = []
         self.done: list[str] = []
+        self.versions: list[str] = []
+        self.production = None
+        self.cleanup = contextlib.ExitStack()
         self.programs = {"nexadb": (peers.Nexa, options.nexadb)}
+        if not set(options.parts) & set(WIRE_PARTS):
+            return
         if redis := peers.install("redis-server", "redis-server"):
             self.programs["redis"] = (peers.Redis, redis)
-        if valkey := peers.valkey(self.output / "valkey", may_install=not options.quick):
+        if valkey := options.valkey_server or peers.valkey(self.output, may_install=not options.quick):
             self.programs["valkey"] = (peers.Valkey, valkey)
 
     @contextlib.contextmanager
@@ -90,11 +109,18 @@ class Comparison:
         """Results are put together only when these are the same."""
         program = pathlib.Path(self.options.nexadb).stat()
         return {"node": [program.st_size, program.st_mtime], "seconds": self.options.seconds, "records": self.options.records,
-                "compact": self.options.compact}
+                "compact": self.options.compact,
+                **{name: getattr(self.options, name) for name in ("baseline", "documents", "memory", "cap", "rounds")}}
+
+    def machine(self) -> list[str]:
+        """With the versions of Redis and Valkey, also from a run that this one resumes."""
+        found = [peers.version(program) for name, (_, program) in self.programs.items() if name != "nexadb"]
+        self.versions = list(dict.fromkeys([*self.versions, *found]))
+        return describe(self.versions)
 
     def save(self) -> None:
-        text = json.dumps({"machine": machine(self.programs), "settings": self.settings(), "done": self.done, "engine": self.engine,
-                           "results": self.results}, indent=1)
+        text = json.dumps({"machine": self.machine(), "versions": self.versions, "settings": self.settings(), "done": self.done, "engine": self.engine,
+                           "results": self.results, "production": self.production_results}, indent=1)
         self.file.with_suffix(".new").write_text(text)
         self.file.with_suffix(".new").replace(self.file)
 
@@ -105,6 +131,7 @@ class Comparison:
         if saved.get("settings") != self.settings():
             sys.exit(f"{self.file} was measured with another node or other options: run without --resume to begin anew")
         self.done, self.engine, self.results = saved["done"], saved["engine"], saved["results"]
+        self.production_results, self.versions = saved["production"], saved["versions"]
 
     # Pieces
 
@@ -114,7 +141,16 @@ class Comparison:
         elif piece.part == "engine":
             import engine
 
-            self.engine = engine.compare(self.options.nexadb, self.output, self.options.runs, self.options.quick, self.options.engine_keys)
+            self.engine = engine.compare(self.options.nexadb, self.output, self.options.runs, self.options.quick, self.options.engine_keys,
+                                         self.options.rocksdb)
+        elif piece.part in production_report.TABLES:
+            # Needs msgpack, which the other parts and the importers of this module do not.
+            import production
+
+            if self.production is None:
+                scratch = self.cleanup.enter_context(tempfile.TemporaryDirectory(prefix="data-", dir=self.output))
+                self.production = production.Production(self.options, pathlib.Path(scratch).absolute(), self.production_results)
+            self.production.run(piece.part)
         else:
             getattr(self, f"run_{piece.part}")()
 
@@ -169,22 +205,35 @@ class Comparison:
                                                     if line.startswith(f'"{operation}"')), None)
 
 
-def machine(programs: dict | None = None) -> list[str]:
+def describe(versions: list[str]) -> list[str]:
     model = next((line.split(":")[1].strip() for line in open("/proc/cpuinfo") if line.startswith("model name")), "unknown processor")
-    versions = [f"Linux {platform.release()}"]
-    servers = [program for _, program in programs.values()][1:] if programs else filter(None, [shutil.which("redis-server")])
-    for program in servers:
-        versions.append(subprocess.run([program, "--version"], capture_output=True, text=True).stdout.split("sha")[0].strip())
-    return [f"{os.cpu_count()} cores of {model}, {', '.join(versions)}; client and servers share the cores; "
+    return [f"{os.cpu_count()} cores of {model}, {', '.join([f'Linux {platform.release()}', *versions])}; client and servers share the cores; "
             f"{time.strftime('%Y-%m-%d')}.", ""]
+
+
+def machine(programs: dict | None = None) -> list[str]:
+    servers = [program for _, program in programs.values()][1:] if programs else filter(None, [shutil.which("redis-server")])
+    return describe(list(map(peers.version, servers)))
+
+
+def executable(text: str) -> str:
+    if not (found := shutil.which(text)):
+        raise argparse.ArgumentTypeError(f"{text} is not an executable file")
+    return os.path.abspath(found)
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
 
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing, installs no Valkey")
-    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing, installs nothing from conda-forge")
+    parser.add_argument("--runs", type=positive, default=3, help="of which the median counts (3)")
     parser.add_argument("--seconds", type=float, help="length of a cell (0.8 for cells, 2 for batches and the check)")
-    parser.add_argument("--only", default=",".join(PARTS), help=f"parts: {', '.join(PARTS)}")
+    parser.add_argument("--only", default=",".join(PARTS), metavar="PART,...", help="the parts above (all)")
     parser.add_argument("--document-bytes", default="100,1000", help="sizes of documents, without their keys")
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--depth", default="1,16", help="requests in flight on each connection")
@@ -192,6 +241,19 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--resume", action="store_true", help="keep what .bench/compare.json has and do what is missing")
     parser.add_argument("--stop-after", type=float, metavar="SECONDS", help="begin no further piece after this time (a piece takes some 40 s)")
     parser.add_argument("--engine-keys", type=int, help="keys of the engine part (default: a million)")
+    parser.add_argument("--documents", type=positive, help="orders in the part mongodb (1000000); ingest and beyond have twice as many")
+    parser.add_argument("--loads", type=positive, help="how often the parts mongodb and ingest load their orders (as --runs)")
+    parser.add_argument("--rows", default="", metavar="WORD,...", help="only the queries on orders whose names contain one of these words")
+    parser.add_argument("--memory", type=positive, default=2048, metavar="MIB", help="the node's memory and MongoDB's cache for orders (2048)")
+    parser.add_argument("--cap", type=positive, default=512, metavar="MIB", help="the control group of the part beyond; a server's memory is half (512)")
+    parser.add_argument("--rounds", type=positive, help="of the queue (1000000)")
+    parser.add_argument("--baseline", type=executable, metavar="BINARY", help="another nexadb, such as a release, to compare with in ingest and beyond")
+    parser.add_argument("--all-peers", action="store_true", help="also run MongoDB in large and beyond, and the baseline in large")
+    parser.add_argument("--mongod", type=executable, action="append", metavar="PROGRAM",
+                        help="may be repeated; by default from the PATH, else versions 8.3 and 7.0 from conda-forge with micromamba")
+    for name in ("--valkey-server", "--fio"):
+        parser.add_argument(name, type=executable, metavar="PROGRAM", help="by default from the PATH, else from conda-forge with micromamba")
+    parser.add_argument("--rocksdb", type=pathlib.Path, metavar="PREFIX", help="a release build of RocksDB 11: has include/ and lib/ (conda-forge's)")
     parser.add_argument("--nexadb", default=str(ROOT / ".build/release/nexadb"))
     parser.add_argument("--generator", help="another build of nexadb that drives the servers (default: the one that is measured)")
     parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results and scratch data; on a real disk")
@@ -209,6 +271,13 @@ def arguments() -> argparse.Namespace:
     options.seconds, options.long_seconds = options.seconds or 0.8, options.seconds or 2
     options.cells = [(c, d) for c in connections for d in depths]
     options.records, options.scanned = (10_000, 20_000) if options.quick else (100_000, 1_000_000)
+    options.documents = options.documents or (1000 if options.quick else 1_000_000)
+    options.rounds = options.rounds or (500 if options.quick else 1_000_000)
+    options.loads = options.loads or options.runs
+    if options.documents % 1000 or options.rounds % 10:
+        parser.error("--documents takes a multiple of 1,000, and --rounds a multiple of 10")
+    if set(options.parts) & set(production_report.TABLES) and not importlib.util.find_spec("msgpack"):
+        sys.exit("the Python package msgpack is missing: `make bench` installs it")
     options.generator = options.generator or options.nexadb
     if not pathlib.Path(options.nexadb).exists():
         sys.exit(f"{options.nexadb} is missing: make build")
@@ -221,25 +290,32 @@ def main() -> None:
     options = arguments()
     options.output.mkdir(parents=True, exist_ok=True)
     comparison = Comparison(options)
-    if "redis" not in comparison.programs:
+    uses_wire = bool(set(options.parts) & set(WIRE_PARTS))
+    if uses_wire and "redis" not in comparison.programs:
         sys.exit("redis-server is missing and could not be installed: apt-get install redis-server")
-    missing_peers = [title for name, title in grid.NAMES.items() if name not in comparison.programs]
-    for title in missing_peers:
-        print(f"{title} is missing and could not be installed: the comparison goes on without it", file=sys.stderr)
+    missing = [peers.skipped("Valkey", "valkey-server"), ""] if uses_wire and "valkey" not in comparison.programs else []
+    if missing:
+        print(f"Valkey is missing. {missing[0]}", file=sys.stderr)
     if options.resume:
         comparison.resume()
     pieces = grid.pieces(options.parts, options.sizes, options.runs) + [grid.Piece(part) for part in options.parts if part not in grid.MIXES]
     pieces = [piece for piece in pieces if piece.key not in comparison.done]
     begin = time.monotonic()
-    while pieces and (options.stop_after is None or time.monotonic() - begin < options.stop_after):
-        comparison.run(pieces[0])
-        comparison.done.append(pieces.pop(0).key)
-        comparison.save()
+    with comparison.cleanup:
+        while pieces and (options.stop_after is None or time.monotonic() - begin < options.stop_after):
+            start = time.monotonic()
+            try:
+                comparison.run(pieces[0])
+            except OSError as error:
+                sys.exit(f"{pieces[0].key}: {error}")
+            print(f"  {pieces[0].key} took {time.monotonic() - start:.0f} s", file=sys.stderr)
+            comparison.done.append(pieces.pop(0).key)
+            comparison.save()
     form = "in the compact form" if options.compact else "in the plain dialect"
-    head = [f"# NexaDB {form} beside Redis and Valkey", "", *machine(comparison.programs)]
-    head += [f"{title} is missing on this machine.\n" for title in missing_peers]
+    head = [f"# NexaDB {form} beside its peers", "", *comparison.machine(), *missing]
     head += [f"**Not complete: {len(pieces)} pieces are missing; --resume goes on.**\n"] if pieces else []
-    text = "\n".join([*head, *report.tables(comparison.results, options.records, options.scanned), *comparison.engine])
+    text = "\n".join([*head, *production_report.tables(comparison.production_results),
+                      *report.tables(comparison.results, options.records, options.scanned), *comparison.engine])
     (options.output / "compare.md").write_text(text)
     print(text)
 

@@ -1,5 +1,5 @@
-"""The storage engine alone beside RocksDB's db_bench: the same keys and values, memory, block size, filter, compression and durability, and
-the same state before each workload. An engine runs in processes of its own, one after the other:
+"""The storage engine alone beside a release build of RocksDB (rocks.c): the same keys and values, memory, block size, filter, compression and
+durability, and the same state before each workload. An engine runs in processes of its own, one after the other:
 
     fill sequential     an empty directory
     fill random         an empty directory; then flush and compactions to their end, which are not measured
@@ -24,6 +24,8 @@ WORKLOADS = [("fillseq", "fillseq", 0), ("fillrandom", "fillrandom", 0), ("readr
              ("readrandom, cached", "readrandom", 1), ("readseq", "readseq", 0), ("seekrandom", "seekrandom", 0),
              ("overwrite", "overwrite", 0)]
 READS = "readrandom,readrandom,readseq,seekrandom"
+#: (workloads of a process, whether it begins with an empty directory)
+STEPS = [("fillseq", True), ("fillrandom,settle", True), (READS, False), ("overwrite", False)]
 
 
 def nexa_command(program: str, directory: pathlib.Path, count: int, workloads: str) -> list[str]:
@@ -31,25 +33,8 @@ def nexa_command(program: str, directory: pathlib.Path, count: int, workloads: s
             "--memory", str(CACHE + 4 * MEMTABLE), "--memtable", str(MEMTABLE), "--cache", str(CACHE), "--block-size", str(BLOCK)]
 
 
-def rocks_command(program: str, directory: pathlib.Path, count: int, workloads: str, *more: str) -> list[str]:
-    return [program, f"--benchmarks={workloads}", f"--db={directory}", f"--num={count}", "--key_size=16", "--value_size=100",
-            "--compression_type=lz4", "--compression_ratio=0.5", "--bloom_bits=10", f"--block_size={BLOCK}", "--checksum_type=4",
-            "--format_version=5", f"--write_buffer_size={MEMTABLE << 20}", f"--cache_size={CACHE << 20}",
-            "--max_background_jobs=2", "--open_files=-1", "--sync=false", "--seed=42", *more]
-
-
-def nexa_steps(program: str, directory: pathlib.Path, count: int) -> list[tuple[list[str], bool]]:
-    """(command, whether it begins with an empty directory)."""
-    return [(nexa_command(program, directory, count, "fillseq"), True), (nexa_command(program, directory, count, "fillrandom,settle"), True),
-            (nexa_command(program, directory, count, READS), False), (nexa_command(program, directory, count, "overwrite"), False)]
-
-
-def rocks_steps(program: str, directory: pathlib.Path, count: int) -> list[tuple[list[str], bool]]:
-    there = "--use_existing_db=1"
-    return [(rocks_command(program, directory, count, "fillseq"), True),
-            (rocks_command(program, directory, count, "fillrandom,flush,waitforcompaction"), True),
-            (rocks_command(program, directory, count, READS, there), False),
-            (rocks_command(program, directory, count, "overwrite", there), False)]
+def rocks_command(program: str, directory: pathlib.Path, count: int, workloads: str) -> list[str]:
+    return [program, workloads, *map(str, (directory, count, MEMTABLE, CACHE, BLOCK))]
 
 
 def byte_count(directory: pathlib.Path) -> int:
@@ -57,9 +42,9 @@ def byte_count(directory: pathlib.Path) -> int:
 
 
 def rates(steps: list[tuple[list[str], bool]], directory: pathlib.Path) -> dict[str, float]:
-    """Operations a second of each workload, and `bytes`, the size of the tables that were read."""
+    """Operations a second of each workload, `bytes` of the tables that were read, and how many keys reads and seeks `found`."""
     lines: dict[str, list[float]] = {}
-    sizes = []
+    sizes, hits = [], 0
     try:
         for command, is_fresh in steps:
             if is_fresh:
@@ -71,25 +56,32 @@ def rates(steps: list[tuple[list[str], bool]], directory: pathlib.Path) -> dict[
                 sys.exit(f"{' '.join(command)}\nfailed with {outcome.returncode}:\n{outcome.stdout}{outcome.stderr[-2000:]}")
             for name, _, rate in found:
                 lines.setdefault(name, []).append(float(rate))
+            hits += sum(map(int, re.findall(r"\((\d+) of \d+ found", outcome.stdout)))
             sizes.append(byte_count(directory))
     finally:
         shutil.rmtree(directory, ignore_errors=True)
-    return {title: lines[name][index] for title, name, index in WORKLOADS} | {"bytes": sizes[1]}
+    return {title: lines[name][index] for title, name, index in WORKLOADS} | {"bytes": sizes[1], "found": hits}
 
 
-def compare(program: str, output: pathlib.Path, runs: int, quick: bool, count: int | None = None) -> list[str]:
-    db_bench = peers.install("rocksdb-tools", "db_bench")
-    if db_bench is None:
-        return ["### Engine", "", "db_bench is missing and could not be installed: apt-get install rocksdb-tools", ""]
+def compare(program: str, output: pathlib.Path, runs: int, quick: bool, count: int | None, prefix: pathlib.Path | None) -> list[str]:
+    """`prefix` has RocksDB's `include` and `lib`; by default conda-forge's is installed."""
+    version = str(prefix or peers.PACKAGES["rocksdb"])
+    prefix, may_install = (prefix or peers.prefix("rocksdb", output)).absolute(), prefix is None and not quick
+    if not peers.conda_file(prefix, "include/rocksdb/c.h", [peers.PACKAGES["rocksdb"]], may_install):
+        return ["### Engine", "", peers.skipped("RocksDB", "rocksdb"), ""]
+    rocks = peers.compile_c("rocks", output, f"-I{prefix}/include", f"-L{prefix}/lib", f"-Wl,-rpath,{prefix}/lib", "-lrocksdb")
     count = count or (20_000 if quick else 1_000_000)
     directory = output / "engine-data"
-    steps = {"nexadb": nexa_steps(program, directory, count), "rocksdb": rocks_steps(db_bench, directory, count)}
+    steps = {"nexadb": [(nexa_command(program, directory, count, workloads), is_fresh) for workloads, is_fresh in STEPS],
+             "rocksdb": [(rocks_command(str(rocks), directory, count, workloads), is_fresh) for workloads, is_fresh in STEPS]}
     results: dict[str, list[dict[str, float]]] = {name: [] for name in steps}
     for run in range(runs):
         for name in list(steps) if run % 2 == 0 else list(steps)[::-1]:
             results[name].append(rates(steps[name], directory))
             print(f"  run {run + 1}  engine   {name}", file=sys.stderr)
-    lines = [f"### Engine alone beside RocksDB's db_bench, {count:,} keys of 16 bytes, values of 100 bytes, one thread", "",
+    if len(found := {run["found"] for each in results.values() for run in each}) > 1:
+        sys.exit(f"the engines found different numbers of keys: {found}")
+    lines = [f"### Engine alone beside RocksDB ({version}), {count:,} keys of 16 bytes, values of 100 bytes, one thread", "",
              "| workload | NexaDB ops/s | RocksDB ops/s | ratio |", "|---|---|---|---|"]
     for title, _, _ in WORKLOADS:
         ours, theirs = (statistics.median(run[title] for run in results[name]) for name in ("nexadb", "rocksdb"))
@@ -99,6 +91,4 @@ def compare(program: str, output: pathlib.Path, runs: int, quick: bool, count: i
     lines += ["", "Fills begin with an empty directory. The reads open the store of fillrandom anew, after its flush and its compactions: block "
               f"cache {CACHE} MiB and empty, files in the page cache; from the second readrandom on the blocks are cached. overwrite opens "
               "it once more. Writes go to the log without a sync.", ""]
-    lines += [f"`{' '.join(command[1:])}`  " for command, _ in steps["nexadb"]] + [""]
-    lines += [f"`db_bench {' '.join(command[1:])}`  " for command, _ in steps["rocksdb"]]
-    return lines + ["", "Debian's db_bench is built with assertions, which costs it some 20 % of its writes.", ""]
+    return lines

@@ -88,15 +88,20 @@ def overview(results: list[dict], parts: list[str], sizes: list[int], cells: lis
     lines = ["### NexaDB against the better one of its peers", "",
              "Times better, so above 1 NexaDB is ahead, in each row; **bold** where it is behind. Columns: connections x requests in flight.", "",
              f"| documents | | | {' | '.join(f'{c} x {d}' for c, d in cells)} |", f"|---|---|---|{'---|' * len(cells)}"]
-    behind = 0
+    ratios: dict[str, list[float]] = {"rates": [], "p99": [], "cpu": []}
     for size, part in itertools.product(sizes, parts):
         rows = [cell_of(results, part, size, c, d) for c, d in cells]
         for measure, name in (("rates", "operations/s"), ("p99", "p99"), ("cpu", "server CPU")):
             values = [row.better(measure) for row in rows]
-            behind += sum(measure == "rates" and value is not None and round(value, 2) < 1 for value in values)
+            ratios[measure] += [value for value in values if value]
             first = (size_name(size), MIXES[part][1]) if measure == "rates" else ("", "")
             lines.append(f"| {' | '.join([*first, name, *map(ratio, values)])} |")
-    return lines + ["", f"Behind in operations/s in {behind} of {len(sizes) * len(parts) * len(cells)} cells.", ""]
+    lines += ["", "| | geometric mean | cells behind | worst cell |", "|---|---|---|---|"]
+    for name, values in zip(("operations/s", "p99", "server CPU"), ratios.values(), strict=True):
+        if values:
+            behind = sum(round(value, 2) < 1 for value in values)
+            lines.append(f"| {name} | {statistics.geometric_mean(values):.2f} | {behind} of {len(values)} | {min(values):.2f} |")
+    return [*lines, ""]
 
 
 def details(results: list[dict], parts: list[str], sizes: list[int], cells: list[tuple[int, int]]) -> list[str]:

@@ -11,7 +11,6 @@ import argparse
 import json
 import pathlib
 import random
-import shutil
 import struct
 import subprocess
 import sys
@@ -19,6 +18,7 @@ import tempfile
 
 import http_people
 import http_requests
+import peers
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "Tests" / "e2e"))
@@ -35,10 +35,7 @@ class Bench:
         self.options, self.directory = options, directory
         self.results: list[dict] = []
         self.users = 300 if options.quick else options.users
-        self.program = directory / "replay"
-        source = pathlib.Path(__file__).with_name("replay.c")
-        compiler = shutil.which("cc") or shutil.which("clang") or "cc"
-        subprocess.run([compiler, "-O2", "-Wall", "-Wextra", "-D_GNU_SOURCE", "-o", self.program, source], check=True)
+        self.program = peers.compile_c("replay", directory)
         self.node: rig_node.Node | None = None
 
     def start(self, durability: str) -> None:

@@ -13,14 +13,14 @@ import random
 import shutil
 import signal
 import statistics
-import struct
-import subprocess
 import sys
 import tempfile
 import time
 
 import compare
 import index_report
+import peers
+import replay
 import replicated
 from index_questions import INDEXES, ON_CREATES, QUESTIONS, document, text
 from index_servers import Nexa, Postgres
@@ -36,9 +36,7 @@ class Comparison:
     def __init__(self, options: argparse.Namespace, directory: pathlib.Path, count: int, programs: pathlib.Path):
         self.options, self.directory, self.count, self.results = options, directory, count, []
         self.servers: list[Nexa | Postgres] = []
-        self.replay = directory / "replay"
-        compiler = shutil.which("cc") or shutil.which("clang") or "cc"
-        subprocess.run([compiler, "-O2", "-D_GNU_SOURCE", "-o", self.replay, pathlib.Path(__file__).with_name("replay.c")], check=True)
+        self.replay = peers.compile_c("replay", directory)
         try:
             self.servers.append(Nexa(options.nexadb, directory / "nexadb", options.memory))
             self.servers.append(Postgres(programs, directory / "postgres", options.memory))
@@ -87,22 +85,13 @@ class Comparison:
 
     def prepare(self, server: Nexa | Postgres, collection: str, requests: list[bytes]) -> pathlib.Path:
         """The file of requests that `load` takes."""
-        path = self.directory / f"requests-{server.kind}-{collection}"
-        answers, greeting = server.greeting(collection)
-        with open(path, "wb") as file:
-            file.write(struct.pack(">II", answers, len(greeting)) + greeting)
-            file.writelines(struct.pack(">I", len(each)) + each for each in requests)
-        return path
+        return replay.write(self.directory / f"requests-{server.kind}-{collection}", requests, server.greeting(collection))
 
     def load(self, server: Nexa | Postgres, path: pathlib.Path, connections: int, seconds: float, at_most: int = 1 << 40,
              warm_up: float | None = None) -> dict:
         """Sends the requests in turn, again and again."""
-        ran = subprocess.run([self.replay, str(server.port), server.kind, path, str(connections), "1", str(seconds), str(at_most), "keep",
-                              str(seconds / 4 if warm_up is None else warm_up)], capture_output=True, text=True)
-        figures = json.loads(ran.stdout) if ran.returncode == 0 else {}
-        if not figures or figures["failed"]:
-            sys.exit(f"{server.title}: {figures.get('failed', 0)} requests failed {ran.stderr}")
-        return figures
+        return replay.run(self.replay, server.port, server.kind, path, connections, seconds, count=at_most,
+                          warm_up=seconds / 4 if warm_up is None else warm_up)
 
     # Parts
 

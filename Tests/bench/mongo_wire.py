@@ -1,5 +1,6 @@
 """MongoDB's OP_MSG with the part of BSON that the benchmarks need, so that they need no driver."""
 
+import datetime
 import socket
 import struct
 
@@ -9,11 +10,15 @@ FIXED_FORMATS = {0x01: "<d", 0x08: "<?", 0x09: "<q", 0x0A: "0s", 0x10: "<i", 0x1
 
 
 def encode(document: dict | list) -> bytes:
-    """BSON of strings, 32-bit integers, arrays and documents."""
+    """BSON of strings, Booleans, 32-bit integers, dates, arrays and documents."""
     elements = []
     for name, value in document.items() if isinstance(document, dict) else enumerate(document):
         if isinstance(value, str):
             kind, data = 0x02, struct.pack("<i", len(value.encode()) + 1) + value.encode() + b"\0"
+        elif isinstance(value, bool):
+            kind, data = 0x08, bytes([value])
+        elif isinstance(value, datetime.datetime):
+            kind, data = 0x09, struct.pack("<q", round(value.timestamp() * 1000))
         elif isinstance(value, int):
             kind, data = 0x10, struct.pack("<i", value)
         else:
@@ -50,9 +55,9 @@ def message(database: str, command: dict) -> bytes:
     return struct.pack("<iiiiIB", 21 + len(body), 1, 0, OP_MSG, 0, 0) + body
 
 
-def run(port: int, command: dict, database: str = "admin") -> dict:
+def run(port: int, command: dict, database: str = "admin", timeout: float = 60) -> dict:
     """Runs a command on a connection of its own; raises OSError if it fails."""
-    with socket.create_connection(("127.0.0.1", port), 60) as link, link.makefile("rb") as stream:
+    with socket.create_connection(("127.0.0.1", port), timeout) as link, link.makefile("rb") as stream:
         link.sendall(message(database, command))
         header = stream.read(21)
         if len(header) < 21:

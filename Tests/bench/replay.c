@@ -13,6 +13,7 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <linux/tcp.h>
 #include <stdint.h>
@@ -21,6 +22,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -47,7 +49,7 @@ static uint32_t greeting_answers, request_count, next_request;
 static uint64_t started, counted_from, finished, asked, answered, uncounted, failed, sent_bytes, received_bytes, segments, opened;
 static uint64_t seconds_ns, warm_up_ns, count_max;
 static int port, is_http, is_postgres, is_mongo, is_fresh, depth, epoll;
-static uint32_t *latencies;
+static uint64_t *latencies;
 static size_t latency_count;
 
 static uint64_t now(void) {
@@ -64,21 +66,19 @@ static void die(const char *what) {
 static uint32_t big_endian(const uint8_t *at) { return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3]; }
 
 static void load(const char *path) {
-    FILE *file = fopen(path, "rb");
-    if (!file) die(path);
-    fseek(file, 0, SEEK_END);
-    long size = ftell(file);
-    rewind(file);
-    uint8_t *bytes = malloc((size_t)size);
-    if (!bytes || fread(bytes, 1, (size_t)size, file) != (size_t)size || size < 8) die("the file of requests cannot be read");
-    fclose(file);
+    int file = open(path, O_RDONLY);
+    if (file < 0) die(path);
+    off_t size = lseek(file, 0, SEEK_END);
+    const uint8_t *bytes = mmap(NULL, (size_t)size, PROT_READ, MAP_PRIVATE | MAP_POPULATE, file, 0);
+    if (bytes == MAP_FAILED || size < 8) die("the file of requests cannot be read");
+    close(file);
     greeting_answers = big_endian(bytes);
-    size_t at = 4;
-    requests = malloc(sizeof *requests * ((size_t)size / 4 + 1));
+    size_t at = 4, capacity = 0;
     for (int is_first = 1; at + 4 <= (size_t)size; is_first = 0) {
         struct request one = {bytes + at + 4, big_endian(bytes + at)};
         at += 4 + (size_t)one.count;
         if (at > (size_t)size) die("a request reaches beyond the end of the file");
+        if (request_count == capacity && !(requests = realloc(requests, sizeof *requests * (capacity = 2 * capacity + 1024)))) die("no memory");
         if (is_first) greeting = one;
         else requests[request_count++] = one;
     }
@@ -167,12 +167,13 @@ static size_t postgres_answer_length(struct connection *c, int *is_error) {
 }
 
 /* An OP_MSG begins with its length, little-endian. A failed command, a write error and a write
- * concern error all have the field "errmsg", which no response to a successful insert contains. */
+ * concern error all have the field "errmsg", near the start. Searching no further keeps large
+ * results as cheap for the generator as the node's. */
 static size_t mongo_answer_length(struct connection *c, int *is_error) {
     if (c->in_count < 4) return 0;
     size_t total = __builtin_bswap32(big_endian(c->in));
     if (total > c->in_count) return 0;
-    *is_error = memmem(c->in, total, "errmsg", sizeof "errmsg") != NULL;
+    *is_error = memmem(c->in, total < 512 ? total : 512, "errmsg", sizeof "errmsg") != NULL;
     return total;
 }
 
@@ -226,8 +227,7 @@ static void take(struct connection *c) {
             uncounted = answered + 1;
             latency_count = 0;
         } else if (latency_count < LATENCIES_MAX) {
-            uint64_t took = finished - c->sent_at[is_fresh ? 0 : c->first];
-            latencies[latency_count++] = took > UINT32_MAX ? UINT32_MAX : (uint32_t)took;
+            latencies[latency_count++] = finished - c->sent_at[is_fresh ? 0 : c->first];
         }
         c->first = (c->first + 1) % IN_FLIGHT_MAX;
         c->in_flight--;
@@ -241,7 +241,7 @@ static void take(struct connection *c) {
 }
 
 static int by_size(const void *a, const void *b) {
-    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
 }
 
@@ -282,8 +282,8 @@ int main(int count, char **arguments) {
     }
     struct epoll_event events[CONNECTIONS_MAX];
     while (!(is_over() && asked == answered)) {
-        int ready = epoll_wait(epoll, events, CONNECTIONS_MAX, 60000);
-        if (ready == 0) die("no answer for a minute");
+        int ready = epoll_wait(epoll, events, CONNECTIONS_MAX, 300000);
+        if (ready == 0) die("no response for five minutes");
         for (int i = 0; i < ready; i++) {
             struct connection *c = events[i].data.ptr;
             take(c);

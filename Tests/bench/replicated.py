@@ -185,15 +185,10 @@ class Redis(Cluster):
 
 # MongoDB
 
-class MongoNode(peers.Peer):
-    name = "mongodb"
-
+class MongoNode(peers.Mongo):
     def __init__(self, program: str, directory: pathlib.Path):
-        self.port = peers.free_port()
         # The default cache is half of the machine's memory, which three members cannot all have.
-        super().__init__([program, "--dbpath", str(directory), "--port", str(self.port), "--bind_ip", "127.0.0.1", "--nounixsocket",
-                          "--replSet", "bench", "--wiredTigerCacheSizeGB", "1", "--quiet", "--slowms", "600000",
-                          "--setParameter", "diagnosticDataCollectionEnabled=false"], directory)
+        super().__init__(program, directory, 1024, "--replSet", "bench")
 
     def hello(self) -> dict:
         """Empty while the server starts."""

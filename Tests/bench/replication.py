@@ -51,11 +51,9 @@ class Run:
         self.postgres_programs = replicated.postgres_programs(not options.quick) if "postgres" in options.peers else None
         self.notes = [f"{NAMES[name]} is missing and could not be installed." for name, there in
                       (("redis", self.redis_program), ("postgres", self.postgres_programs)) if name in options.peers and not there]
-        self.mongod = options.mongod or shutil.which("mongod") or peers.from_conda(
-            options.output.absolute() / "mongodb", "mongod", ["mongodb"], "mongodb" in options.peers and not options.quick)
+        self.mongod = options.mongod or peers.find("mongod", options.output, "mongodb" in options.peers and not options.quick)
         if "mongodb" in options.peers and not self.mongod:
-            self.notes.append("MongoDB is skipped: mongod is not on the PATH and was not installed from conda-forge, which needs "
-                              "micromamba. Name it with --mongod.")
+            self.notes.append(peers.skipped("MongoDB", "mongod"))
         self.started = 0
 
     def cluster(self, name: str, count: int, **more) -> replicated.Cluster | None:
@@ -135,7 +133,7 @@ def turns(run: Run, clusters: list[replicated.Cluster]):
 def concern(run: Run) -> list[str]:
     """Each run has new clusters, one at a time, so that no server's checkpoints or compactions fall
     into the other's cells. Servers and write concerns change order from run to run."""
-    generator, defaults = write_concern.build_generator(run.data), {}
+    generator, defaults = peers.compile_c("replay", run.data), {}
     for number in range(run.options.runs):
         order = 1 if number % 2 == 0 else -1
         for name in list(write_concern.PROTOCOLS)[::order]:

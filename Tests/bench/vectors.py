@@ -7,10 +7,8 @@ import argparse
 import contextlib
 import json
 import pathlib
-import shutil
 import signal
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -170,9 +168,7 @@ def arguments() -> argparse.Namespace:
 def prepare(options: argparse.Namespace) -> None:
     """Builds the load generator and finds pgvector."""
     options.output.mkdir(parents=True, exist_ok=True)
-    options.replay = options.output / "replay"
-    compiler = shutil.which("cc") or shutil.which("clang") or "cc"
-    subprocess.run([compiler, "-O2", "-D_GNU_SOURCE", "-o", options.replay, pathlib.Path(__file__).with_name("replay.c")], check=True)
+    options.replay = peers.compile_c("replay", options.output)
     others = [name for name in options.engines if not name.startswith("pgvector")]
     if others == options.engines:
         return

@@ -5,17 +5,13 @@ One generator (replay.c) sends prepared requests to both. The documents have no 
 server generates its keys and the same request can be sent any number of times.
 """
 
-import json
 import pathlib
-import shutil
 import statistics
-import struct
-import subprocess
-import sys
 from typing import NamedTuple
 
 import mongo_wire
 import probes
+import replay
 import replicated
 from grid import spread
 
@@ -31,13 +27,6 @@ CONCERNS = {"default": {}, "w: 1": {"w": 1}}
 PROTOCOLS = {"nexadb": "nexa", "mongodb": "mongo"}
 
 
-def build_generator(directory: pathlib.Path) -> pathlib.Path:
-    program = directory / "replay"
-    compiler = shutil.which("clang") or "cc"
-    subprocess.run([compiler, "-O2", "-D_GNU_SOURCE", "-o", program, pathlib.Path(__file__).with_name("replay.c")], check=True)
-    return program
-
-
 def request(peer: str, collection: str, numbers: range, concern: dict) -> bytes:
     documents = [{"name": f"User {n:09}", "email": f"user{n:09}@example.com", "age": 18 + n % 73} for n in numbers]
     if peer == "mongodb":
@@ -50,17 +39,8 @@ def measure(generator: pathlib.Path, cluster: replicated.Cluster, collection: st
     """One cell: documents per second, latencies in microseconds, and the generator's share of a core."""
     requests = [request(cluster.name, collection, range(first, first + load.batch_size), CONCERNS[concern])
                 for first in range(0, 4000, load.batch_size)]
-    path = generator.with_name("requests")
-    # The file begins with an empty greeting.
-    path.write_bytes(bytes(8) + b"".join(struct.pack(">I", len(each)) + each for each in requests))
-    warm_up = seconds / 6
-    arguments = [cluster.nodes[0].port, PROTOCOLS[cluster.name], path, load.connections, 1, seconds, 1 << 40, "keep", warm_up]
-    ran = subprocess.run([generator, *map(str, arguments)], capture_output=True, text=True, timeout=120 + 2 * seconds)
-    if ran.returncode != 0:
-        sys.exit(f"{cluster.name}, {load.name}, {concern}: {ran.stderr}")
-    result = json.loads(ran.stdout)
-    if result["failed"]:
-        sys.exit(f"{cluster.name}, {load.name}, {concern}: {result['failed']} writes failed; see the servers' logs")
+    path, warm_up = replay.write(generator.with_name("requests"), requests), seconds / 6
+    result = replay.run(generator, cluster.nodes[0].port, PROTOCOLS[cluster.name], path, load.connections, seconds, warm_up=warm_up)
     return {"rate": result["requests"] * load.batch_size / result["seconds"], "p50": result["p50"], "p99": result["p99"],
             "generator_share": result["client_cpu"] / 1e6 / (result["seconds"] + warm_up)}
 
