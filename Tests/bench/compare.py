@@ -110,7 +110,7 @@ class Comparison:
         program = pathlib.Path(self.options.nexadb).stat()
         return {"node": [program.st_size, program.st_mtime], "seconds": self.options.seconds, "records": self.options.records,
                 "compact": self.options.compact,
-                **{name: getattr(self.options, name) for name in ("baseline", "documents", "memory", "cap", "rounds")}}
+                **{name: getattr(self.options, name) for name in ("baseline", "documents", "memory", "cap")}}
 
     def machine(self) -> list[str]:
         """With the versions of Redis and Valkey, also from a run that this one resumes."""

@@ -131,16 +131,18 @@ class Production:
         end = time.monotonic()
         server.checkpoint()
         self.settle(server)
+        # Before the next request, which might release obsolete files.
+        tables = {"files": server.table_file_bytes(), "used": server.used_table_bytes()} if isinstance(server, Node) else {}
         if (stored := server.ask(shop.Request("count", {"filter": {}}))) != total:
             sys.exit(f"{server.name} has {stored:,} of {total:,} orders")
         return {"documents": total, "rate": total / result["seconds"], "p99": result["p99"], "cpu": (server.cpu_seconds() - cpu) / total * 1e6,
-                "written": server.io_bytes("write_bytes") - written, "settled": time.monotonic() - end}
+                "written": server.io_bytes("write_bytes") - written, "settled": time.monotonic() - end, **tables}
 
     def measure(self, servers: list[Server], query: shop.Query, variety: int) -> None:
         """Compares results, then times the query. All servers get the same requests in each turn."""
         source = random.Random(query.name)
         requests = [query.make(source) for _ in range(min(variety, 50) if self.options.quick else variety)]
-        for request in requests[:COMPARED] if requests[0].verb != "update" else []:
+        for request in requests[:COMPARED] if len(servers) > 1 and requests[0].verb != "update" else []:
             found = {}
             for server in servers:
                 only(server, servers)
@@ -151,7 +153,7 @@ class Production:
         frames = {protocol: list(map(encode, requests)) for protocol, encode in encoders.items()}
         order = list(range(len(requests)))
         for connections in query.connections:
-            # Turn -1 warms up; the comparison above has done that for a scan.
+            # Turn -1 warms up. A scan takes too long for that, and the median discards a cold turn.
             for turn in range(0 if query.is_scan or self.options.quick else -1, self.options.runs):
                 source.shuffle(order)
                 paths = {protocol: replay.write(self.scratch / f"requests.{protocol}", (each[i] for i in order)) for protocol, each in frames.items()}
@@ -206,8 +208,7 @@ class Production:
                 is_kept = bool(indexes) and run == self.options.loads - 1 and "beyond" in self.options.parts
                 for name in grid.in_turn(names, run):
                     with self.server(name, directory=f"{name}-ingested", keeps_data=is_kept) as server:
-                        figures = self.load(server, 2 * self.options.documents, indexes)
-                        self.keep(what, name, **figures, files=server.table_file_bytes(), used=server.used_table_bytes())
+                        self.keep(what, name, **self.load(server, 2 * self.options.documents, indexes))
                     if is_kept:
                         self.ingested.add(name)
 
@@ -273,7 +274,7 @@ class Production:
                     numbers = range(tenth * rounds, (tenth + 1) * rounds)
                     path = replay.write(self.scratch / "queue", (frame for n in numbers for frame in (insert + n.to_bytes(4), take)))
                     server.set_paused(False)
-                    cpu, limit = server.cpu_seconds(), 20 + rounds / 5000
+                    cpu, limit = server.cpu_seconds(), 20 + rounds / 1000
                     result = replay.run(self.replay, server.port, "nexa", path, 1, limit, depth=64, count=2 * rounds)
                     path.unlink()
                     if result["requests"] < 2 * rounds:

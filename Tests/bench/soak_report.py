@@ -83,7 +83,7 @@ def summary(samples: list[dict], faults: list[str]) -> list[str]:
         [f"{m.name}, {m.unit}", *(number(m.of(window)) for window in both), f"{change(m, samples) * 100:+.1f} %", judge(m, samples)] for m in MEASURES))
     outside = [f"{m.name} is {verdict}" for m in MEASURES if (verdict := judge(m, samples)) in ("better", "worse")]
     share = (samples[-1]["generator_cpu"] - samples[0]["generator_cpu"]) / sum(s["seconds"] for s in samples[1:])
-    verdict = f"not within 10 %: {', '.join(outside)}" if outside else "rate, p99 and disk are within 10 %"
+    verdict = "failed" if faults else f"not within 10 %: {', '.join(outside)}" if outside else "rate, p99 and disk are within 10 %"
     return [*lines, f"Verdict: {verdict}. {sum(s['requests'] for s in samples):,} requests; the generator used {share * 100:.0f} % of a core.", ""]
 
 
