@@ -82,6 +82,19 @@ final class LogRole: Sendable {
         if failed { throw refusal }
     }
 
+    /// Syncs everything pending, then runs `body` with the writer, to rotate the segment. Waits
+    /// for the role. An error poisons the log.
+    func withSyncedWriter(_ body: (LogWriter) throws(StorageError) -> Void) throws(StorageError) {
+        take()
+        defer { release() }
+        runGroup(synced: true)
+        confined.pointee.writer.witnessMax = pipeline.positions.shown
+        guard !isPoisoned.load(ordering: .acquiring), attempt(body) else { throw refusal }
+        let end: LogEnd = confined.pointee.writer.end
+        // The header of a new segment is durable; a MARK in the old one may not be.
+        if end.segmentID != confined.pointee.durableEnd.segmentID { confined.pointee.durableEnd = end }
+    }
+
     /// Does what is due while no client commits: the sync of records of durability `os`, then the MARK that proves what was
     /// durable. False when nothing will be due until the next commit.
     func runIdle(now: UInt64, unsyncedLimit: UInt64) -> Bool {
