@@ -27,6 +27,7 @@ package final class WorkPool<Worker>: Sendable {
     ///   - name: of each thread, as `top -H` shows it.
     ///   - makeWorker: called once on each thread, before its first job.
     ///   - rest: called on a thread that has been without a job for `restNanoseconds`, to release what its worker holds.
+    ///     A thread that never rests calls it between two jobs, once a second.
     package init(
         name: String = "nexa-pool", threadCount: Int, capacity: Int, makeWorker: @escaping @Sendable () -> Worker,
         rest: @escaping @Sendable (Worker) -> Void = { _ in }
@@ -79,11 +80,16 @@ package final class WorkPool<Worker>: Sendable {
 
     private func run(_ worker: Worker, _ rest: (Worker) -> Void) {
         var last: (share: ClientShare?, nanoseconds: UInt64) = (nil, 0)
+        var restedAt: UInt64 = 0
         while let (job, share) = next(after: last, rest: { rest(worker) }) {
             busy.wrappingAdd(1, ordering: .relaxed)
             let start = MonotonicClock.nanoseconds()
             job(worker)
             last = (share, MonotonicClock.nanoseconds() &- start)
+            if start &- restedAt >= 1_000_000_000 {
+                rest(worker)
+                restedAt = start
+            }
             busy.wrappingSubtract(1, ordering: .relaxed)
         }
     }

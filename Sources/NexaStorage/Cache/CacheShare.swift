@@ -36,10 +36,10 @@ extension Engine {
         CacheShare(tableStore.cache, capacity: tableStore.cache.capacity / divisor)
     }
 
-    /// Changes when readers and iterators may have come to hold much memory: a flushed memtable or
-    /// a large block. One that pauses should be released if this has changed since it last was.
+    /// Changes when readers and iterators may have come to hold a flushed memtable, an obsolete table
+    /// or a large block. One that pauses should be released if this has changed since it last was.
     package var pinGeneration: UInt64 {
-        counters.flushCount.load(ordering: .relaxed) &+ tableStore.cache.largeUseCount.load(ordering: .relaxed)
+        views.generation.load(ordering: .relaxed) &+ tableStore.cache.largeUseCount.load(ordering: .relaxed)
     }
 
     /// Takes `byteCount` from the block cache for other use, evicting blocks; a negative count returns it.
