@@ -69,12 +69,15 @@ package protocol File: ReadableFile {
     /// Writes zeros to a part that reads as zeros already. Later writes there then change no metadata, and their `sync` is
     /// cheaper.
     func writeZeros(_ range: Range<UInt64>) throws(StorageError)
+    /// Frees the end of a file that is longer than this. Not synced; a file system may also keep it.
+    func truncate(to byteCount: UInt64) throws(StorageError)
 }
 
 extension File {
     package func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool { false }
     package func writeBack(_ range: Range<UInt64>) {}
     package func writeZeros(_ range: Range<UInt64>) throws(StorageError) {}
+    package func truncate(to byteCount: UInt64) throws(StorageError) {}
 }
 
 package protocol FileLock: AnyObject, Sendable {

@@ -82,6 +82,14 @@ package final class PosixFile: File {
         writeBack(range)
     }
 
+    package func truncate(to byteCount: UInt64) throws(StorageError) {
+        let number: Int32 = try openDescriptor()
+        guard try self.byteCount() > byteCount else { return }
+        guard retryingInterrupts({ ftruncate(number, off_t(byteCount)) }) == 0 else {
+            throw .io(operation: "ftruncate", path: path, errno: errno)
+        }
+    }
+
     package func byteCount() throws(StorageError) -> UInt64 {
         var status = stat()
         guard fstat(try openDescriptor(), &status) == 0 else { throw .io(operation: "fstat", path: path, errno: errno) }
