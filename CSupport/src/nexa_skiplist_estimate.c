@@ -41,3 +41,15 @@ bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t 
     describe(node_at(list, low), entry);
     return nexa_key_compare(entry->key, entry->key_len, key, key_len) < 0;
 }
+
+bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry) {
+    nexa_skiplist_settle(list);
+    target target = make_target(list, key, key_len, UINT64_MAX);
+    uint32_t at = nexa_skiplist_find_leaf(list, &target);
+    do {
+        at = next_leaf(leaf_at(list, at), 0);
+        if (at == NIL) return false;
+    } while (leaf_count-- > 1);
+    describe(node_at(list, leaf_at(list, at)->low), entry);
+    return true;
+}

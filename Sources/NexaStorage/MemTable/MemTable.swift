@@ -132,6 +132,13 @@ package final class MemTable: @unchecked Sendable {
         return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
     }
 
+    /// A key `leafCount` times a few dozen entries after `key`; nil: there are no more than that.
+    func keyAfter(_ key: UnsafeRawBufferPointer, leafCount: Int) -> UnsafeRawBufferPointer? {
+        var entry: nexa_entry = nexa_entry()
+        guard nexa_skiplist_after(list, key.bytePointer, key.count, leafCount, &entry) else { return nil }
+        return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
+    }
+
     /// Bytes in use.
     package var byteCount: Int { nexa_skiplist_byte_count(list) + tombstones.byteCount }
     /// Bytes of the arena.
