@@ -19,21 +19,30 @@ typedef struct {
     void *context;
 } mp_walk;
 
+/* A call of memcmp would cost more than comparing the few bytes of a name. */
+static inline bool mp_names_equal(const uint8_t *a, const uint8_t *b, size_t len) {
+    if (len > 16) return memcmp(a, b, len) == 0;
+    if (len >= 8) return mp_load64(a) == mp_load64(b) && mp_load64(a + len - 8) == mp_load64(b + len - 8);
+    if (len >= 4) return mp_load32(a) == mp_load32(b) && mp_load32(a + len - 4) == mp_load32(b + len - 4);
+    return len == 0 || (a[0] == b[0] && a[len / 2] == b[len / 2] && a[len - 1] == b[len - 1]);
+}
+
 /* The value under the segment's name in the map whose first key is at p; NULL when it is not there. */
 static inline const uint8_t *mp_entry(const uint8_t *p, const uint8_t *end, uint64_t count, const uint8_t *key, uint32_t len) {
-    const uint8_t tag = len < 32 ? (uint8_t)(0xa0 | len) : 0;
     while (count-- != 0) {
         if (p >= end) return NULL;
-        if (*p == tag && (size_t)(end - p) > len && memcmp(p + 1, key, len) == 0) {
-            return p + 1 + len < end ? p + 1 + len : NULL;
-        }
-        if (*p >= 0xd9 && *p <= 0xdb) { /* a long key, or a short one in a long form */
+        const uint8_t *name = p + 1;
+        size_t name_len = (size_t)*p - 0xa0;
+        if (name_len < 32) {
+            if ((size_t)(end - name) <= name_len) return NULL;
+            p = name + name_len;
+        } else { /* a long key, a short one in a long form, or no string */
             mp_head h;
-            if (!mp_read_head(p, end, &h)) return NULL;
-            if (h.len == len && memcmp(h.body, key, len) == 0) return h.body + len < end ? h.body + len : NULL;
+            if (!mp_read_head(p, end, &h) || (p = mp_next(p, end)) == NULL || p == end) return NULL;
+            name = h.body;
+            name_len = h.kind == MP_STR ? h.len : SIZE_MAX;
         }
-        p = mp_next(p, end);
-        if (p == NULL) return NULL;
+        if (name_len == len && mp_names_equal(name, key, len)) return p;
         p = mp_next(p, end);
         if (p == NULL) return NULL;
     }
