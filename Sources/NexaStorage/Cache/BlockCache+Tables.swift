@@ -42,6 +42,16 @@ extension BlockCache {
         nexa_block_prefetch_slot(slot)
         return ExpectedBlock(slot: slot)
     }
+
+    /// Prefetches a block that a scan reads next, if it is in one of the first slots of its search.
+    func prefetchEntries(context: UInt64, offset: UInt64) {
+        let hash: UInt64 = BlockCache.hash(context, offset)
+        for probe in 0..<3 {
+            let slot = slots + (Int(truncatingIfNeeded: hash) &+ probe &* BlockCache.step(hash)) & mask
+            if slot.pointee.prefetchEntries(context: context, offset: offset) { return }
+            if slot.pointee.distance.load(ordering: .relaxed) == 0 { return }
+        }
+    }
 }
 
 /// A block that will be read soon, if the cache has it.

@@ -130,6 +130,11 @@ package final class LevelIterator: InternalIterator {
         ordinal += 1
         try attach()
         nexa_block_cursor_first(cursor)
+        // Cached blocks are scattered in memory, where the processor cannot predict the next one.
+        guard ordinal + 2 < index.count else { return }
+        let (cache, context): (BlockCache, UInt64) = (tables[tableIndex].cache, tables[tableIndex].footer.fileContext)
+        _ = cache.expect(context: context, offset: index.offset(ordinal + 2))
+        cache.prefetchEntries(context: context, offset: index.offset(ordinal + 1))
     }
 
     /// Puts the cursor on the block at (tableIndex, ordinal), invalid.
