@@ -109,7 +109,7 @@ struct SortOrder {
 
     /// An empty array sorts below everything, a missing field as null.
     @inline(__always)
-    private func compare(_ left: SortValue, _ right: SortValue, at index: Int) -> Int32 {
+    func compare(_ left: SortValue, _ right: SortValue, at index: Int) -> Int32 {
         let order: Int32 =
             switch (left, right) {
             case (.value(let left), .value(let right)): compareValues(left, right)
