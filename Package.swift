@@ -77,6 +77,7 @@ let package = Package(
             name: "CMinizip", path: "CSupport/system/minizip", pkgConfig: "minizip", providers: [.apt(["libminizip-dev"])]),
         .systemLibrary(name: "CExpat", path: "CSupport/system/expat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
         .systemLibrary(name: "CBSON", path: "CSupport/system/bson", pkgConfig: "libbson-1.0", providers: [.apt(["libbson-dev"])]),
+        .systemLibrary(name: "CUring", path: "CSupport/system/uring", pkgConfig: "liburing", providers: [.apt(["liburing-dev"])]),
         // Regular expressions, apart from the C core so that the clients do without RE2.
         .target(
             name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex",
@@ -92,7 +93,7 @@ let package = Package(
                 .unsafeFlags(["-O2", "-Wall", "-Wextra", "-Wno-unused-parameter"] + (isStrict ? ["-Werror"] : [])),
             ]),
         .target(name: "NexaWire", dependencies: ["CSupport"], swiftSettings: settings),
-        .target(name: "NexaStorage", dependencies: ["CSupport"], swiftSettings: settings),
+        .target(name: "NexaStorage", dependencies: ["CSupport", "CUring"], swiftSettings: settings),
         .target(name: "NexaReplication", dependencies: ["CSupport", "NexaWire", "NexaStorage"], swiftSettings: settings),
         .target(name: "NexaDocuments", dependencies: ["CRegex", "CSupport", "NexaWire", "NexaStorage"], swiftSettings: settings),
         .target(
