@@ -76,7 +76,7 @@ final class LogRole: Sendable {
     /// Writes everything pending and syncs it, whatever durability it was committed with. Waits for the role.
     func syncAll() throws(StorageError) {
         take()
-        runGroup(synced: true)
+        syncPending()
         let failed = isPoisoned.load(ordering: .acquiring)
         release()
         if failed { throw refusal }
@@ -87,7 +87,7 @@ final class LogRole: Sendable {
     func withSyncedWriter(_ body: (LogWriter) throws(StorageError) -> Void) throws(StorageError) {
         take()
         defer { release() }
-        runGroup(synced: true)
+        syncPending()
         confined.pointee.writer.witnessMax = pipeline.positions.shown
         guard !isPoisoned.load(ordering: .acquiring), attempt(body) else { throw refusal }
         let end: LogEnd = confined.pointee.writer.end
@@ -132,7 +132,7 @@ final class LogRole: Sendable {
         take()
         defer { release() }
         guard !isPoisoned.load(ordering: .acquiring) else { return confined.pointee.writer.segments.preparer.stop() }
-        runGroup(synced: true)
+        syncPending()
         guard !isPoisoned.load(ordering: .acquiring) else { throw refusal }
         // On a follower `shown` may have risen since the last record: END then has the newer value.
         confined.pointee.writer.witnessMax = pipeline.positions.shown
@@ -180,6 +180,13 @@ final class LogRole: Sendable {
 
     private var refusal: StorageError {
         pipeline.gate.withLock { pipeline.state.pointee.refusal } ?? .closed
+    }
+
+    /// Writes and syncs all that is reserved now. While both buffers are in use, a group takes only the sealed one.
+    private func syncPending() {
+        let end: LSN = pipeline.positions.reserved
+        runGroup(synced: true)
+        if pipeline.positions.written < end { runGroup(synced: true) }
     }
 
     private func runGroup(synced: Bool) {
