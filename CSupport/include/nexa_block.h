@@ -18,8 +18,8 @@
 
 #define NEXA_BLOCK_TAIL_BYTE_COUNT 32u
 /* A cursor's key buffer, and the scratch memory of `nexa_block_open`, have this many bytes more than the longest key: short
- * pieces of keys are copied as 16 bytes. */
-#define NEXA_KEY_BUFFER_SLACK 16u
+ * pieces of keys are copied with a fixed length. */
+#define NEXA_KEY_BUFFER_SLACK 32u
 
 /* A checked block. It points to the raw bytes and the prefixes, which belong to the caller. */
 typedef struct nexa_block {

@@ -103,17 +103,40 @@ typedef struct walk {
     uint64_t restart_ordinal;
 } walk;
 
-/* The four numbers in front of a key. Mostly each is below 128; then one load of four bytes has them all. It stays inside the
- * block because the tail lies behind the keys. */
+/* Decodes a header with key lengths of one byte each, a value length of up to two and a tag of up
+ * to four; false for any other. No branch depends on the tag's length, which is random in
+ * index entries. Reads eight bytes, which the tail behind the keys makes safe. */
+static inline bool read_short_header(const uint8_t *at, header *header) {
+    uint64_t word;
+    memcpy(&word, at, 8);
+    header->shared = word & 0xFF;
+    header->unshared = word >> 8 & 0xFF;
+    header->value_len = word >> 16 & 0xFF;
+    uint32_t tag = (uint32_t)(word >> 24);
+    if (word & 0x808080u) {
+        if (word & 0x80008080u) return false;
+        header->value_len = (word >> 16 & 0x7F) | (word >> 17 & 0x3F80);
+        tag = (uint32_t)(word >> 32);
+        at++;
+    }
+    uint32_t last_bytes = ~tag & 0x80808080u;
+    if (last_bytes == 0) return false;
+    tag &= last_bytes ^ (last_bytes - 1);
+    header->tag = (tag & 0x7F) | (tag >> 1 & 0x3F80) | (tag >> 2 & 0x1FC000) | (tag >> 3 & 0xFE00000);
+    header->unshared_bytes = at + 4 + (unsigned)__builtin_ctz(last_bytes) / 8;
+    return true;
+}
+
+/* The four numbers in front of a key. */
 static inline bool check_numbers(
     const nexa_block *block, walk *walk, uint64_t *shared, uint64_t *unshared, uint64_t *value_len, uint64_t *tag) {
-    uint32_t word = load32(walk->at);
-    if ((word & 0x80808080u) == 0 && walk->keys_end - walk->at >= 4) {
-        *shared = word & 0xFF;
-        *unshared = word >> 8 & 0xFF;
-        *value_len = word >> 16 & 0xFF;
-        *tag = word >> 24;
-        walk->at += 4;
+    header header;
+    if (read_short_header(walk->at, &header) && header.unshared_bytes <= walk->keys_end) {
+        *shared = header.shared;
+        *unshared = header.unshared;
+        *value_len = header.value_len;
+        *tag = header.tag;
+        walk->at = header.unshared_bytes;
         return true;
     }
     return nexa_varint_check(&walk->at, walk->keys_end, block->key_len_max, shared) &&
@@ -147,7 +170,7 @@ static bool check_entry(const nexa_block *block, walk *walk, uint32_t ordinal) {
         bool ascends = rest > 0 && (same == walk->key_len || walk->at[same - shared] > walk->key[same]);
         if (!ascends && !(same_key && lsn < walk->lsn)) return false;
     }
-    /* Copying 16 bytes is safe: both the scratch memory and the block have room behind the key. */
+    /* The fixed copy is safe: both the scratch memory and the block have room behind the key. */
     if (unshared <= NEXA_KEY_BUFFER_SLACK) memcpy(walk->key + shared, walk->at, NEXA_KEY_BUFFER_SLACK);
     else memcpy(walk->key + shared, walk->at, unshared);
     walk->key_len = shared + unshared;

@@ -127,7 +127,7 @@ nexa_status nexa_block_builder_add(nexa_block_builder *builder, const uint8_t *k
         bool ascends = shared < key_len && (shared == builder->last_key.len || key[shared] > builder->last_key.bytes[shared]);
         if (!ascends && !(same_key && lsn < builder->last_lsn)) return NEXA_OUT_OF_ORDER;
     }
-    bool is_restart = builder->entry_count % builder->restart_interval == 0;
+    bool is_restart = builder->entry_count == builder->restarts.len / 8 * builder->restart_interval;
     size_t unshared_from = is_restart ? 0 : shared;
     size_t key_growth = key_len > builder->last_key.len ? key_len - builder->last_key.len : 0;
     if (!reserve(&builder->keys, key_len + ENTRY_OVERHEAD_MAX) || !reserve(&builder->values, value_len) ||

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-enum { KIND_BLOCKED = 1, PROBE_COUNT_MAX = 16 };
+enum { KIND_BLOCKED = 1, PROBE_COUNT_MAX = 16, PREFETCH_DISTANCE = 16 };
 
 /* Probes that give the lowest rate of false positives for a line of 512 bits: below ln 2 * bits, since lines fill unevenly. */
 static unsigned probes_for(unsigned bits_per_key) {
@@ -31,6 +31,12 @@ nexa_status nexa_bloom_build(const uint64_t *hashes, size_t count, unsigned bits
     memcpy(out + 8, &line_count, 4);
     uint8_t *lines = out + NEXA_BLOOM_HEADER_BYTE_COUNT;
     for (size_t i = 0; i < count; i++) {
+        if (i + PREFETCH_DISTANCE < count) {
+            uint8_t *later = lines + ((hashes[i + PREFETCH_DISTANCE] >> 32) * line_count >> 32) * NEXA_BLOOM_LINE_BYTE_COUNT;
+            /* Behind the header, a line straddles two lines of the processor's cache. */
+            __builtin_prefetch(later, 1);
+            __builtin_prefetch(later + NEXA_BLOOM_LINE_BYTE_COUNT - 1, 1);
+        }
         uint64_t hash = hashes[i];
         uint8_t *line = lines + ((hash >> 32) * line_count >> 32) * NEXA_BLOOM_LINE_BYTE_COUNT;
         uint32_t probe = (uint32_t)hash;
