@@ -1,4 +1,5 @@
-/* LZ4 blocks for compressed frames: thin, bounded wrappers over liblz4. */
+/* LZ4 blocks for frames and tables: thin, bounded wrappers over liblz4, and a decoder for blocks
+ * that were compressed with a dictionary. */
 #ifndef NEXA_LZ4_H
 #define NEXA_LZ4_H
 
@@ -13,5 +14,32 @@ size_t nexa_lz4_compress(const void *src, size_t len, void *dst, size_t capacity
 
 /* Decompresses into dst; true only when the block is well formed and yields exactly `raw_len` bytes. */
 _Bool nexa_lz4_decompress(const void *src, size_t len, void *dst, size_t raw_len);
+
+/* A match reaches at most 65,535 bytes back. */
+#define NEXA_DICTIONARY_BYTE_COUNT_MAX 65535u
+#define NEXA_DICTIONARY_SLACK 32u
+
+/* Bytes that count as preceding a block. NEXA_DICTIONARY_SLACK readable bytes follow them. */
+typedef struct nexa_dictionary {
+    const uint8_t *bytes;
+    size_t len;
+} nexa_dictionary;
+
+/* As nexa_lz4_decompress, for a block whose matches may begin in `dictionary`. */
+_Bool nexa_lz4_decompress_with(nexa_dictionary dictionary, const uint8_t *src, size_t len, uint8_t *dst, size_t raw_len);
+
+/* An LZ4HC compressor of independent blocks; takes 512 KiB. Confined to one thread. */
+typedef struct nexa_lz4hc nexa_lz4hc;
+
+/* NULL when there is no memory. */
+nexa_lz4hc *nexa_lz4hc_create(void);
+void nexa_lz4hc_destroy(nexa_lz4hc *compressor);
+
+/* Sets the dictionary of the following blocks; an empty one sets none. The bytes are borrowed. */
+void nexa_lz4hc_set_dictionary(nexa_lz4hc *compressor, nexa_dictionary dictionary);
+_Bool nexa_lz4hc_has_dictionary(const nexa_lz4hc *compressor);
+
+/* As nexa_lz4_compress. */
+size_t nexa_lz4hc_compress(nexa_lz4hc *compressor, const uint8_t *src, size_t len, uint8_t *dst, size_t capacity);
 
 #endif

@@ -1,0 +1,61 @@
+/* The decoder of LZ4 blocks with a dictionary, against liblz4: on arbitrary bytes, and on what
+ * LZ4HC makes of them, whole and damaged. Each buffer has its exact size, so that ASan sees an
+ * access beyond it. */
+#include <lz4.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "CSupport.h"
+
+static void require(bool condition) {
+    if (!condition) abort();
+}
+
+static uint8_t *copy(const uint8_t *bytes, size_t len, size_t slack) {
+    return memcpy(calloc(len + slack, 1), bytes, len);
+}
+
+/* Where both decoders accept a block, they agree. `expected` is NULL if it need not be valid. */
+static void decode(nexa_dictionary dictionary, const uint8_t *bytes, size_t len, size_t raw_len, const uint8_t *expected) {
+    uint8_t *block = copy(bytes, len, 0), *ours = malloc(raw_len), *theirs = malloc(raw_len);
+    bool is_valid = nexa_lz4_decompress_with(dictionary, block, len, ours, raw_len);
+    int count = LZ4_decompress_safe_usingDict(
+        (const char *)block, (char *)theirs, (int)len, (int)raw_len, (const char *)dictionary.bytes, (int)dictionary.len);
+    if (is_valid && count == (int)raw_len) require(memcmp(ours, theirs, raw_len) == 0);
+    if (expected) require(is_valid && memcmp(ours, expected, raw_len) == 0);
+    free(block);
+    free(ours);
+    free(theirs);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static nexa_lz4hc *compressor;
+    if (!compressor) compressor = nexa_lz4hc_create();
+    if (size < 8 || size > NEXA_DICTIONARY_BYTE_COUNT_MAX) return 0;
+    size_t dictionary_len = 1 + (size - 2) * data[0] / 256, len = size - dictionary_len;
+    uint8_t *dictionary_bytes = copy(data, dictionary_len, NEXA_DICTIONARY_SLACK);
+    nexa_dictionary dictionary = {dictionary_bytes, dictionary_len};
+    const uint8_t *raw = data + dictionary_len;
+    decode(dictionary, raw, len, 1 + ((size_t)data[1] << 4 ^ data[2]), NULL);
+
+    size_t capacity = nexa_codec_stored_max(len), stored_len;
+    uint8_t *stored = malloc(capacity), *back = malloc(len);
+    nexa_lz4hc_set_dictionary(compressor, dictionary);
+    stored_len = nexa_lz4hc_compress(compressor, raw, len, stored, capacity);
+    decode(dictionary, stored, stored_len, len, raw);
+    stored[((size_t)data[3] << 8 | data[4]) % stored_len] ^= data[5];
+    decode(dictionary, stored, stored_len, len, NULL);
+
+    /* As a block of a table: the number of its dictionary may be one that the table lacks. */
+    nexa_trailer trailer;
+    uint16_t number = data[6] & 1;
+    require(nexa_block_store_strong(compressor, number, 1, raw, len, 7, 0, stored, capacity, &stored_len) == NEXA_OK);
+    require(nexa_block_check_stored(stored, stored_len, 1, 7, 0, &trailer) == NEXA_OK);
+    nexa_status status = nexa_block_expand_with(&dictionary, 1, stored, stored_len, &trailer, back);
+    if (trailer.dictionary > 0) require(status == NEXA_CORRUPT);
+    else require(status == NEXA_OK && memcmp(back, raw, len) == 0);
+    free(stored);
+    free(back);
+    free(dictionary_bytes);
+    return 0;
+}
