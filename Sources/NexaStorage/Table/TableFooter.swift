@@ -2,7 +2,7 @@ import CSupport
 
 /// The last 128 bytes of a table. They lead to everything else, and their checksums cover every byte of the file.
 ///
-///       0  8 magic "NXSST\r\n\x1a"        8  2 version 1     10 2 oldest reader that understands it, 1     12 4 128
+///       0  8 magic "NXSST\r\n\x1a"        8  2 version       10 2 oldest reader that understands it        12 4 128
 ///      16  8 file number                 24  8 file context: random, seeds the checksum of every block
 ///      32 16 UUID of the store that wrote it, big-endian
 ///      48  8 offset of the meta-index    56  4 its stored length      60 4 flags that a reader must know, 0
@@ -16,8 +16,10 @@ struct TableFooter: Equatable, Sendable {
     static let byteCount = 128
     static let magic: [UInt8] = Array("NXSST\r\n\u{1A}".utf8)
     static let endMagic: [UInt8] = Array("NXSSTEND".utf8)
-    static let version: UInt16 = 1
+    /// The newest format. 2 adds dictionaries.
+    static let version: UInt16 = 2
 
+    var formatVersion: UInt16 = 1
     var fileNumber: UInt64 = 0
     var fileContext: UInt64 = 0
     var storeUUID = StoreUUID(high: 0, low: 0)
@@ -32,8 +34,8 @@ struct TableFooter: Equatable, Sendable {
         bytes.withUnsafeMutableBytes { buffer in
             let base = buffer.baseAddress!
             buffer.copyBytes(from: TableFooter.magic)
-            ByteOrder.storeLE(TableFooter.version, to: base, at: 8)
-            ByteOrder.storeLE(TableFooter.version, to: base, at: 10)
+            ByteOrder.storeLE(formatVersion, to: base, at: 8)
+            ByteOrder.storeLE(formatVersion, to: base, at: 10)
             ByteOrder.storeLE(UInt32(TableFooter.byteCount), to: base, at: 12)
             ByteOrder.storeLE(fileNumber, to: base, at: 16)
             ByteOrder.storeLE(fileContext, to: base, at: 24)
@@ -76,6 +78,7 @@ struct TableFooter: Equatable, Sendable {
             ByteOrder.loadLE(base, at: 104, as: UInt64.self) == 0
         else { throw .unsupported("it has flags, a key order or index levels that this version does not know") }
         var footer = TableFooter()
+        footer.formatVersion = ByteOrder.loadLE(base, at: 8)
         footer.fileNumber = ByteOrder.loadLE(base, at: 16)
         footer.fileContext = ByteOrder.loadLE(base, at: 24)
         footer.storeUUID = StoreUUID(high: ByteOrder.loadBE(base, at: 32), low: ByteOrder.loadBE(base, at: 40))

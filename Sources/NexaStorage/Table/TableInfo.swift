@@ -19,6 +19,8 @@ package struct TableInfo: Sendable, Equatable {
     package var fileContext: UInt64 = 0
     /// A hash that covers every byte of the file.
     package var digest: UInt64 = 0
+    /// 2 for a strongly compressed table, otherwise 1.
+    package var formatVersion: UInt16 = 1
 
     package init() {}
 }
@@ -57,5 +59,6 @@ extension TableInfo {
         self.rawValueByteCount = valueBytes
         self.fileContext = footer.fileContext
         self.digest = footer.digest
+        self.formatVersion = footer.formatVersion
     }
 }
