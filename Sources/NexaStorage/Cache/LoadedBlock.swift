@@ -19,14 +19,16 @@ struct LoadedBlock {
 
     /// Decodes and checks a stored block as it was read from `offset` of the file with that context. Nil: damaged.
     static func decode(
-        _ stored: UnsafeRawBufferPointer, type: BlockType, context: UInt64, offset: UInt64
+        _ stored: UnsafeRawBufferPointer, type: BlockType, context: UInt64, offset: UInt64, dictionaries: [nexa_dictionary] = []
     ) -> UnsafeMutablePointer<LoadedBlock>? {
         var trailer = nexa_trailer()
         let bytes = stored.bytePointer
         guard nexa_block_check_stored(bytes, stored.count, type.rawValue, context, offset, &trailer) == NEXA_OK else {
             return nil
         }
-        return make(rawByteCount: Int(trailer.raw_len)) { nexa_block_expand(bytes, stored.count, &trailer, $0) == NEXA_OK }
+        return make(rawByteCount: Int(trailer.raw_len)) {
+            nexa_block_expand_with(dictionaries, dictionaries.count, bytes, stored.count, &trailer, $0) == NEXA_OK
+        }
     }
 
     /// As `decode`, for a large data block that `read` reads: an uncompressed one stays where it

@@ -227,5 +227,6 @@ extension TableFile {
             smallestLSN: info.lsnMin, largestLSN: info.lsnMax, entryCount: info.entryCount,
             tombstoneCount: info.tombstoneCount + info.rangeTombstoneCount, rangeTombstoneCount: info.rangeTombstoneCount,
             fileContext: info.fileContext, digest: info.digest)
+        formatVersion = info.formatVersion
     }
 }
