@@ -6,4 +6,5 @@ package enum BlockType: UInt8, Sendable, CaseIterable {
     case rangeTombstones = 4
     case properties = 5
     case metaIndex = 6
+    case dictionary = 7
 }

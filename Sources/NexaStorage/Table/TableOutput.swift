@@ -29,16 +29,33 @@ final class TableOutput {
         compressionState?.deallocate()
     }
 
+    enum Codec {
+        case raw
+        case fast
+        /// With the dictionary that the compressor has at present.
+        case strong(StrongCompressor)
+    }
+
     /// Stores a raw block behind what is there.
-    func append(_ type: BlockType, _ raw: UnsafeRawBufferPointer, compressed: Bool = true) throws(StorageError) -> BlockHandle {
+    func append(_ type: BlockType, _ raw: UnsafeRawBufferPointer, codec: Codec) throws(StorageError) -> BlockHandle {
         let storedMax = nexa_codec_stored_max(raw.count)
         try makeRoom(storedMax)
         let pending = Int(offset - written)
         let target = buffer.baseAddress!.assumingMemoryBound(to: UInt8.self) + pending
         var stored = 0
-        let status = nexa_block_store(
-            compressed ? compressionState : nil, type.rawValue, raw.bytePointer, raw.count, fileContext, offset, target,
-            buffer.count - pending, &stored)
+        let status: nexa_status
+        switch codec {
+        case .raw:
+            status = nexa_block_store(
+                nil, type.rawValue, raw.bytePointer, raw.count, fileContext, offset, target, storedMax, &stored)
+        case .fast:
+            status = nexa_block_store(
+                compressionState, type.rawValue, raw.bytePointer, raw.count, fileContext, offset, target, storedMax, &stored)
+        case .strong(let compressor):
+            status = nexa_block_store_strong(
+                compressor.state, compressor.dictionaryNumber, type.rawValue, raw.bytePointer, raw.count, fileContext, offset,
+                target, storedMax, &stored)
+        }
         guard status == NEXA_OK, stored <= UInt32.max else {
             throw .tooLarge(what: "block of \(path)", byteCount: raw.count, limit: Int(NEXA_BLOCK_BYTE_COUNT_MAX))
         }

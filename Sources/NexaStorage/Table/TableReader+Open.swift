@@ -125,8 +125,7 @@ struct TableOpening {
             guard let handle = entry.value.withUnsafeBytes({ BlockHandle($0) }) else {
                 throw TableReader.damage(path, footer.metaIndex.offset, "the meta-index has an entry of the wrong length")
             }
-            let known = [TableBlockName.filter, TableBlockName.properties, TableBlockName.rangeTombstones]
-            if name.hasPrefix("!"), !known.contains(name) {
+            if name.hasPrefix("!"), !TableBlockName.all.contains(name) {
                 throw .unsupportedFormat(file: path, reason: "it needs a reader that knows the block \(name)")
             }
             handles[name] = handle
@@ -140,6 +139,7 @@ struct TableOpening {
         let index: TableIndex?
         let filter: TableFilter?
         let rangeTombstones: RangeTombstoneSet
+        let dictionaries: TableDictionaries
     }
 
     func metadata() throws(StorageError) -> Metadata {
@@ -153,7 +153,21 @@ struct TableOpening {
         else { throw TableReader.damage(path, propertiesHandle.offset, "its properties cannot be read") }
         return Metadata(
             info: info, index: try index(), filter: try names[TableBlockName.filter].map(filter),
-            rangeTombstones: try names[TableBlockName.rangeTombstones].map(rangeTombstones) ?? .empty)
+            rangeTombstones: try names[TableBlockName.rangeTombstones].map(rangeTombstones) ?? .empty,
+            dictionaries: try dictionaries(names))
+    }
+
+    private func dictionaries(_ names: [String: BlockHandle]) throws(StorageError) -> TableDictionaries {
+        var found: [CompressionDictionary] = []
+        for name in TableBlockName.dictionaries {
+            guard let handle = names[name] else { break }
+            let bytes = try raw(.dictionary, handle)
+            guard (1...CompressionDictionary.byteCountMax).contains(bytes.count) else {
+                throw TableReader.damage(path, handle.offset, "a dictionary has an impossible size")
+            }
+            found.append(.interned(bytes))
+        }
+        return TableDictionaries(found)
     }
 
     private func index() throws(StorageError) -> TableIndex? {

@@ -128,6 +128,7 @@ private struct TableCheck {
         }
         if seen.lsnMin == .max { seen.lsnMin = 0 }
         (expected.fileNumber, expected.byteCount, expected.fileContext, expected.digest) = (0, 0, 0, 0)
+        seen.formatVersion = expected.formatVersion
         guard seen == expected else { throw damage(reader.footer.dataEnd, "its properties do not fit its entries") }
     }
 }

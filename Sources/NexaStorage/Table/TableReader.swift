@@ -36,6 +36,7 @@ package final class TableReader: Sendable {
     let index: TableIndex?
     /// Nil: written without one.
     let filter: TableFilter?
+    private let dictionaries: TableDictionaries
     /// Nil: the table belongs to no open store.
     private let damaged: DamagedTables?
 
@@ -48,15 +49,20 @@ package final class TableReader: Sendable {
         index = metadata.index
         filter = metadata.filter
         rangeTombstones = metadata.rangeTombstones
+        dictionaries = metadata.dictionaries
         self.cache = cache
     }
 
     deinit { file.close() }
 
-    /// Bytes held in memory as long as the reader lives: index, filter, range tombstones and what goes with an open file.
+    /// Bytes held in memory as long as the reader lives: index, filter, dictionaries, range
+    /// tombstones and what goes with an open file. A shared dictionary counts for each table.
     package var residentByteCount: Int {
         Self.overheadByteCount + (index?.byteCount ?? 0) + (filter?.byteCount ?? 0) + rangeTombstones.residentByteCount
+            + dictionaries.byteCount
     }
+
+    package var dictionaryCount: Int { dictionaries.views.count }
 
     /// The reader, its properties and keys, the kernel's file, rounded up.
     private static let overheadByteCount = 2048
@@ -156,12 +162,13 @@ package final class TableReader: Sendable {
         return try decodeDataBlock(UnsafeRawBufferPointer(stored), at: handle.offset)
     }
 
+    /// Verifies and decodes the stored bytes of the data block at `offset`. No I/O; records damage.
     func decodeDataBlock(_ stored: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) -> UnsafeMutablePointer<
         LoadedBlock
     > {
-        guard let loaded = LoadedBlock.decode(stored, type: .data, context: footer.fileContext, offset: offset) else {
-            throw blockDamage(at: offset)
-        }
+        let loaded = LoadedBlock.decode(
+            stored, type: .data, context: footer.fileContext, offset: offset, dictionaries: dictionaries.views)
+        guard let loaded else { throw blockDamage(at: offset) }
         return loaded
     }
 

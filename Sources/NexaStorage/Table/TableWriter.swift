@@ -1,45 +1,9 @@
 import CSupport
-
-/// How a table is written.
-package struct TableOptions: Sendable {
-    /// Raw bytes of a data block at which it is cut. A read that the cache misses decodes a whole block.
-    package var blockByteCount = 4 << 10
-    /// Entries between two that store their whole key.
-    package var restartInterval = 16
-    /// Bloom bits per key in the deepest levels; 0 writes no filter.
-    package var filterBitsPerKey = 10
-    /// LZ4 for blocks where it saves at least 12 %.
-    package var compresses = true
-    /// A try to compress a data block succeeds when it saves at least one part in this many; after a failure the next blocks are
-    /// mostly stored without a try.
-    var savingShareMin = 8
-    /// Which store wrote the table; goes into the footer.
-    package var storeUUID = StoreUUID(high: 0, low: 0)
-
-    package init() {}
-
-    /// The same options for a table of this level. Nearly all keys lie in the deepest level, but a look-up of a key that does not
-    /// exist checks the tables of all levels. A few more filter bits in the upper levels, which have few keys, make it ten times
-    /// rarer that a block is read there in vain. Tables of L0 are merged soon: LZ4 has to save more there to be worth its time.
-    ///
-    /// The index of an open table stays in memory and has an entry for each block: when open tables take much of the memory,
-    /// blocks are larger.
-    func forLevel(_ level: Int, memoryIsScarce: Bool) -> TableOptions {
-        var options = self
-        if memoryIsScarce { options.blockByteCount *= Self.scarceFactor }
-        if level == 0 { options.savingShareMin = 4 }
-        if filterBitsPerKey > 0 && level <= Self.upperLevelMax { options.filterBitsPerKey += Self.upperLevelBits }
-        return options
-    }
-
-    private static let scarceFactor = 4
-    private static let upperLevelMax = 2
-    private static let upperLevelBits = 6
-}
+import Glibc
 
 /// Writes one table; entries come in strict internal order (a repeated key and LSN: only the first).
 ///
-///     data block* | filter? | range tombstones? | index? | properties | meta-index | footer (TableFooter)
+///     data block* | dictionary* | filter? | range tombstones? | index? | properties | meta-index | footer (TableFooter)
 ///
 /// The index has one entry a data block: a key at or above its last entry and below the next block's first, with the block's
 /// handle. The meta-index maps names to handles; a name that starts with "!" must be understood by the reader.
@@ -52,6 +16,8 @@ package final class TableWriter {
     private let cache: BlockCache?
     private let data: OpaquePointer
     private let index: OpaquePointer
+    /// Nil in format 1.
+    private let strong: StrongCompressor?
     private var hashes: FilterHashes
     private var tombstones: [RangeTombstone] = []
     private var info = TableInfo()
@@ -75,6 +41,7 @@ package final class TableWriter {
         cache: BlockCache? = nil
     ) throws(StorageError) {
         precondition(fileContext != 0, "a table needs a file context")
+        strong = try options.formatVersion >= 2 ? StrongCompressor(options) : nil
         let interval = UInt32(clamping: options.restartInterval)
         guard let data = nexa_block_builder_create(interval, Int(NEXA_BLOCK_BYTE_COUNT_MAX)),
             let index = nexa_block_builder_create(1, Int(NEXA_BLOCK_BYTE_COUNT_MAX))
@@ -87,6 +54,7 @@ package final class TableWriter {
         output = TableOutput(file: file, path: path, fileContext: fileContext, compresses: options.compresses)
         info.fileNumber = fileNumber
         info.fileContext = fileContext
+        info.formatVersion = options.formatVersion
         info.lsnMin = .max
     }
 
@@ -143,41 +111,64 @@ package final class TableWriter {
     // MARK: blocks
 
     private func finishDataBlock() throws(StorageError) {
-        let rawByteCount = nexa_block_builder_byte_count(data)
-        let tries = compressionTrials.shouldTry(byteCount: rawByteCount)
-        let handle = try appendBlock(.data, from: data, compressed: tries)
+        let raw = try finishBlock(of: data)
+        let tries = compressionTrials.shouldTry(byteCount: raw.count)
+        let handle = try output.append(.data, raw, codec: dataCodec(for: raw, tries: tries))
+        if raw.count < LoadedBlock.largeByteCount { cache?.replace(context: output.fileContext, offset: handle.offset, raw: raw) }
         if tries {
-            let saved = rawByteCount - Int(handle.byteCount)
-            compressionTrials.note(byteCount: rawByteCount, succeeded: saved >= rawByteCount / options.savingShareMin)
+            let saved = raw.count - Int(handle.byteCount)
+            compressionTrials.note(byteCount: raw.count, succeeded: saved >= raw.count / options.savingShareMin)
         }
         pendingBlock = handle
         dataBlockCount += 1
         dataEnd = output.offset
     }
 
-    private func appendBlock(
-        _ type: BlockType, from builder: OpaquePointer, compressed: Bool = true
-    ) throws(StorageError) -> BlockHandle {
-        var rawByteCount = 0
-        guard let raw = nexa_block_builder_finish(builder, &rawByteCount) else {
+    private func dataCodec(for raw: UnsafeRawBufferPointer, tries: Bool) -> TableOutput.Codec {
+        // LZ4HC would hold the merge up for seconds on a large block, and `LoadedBlock.load` reads
+        // one without dictionaries.
+        guard let strong, raw.count < LoadedBlock.largeByteCount / 2 else { return tries ? .fast : .raw }
+        // Blocks that do not shrink alone may shrink with a dictionary, so all are sampled.
+        if strong.observe(raw, lastKey: lastEntry.key) {
+            compressionTrials = CompressionTrials()
+            return .strong(strong)
+        }
+        return tries ? .strong(strong) : .raw
+    }
+
+    /// The key is valid until the next `add`.
+    private var lastEntry: (key: UnsafeRawBufferPointer, lsn: LSN) {
+        var (byteCount, lsn): (Int, LSN) = (0, 0)
+        let key = nexa_block_builder_last_key(data, &byteCount, &lsn)
+        return (UnsafeRawBufferPointer(start: key, count: byteCount), lsn)
+    }
+
+    /// The raw block; valid until the builder is used again.
+    private func finishBlock(of builder: OpaquePointer) throws(StorageError) -> UnsafeRawBufferPointer {
+        var byteCount = 0
+        guard let raw = nexa_block_builder_finish(builder, &byteCount) else {
             throw .overloaded(reason: "no memory for a block of \(output.path)")
         }
-        let bytes = UnsafeRawBufferPointer(start: raw, count: rawByteCount)
-        let handle = try output.append(type, bytes, compressed: compressed)
-        if type == .data, rawByteCount < LoadedBlock.largeByteCount {
-            cache?.replace(context: output.fileContext, offset: handle.offset, raw: bytes)
-        }
-        return handle
+        return UnsafeRawBufferPointer(start: raw, count: byteCount)
+    }
+
+    /// Metadata is read before the dictionaries are, so it is compressed without them.
+    private func metadataCodec() -> TableOutput.Codec {
+        guard let strong else { return .fast }
+        strong.use(nil)
+        return .strong(strong)
+    }
+
+    private func appendBlock(_ type: BlockType, from builder: OpaquePointer) throws(StorageError) -> BlockHandle {
+        try output.append(type, try finishBlock(of: builder), codec: metadataCodec())
     }
 
     /// Enters the finished block into the index: under the shortest key that separates it from `next`, or under its last key
     /// where nothing follows.
     private func addIndexEntry(before next: UnsafeRawBufferPointer?) throws(StorageError) {
         guard let handle = pendingBlock else { return }
-        var lastByteCount = 0
-        var lsn: LSN = 0
-        let lastBytes = nexa_block_builder_last_key(data, &lastByteCount, &lsn)
-        let last = UnsafeRawBufferPointer(start: lastBytes, count: lastByteCount)
+        let last = lastEntry.key
+        var lsn = lastEntry.lsn
         separator.removeAll(keepingCapacity: true)
         if let next, TableWriter.shorten(last, next, into: &separator) {
             // No entry has this key: any LSN will do.
@@ -218,13 +209,11 @@ package final class TableWriter {
     package func finish() throws(StorageError) -> TableInfo {
         if nexa_block_builder_entry_count(data) > 0 { try finishDataBlock() }
         try addIndexEntry(before: nil)
-        if info.entryCount > 0 {
-            var byteCount = 0
-            var lsn: LSN = 0
-            let last = nexa_block_builder_last_key(data, &byteCount, &lsn)
-            info.largest = Array(UnsafeRawBufferPointer(start: last, count: byteCount))
-        }
+        if info.entryCount > 0 { info.largest = Array(lastEntry.key) }
         var names: [(name: String, handle: BlockHandle)] = []
+        for (name, dictionary) in zip(TableBlockName.dictionaries, strong?.dictionaries ?? []) {
+            names.append((name, try output.append(.dictionary, dictionary.bytes, codec: metadataCodec())))
+        }
         if let filter = try appendFilter() { names.append((TableBlockName.filter, filter)) }
         if let handle = try appendRangeTombstones() { names.append((TableBlockName.rangeTombstones, handle)) }
         if info.lsnMin == .max { info.lsnMin = 0 }
@@ -234,6 +223,7 @@ package final class TableWriter {
         let properties = info.properties.encode()
         names.append((TableBlockName.properties, try appendBytes(.properties, properties)))
         footer.metaIndex = try appendMetaIndex(names)
+        footer.formatVersion = info.formatVersion
         footer.fileNumber = info.fileNumber
         footer.fileContext = info.fileContext
         footer.storeUUID = options.storeUUID
@@ -247,7 +237,9 @@ package final class TableWriter {
     }
 
     private func appendBytes(_ type: BlockType, _ bytes: [UInt8]) throws(StorageError) -> BlockHandle {
-        try bytes.withUnsafeBytes { raw in Result { () throws(StorageError) in try output.append(type, raw) } }.get()
+        try bytes.withUnsafeBytes { raw in
+            Result { () throws(StorageError) in try output.append(type, raw, codec: metadataCodec()) }
+        }.get()
     }
 
     private func appendFilter() throws(StorageError) -> BlockHandle? {
@@ -261,7 +253,7 @@ package final class TableWriter {
         // Too many keys for one filter: a table without is slower, not wrong.
         guard status == NEXA_OK, byteCount <= NEXA_BLOCK_BYTE_COUNT_MAX else { return nil }
         // The bits of a filter look random: LZ4 would only cost time.
-        return try output.append(.filter, UnsafeRawBufferPointer(raw), compressed: false)
+        return try output.append(.filter, UnsafeRawBufferPointer(raw), codec: .raw)
     }
 
     /// Entries of the block: key = start, value = end, LSN, kind `rangeDelete`.
@@ -313,6 +305,9 @@ enum TableBlockName {
     static let filter = "filter"
     static let rangeTombstones = "!range_tombstones"
     static let properties = "!properties"
+    /// By number.
+    static let dictionaries: [String] = (0..<TableDictionaries.countMax).map { "!dictionary.\($0)" }
+    static let all: [String] = [filter, rangeTombstones, properties] + dictionaries
 }
 
 extension TableInfo {
@@ -332,19 +327,17 @@ struct FilterHashes: ~Copyable {
     private(set) var count = 0
     private var capacity = 1024
 
-    init() { base = .allocate(capacity: 1024) }
+    init() { base = malloc(1024 * 8)!.assumingMemoryBound(to: UInt64.self) }
 
-    deinit { base.deallocate() }
+    deinit { free(base) }
 
     /// Versions of one key come behind each other: the key counts once.
     mutating func append(_ hash: UInt64) {
         if count > 0, base[count - 1] == hash { return }
         if count == capacity {
-            let bigger = UnsafeMutablePointer<UInt64>.allocate(capacity: capacity * 2)
-            bigger.update(from: base, count: count)
-            base.deallocate()
-            base = bigger
+            // A large allocation grows by remapping: no copy, and the hashes are never resident twice.
             capacity *= 2
+            base = realloc(base, capacity * 8)!.assumingMemoryBound(to: UInt64.self)
         }
         base[count] = hash
         count += 1

@@ -84,6 +84,7 @@ struct DumpTable: ParsableCommand {
             .init("smallest", .string(info.smallest.withUnsafeBytes(EntryText.key))),
             .init("largest", .string(info.largest.withUnsafeBytes(EntryText.key))),
             .init("digest", .string(Hex.string(info.digest))),
+            .init("format", number(UInt64(info.formatVersion))), .init("dictionaries", number(UInt64(reader.dictionaryCount))),
         ]
     }
 }

@@ -27,9 +27,13 @@ import Testing
 
     init() throws {
         var generator = SeededGenerator(seed: 0xDA3A)
-        model = EntryModel.random(&generator, count: 60, keyCount: 40, rangeDeletes: 0.05)
+        try self.init(EntryModel.random(&generator, count: 60, keyCount: 40, rangeDeletes: 0.05), TableFixture.smallBlocks)
+    }
+
+    private init(_ model: EntryModel, _ options: TableOptions) throws {
+        self.model = model
         let fixture = TableFixture()
-        info = try fixture.write(model)
+        info = try fixture.write(model, options: options)
         good = try fixture.fileSystem.contents(TableFixture.path)
     }
 
@@ -80,7 +84,19 @@ import Testing
         }
     }
 
-    @Test func noDamageIsSilent() throws {
+    @Test func noDamageIsSilent() throws { try judgeAllDamage() }
+
+    /// Two dictionaries, and blocks with and without one.
+    @Test func noDamageIsSilentInFormat2() throws {
+        var options = TableFixture.strong
+        options.dictionaryByteCount = 512
+        let entries = (1...2).flatMap { TableFixture.documents(prefix: $0, count: 40) }
+        let model = EntryModel(entries: entries, tombstones: [RangeTombstone(start: [1], end: [2], lsn: 1001)])
+        #expect(try TableFixture().makeTable(model, options: options).dictionaryCount == 2)
+        try TableDamageTests(model, options).judgeAllDamage()
+    }
+
+    private func judgeAllDamage() throws {
         var flips = Counts()
         for index in TestScale.sample(good.indices) {
             var bytes = good

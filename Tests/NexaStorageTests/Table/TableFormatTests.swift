@@ -63,4 +63,13 @@ import Testing
         #expect(table.rangeTombstones.tombstones == Self.tombstones)
         try table.verify()
     }
+
+    @Test func tableOfFormat2ReadsAsDocumented() throws {
+        let fixture = TableFixture()
+        try fixture.fileSystem.writeNew("/golden.sst", golden("table2"))
+        let table = try fixture.open("/golden.sst")
+        #expect(table.info.formatVersion == 2 && table.dictionaryCount == 1)
+        #expect(try table.makeIterator().collect() == Self.entries)
+        try table.verify()
+    }
 }
