@@ -120,6 +120,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var scrubByteRate: ByteCount = .init(8 << 20)
     @Configured(.limit("scrub-interval", "shortest time between the starts of two scrub passes", \.scrubInterval))
     package var scrubInterval: TimeLimit = .seconds(10)
+    @Configured(.number("table-format", "newest table format to write; 1: earlier versions can read it", \.tableFormat, 1...2))
+    package var tableFormat: Int = 2
 
     // MARK: Cluster
 

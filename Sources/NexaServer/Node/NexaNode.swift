@@ -148,6 +148,7 @@ package final class NexaNode: Sendable {
                 ])
         }
         options.retainedSegmentCount = configuration.changeLogByteCount.value.dividedUp(by: options.segmentByteCount)
+        options.tableFormatVersion = UInt16(configuration.tableFormat)
         options.follows = configuration.replicates
         if configuration.replicates { options.retention[RetentionNames.start] = 1 }
         try ProcessSetup.createDirectories(above: configuration.dataDirectory)
