@@ -22,6 +22,10 @@ package struct BlockPin: ~Copyable {
         loaded = nil
     }
 
+    /// Prefetches what a search in the block reads first.
+    @inline(__always)
+    func prefetch() { slot?.pointee.prefetchBlock() }
+
     var isLarge: Bool { (loaded?.pointee.byteCount ?? 0) >= LoadedBlock.largeByteCount }
 
     private static func letGo(_ slot: UnsafeMutablePointer<CacheSlot>?, _ loaded: UnsafeMutablePointer<LoadedBlock>?) {

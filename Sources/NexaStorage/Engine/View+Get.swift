@@ -38,7 +38,7 @@ extension Version {
         for level in 1..<Self.levelCount {
             let slots = bounds.level(level)
             let index = TableBounds.firstIndex(in: slots, notBelow: key)
-            guard index < slots.count, compareBytes(key, slots[index].smallest) >= 0 else { continue }
+            guard index < slots.count, compareKeys(key, slots[index].smallest) >= 0 else { continue }
             slots[index].table._withUnsafeGuaranteedRef { $0.prefetch(key, hash: hash) }
         }
     }
@@ -77,7 +77,7 @@ extension Version {
             guard slots.count > 0 else { continue }
             var index = TableBounds.firstIndex(in: slots, notBelow: key)
             // More than one table only where a range tombstone ends at the next table's first key.
-            while index < slots.count, compareBytes(key, slots[index].smallest) >= 0 {
+            while index < slots.count, compareKeys(key, slots[index].smallest) >= 0 {
                 if slots[index].mayContain(key, hash: hash) {
                     let table = slots[index].table.takeUnretainedValue()
                     switch try table.find(key, hash: hash, at: lsn, pin: &pin, mayBlock: mayBlock) {

@@ -88,10 +88,31 @@ final class TableIndex: @unchecked Sendable {
         guard nexa_common_prefix(key.bytePointer, key.count, common.bytePointer, common.count) == common.count else {
             return compareKeys(key, common) < 0 ? 0 : count
         }
-        let prefix = row(key).prefix
-        var low = countBelow(prefix)
-        guard rows[low].prefix == prefix else { return low }
-        var high = prefix == .max ? count : countBelow(prefix + 1)
+        return ordinal(key, lsn, search(for: row(key).prefix))
+    }
+
+    /// A key's prefix and the group of rows that it belongs to.
+    struct Search {
+        fileprivate var prefix: UInt128 = 0
+        fileprivate var firstRow: Int = 0
+    }
+
+    /// The first half of `ordinal`; prefetches the rows that the second half reads. Nil: the key does
+    /// not begin as all separators do.
+    @inline(__always)
+    func beginSearch(_ key: UnsafeRawBufferPointer) -> Search? {
+        guard nexa_common_prefix(key.bytePointer, key.count, common.bytePointer, common.count) == common.count else { return nil }
+        let search: Search = search(for: row(key).prefix)
+        let start = UnsafeRawPointer(rows + search.firstRow)
+        for line in 0...Self.groupRowCount * MemoryLayout<Row>.stride / 64 { nexa_block_prefetch_slot(start + 64 * line) }
+        return search
+    }
+
+    @inline(__always)
+    func ordinal(_ key: UnsafeRawBufferPointer, _ lsn: LSN, _ search: Search) -> Int {
+        var low = countBelow(search)
+        guard rows[low].prefix == search.prefix else { return low }
+        var high = search.prefix == .max ? count : countBelow(self.search(for: search.prefix + 1))
         while low < high {
             let middle = (low + high) / 2
             let other = separator(middle)
@@ -101,14 +122,8 @@ final class TableIndex: @unchecked Sendable {
         return low
     }
 
-    /// Prefetches the rows that `ordinal` reads for a key within the table's bounds.
-    func prefetch(_ key: UnsafeRawBufferPointer) {
-        let start = UnsafeRawPointer(rows + firstRow(ofGroupWith: row(key).prefix))
-        for line in 0...Self.groupRowCount * MemoryLayout<Row>.stride / 64 { nexa_block_prefetch_slot(start + 64 * line) }
-    }
-
     @inline(__always)
-    private func firstRow(ofGroupWith prefix: UInt128) -> Int {
+    private func search(for prefix: UInt128) -> Search {
         // The last group ends with the highest prefix, so there is one whose end is not lower.
         var (group, left) = (0, groupEnds.count)
         while left > 1 {
@@ -116,13 +131,13 @@ final class TableIndex: @unchecked Sendable {
             group &+= half & (groupEnds[group &+ half &- 1] < prefix ? -1 : 0)
             left &-= half
         }
-        return group &* Self.groupRowCount
+        return Search(prefix: prefix, firstRow: group &* Self.groupRowCount)
     }
 
     /// The number of blocks whose prefix is lower. No branch depends on a comparison.
     @inline(__always)
-    private func countBelow(_ prefix: UInt128) -> Int {
-        let first = firstRow(ofGroupWith: prefix)
+    private func countBelow(_ search: Search) -> Int {
+        let (prefix, first) = (search.prefix, search.firstRow)
         var below = first
         for place in 0..<Self.groupRowCount { below &+= rows[first &+ place].prefix < prefix ? 1 : 0 }
         return below

@@ -15,7 +15,7 @@ final class TableBounds: @unchecked Sendable {
         /// The key lies inside the bounds, and the filter, once the table is open, does not exclude it.
         @inline(__always)
         func mayContain(_ key: UnsafeRawBufferPointer, hash: UInt64) -> Bool {
-            compareBytes(key, smallest) >= 0 && compareBytes(key, largest) <= 0
+            compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0
                 && table._withUnsafeGuaranteedRef { $0.filterAllows(hash) }
         }
     }
@@ -70,7 +70,7 @@ final class TableBounds: @unchecked Sendable {
         var high = slots.count
         while low < high {
             let middle = (low + high) / 2
-            if compareBytes(key, slots[middle].largest) > 0 { low = middle + 1 } else { high = middle }
+            if compareKeys(key, slots[middle].largest) > 0 { low = middle + 1 } else { high = middle }
         }
         return low
     }

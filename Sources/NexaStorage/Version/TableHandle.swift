@@ -51,6 +51,12 @@ final class TableHandle: Sendable {
         return try open()
     }
 
+    /// The open table, valid as long as this handle; nil before its first use.
+    @inline(__always)
+    var openReader: Unmanaged<TableReader>? {
+        UnsafeRawPointer(bitPattern: opened.load(ordering: .acquiring)).map(Unmanaged<TableReader>.fromOpaque)
+    }
+
     /// Opens a new table before readers see it: threads that must not block would otherwise have to hand their next look-up to
     /// other threads. If this fails, the first read opens the table; so it does when file descriptors are scarce, because the log
     /// and new tables need them more.
@@ -90,7 +96,7 @@ final class TableHandle: Sendable {
     func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
         prefetchFilter(hash)
         guard let pointer = UnsafeRawPointer(bitPattern: opened.load(ordering: .acquiring)) else { return }
-        Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { $0.index?.prefetch(key) }
+        Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { _ = $0.index?.beginSearch(key) }
     }
 
     /// Prefetches the line of the filter that `filterAllows` will read.

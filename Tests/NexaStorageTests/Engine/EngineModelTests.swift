@@ -45,6 +45,7 @@ struct OptionSet: CustomTestStringConvertible, Sendable {
         for _ in 0..<Self.stepCount { try run.step() }
         try run.finish()
         if let problem = run.problem { Issue.record("seed \(seed), \(set.name): \(problem)") }
+        #expect(run.decidedCount > 0)
     }
 }
 
@@ -58,6 +59,8 @@ struct ModelRun {
     private var history = CommitHistory()
     private var snapshots: [Snapshot] = []
     private(set) var problem: String?
+    /// Keys that a `MultiGet` has decided.
+    private(set) var decidedCount = 0
 
     init(seed: UInt64, options: EngineOptions) throws {
         self.options = options
@@ -127,6 +130,27 @@ struct ModelRun {
             let found = try withBytes(key) { try reader.get($0, at: lsn).map { Array($0.bytes) } }
             let wanted = expected.first { $0.key == key }?.value
             if found != wanted { problem = "get of key \(number) at LSN \(lsn)" }
+        }
+        compareMultiGet(expected, lsn)
+    }
+
+    /// The gets before it have cached the blocks, so that most keys are decided.
+    private mutating func compareMultiGet(_ expected: [(key: [UInt8], value: [UInt8])], _ lsn: LSN) {
+        let keys = (0..<MultiGet.countMax).map { batches.key(($0 * 7 + Int(lsn)) % 60) }
+        let ends = keys.reduce(into: [0]) { $0.append($0.last! + $1.count) }
+        var group = MultiGet()
+        Array(keys.joined()).withUnsafeBytes { bytes in
+            group.lookUp(keys.count, in: engine, at: lsn) { UnsafeRawBufferPointer(rebasing: bytes[ends[$0]..<ends[$0 + 1]]) }
+        }
+        for (place, key) in keys.enumerated() {
+            let found: [UInt8]?
+            switch group[place] {
+            case .value(let value): found = Array(value.bytes)
+            case .deleted: found = nil
+            case .undecided: continue
+            }
+            decidedCount += 1
+            if found != expected.first(where: { $0.key == key })?.value { problem = "multi-get of \(key) at LSN \(lsn)" }
         }
     }
 

@@ -1,0 +1,193 @@
+import CSupport
+
+/// Look-ups of a group of keys in the memtables and the block cache. It never reads a file.
+///
+/// A look-up in a table is a chain of cache misses: filter, index, cache slot, block, value. Each
+/// stage here takes all keys one link further and prefetches the next, so the misses of different
+/// keys overlap (group prefetching: Chen, Ailamaki, Gibbons and Mowry, ICDE 2004). Only the first
+/// table that may have a key is searched; whatever that leaves open is `undecided`.
+///
+/// It holds a view and one block for each key until `removeAll`. Confined to one thread at a time.
+package struct MultiGet: ~Copyable {
+    package enum Result {
+        /// The bytes are valid until the next `lookUp` or `removeAll`.
+        case value(StoredValue)
+        case deleted
+        /// `Reader.get` has to decide.
+        case undecided
+    }
+
+    package static var countMax: Int { 32 }
+    /// Tables whose bounds include a key that are considered for it.
+    private static var candidateCountMax: Int { 8 }
+    private static var valuePrefetchByteCountMax: Int { 512 }
+
+    private struct Probe: ~Copyable {
+        var key = UnsafeRawBufferPointer(start: nil, count: 0)
+        var hash: UInt64 = 0
+        var candidateCount: Int = 0
+        var table: Unmanaged<TableReader>?
+        var search = TableIndex.Search()
+        var offset: UInt64 = 0
+        var block: UnsafePointer<nexa_block>?
+        var pin = BlockPin()
+        var result = Result.undecided
+    }
+
+    private let probes: UnsafeMutablePointer<Probe> = .allocate(capacity: countMax)
+    private var view: View?
+    package private(set) var count: Int = 0
+
+    package init() {}
+
+    deinit {
+        // The pins go before the view, which may hold the last reference to the cache.
+        withExtendedLifetime(view) { _ = probes.deinitialize(count: count) }
+        probes.deallocate()
+    }
+
+    package subscript(place: Int) -> Result {
+        precondition(place < count)
+        return probes[place].result
+    }
+
+    package mutating func removeAll() {
+        probes.deinitialize(count: count)
+        count = 0
+        view = nil
+    }
+
+    /// Looks up `count` keys, at most `countMax`, as of `lsn`. Their bytes are not kept.
+    @inline(__always)
+    package mutating func lookUp(_ count: Int, in engine: Engine, at lsn: LSN, key: (Int) -> UnsafeRawBufferPointer) {
+        begin(count)
+        for place in 0..<count { setKey(key(place), at: place) }
+        run(engine, at: lsn)
+    }
+
+    package mutating func begin(_ count: Int) {
+        precondition(count <= Self.countMax)
+        removeAll()
+        for place in 0..<count { (probes + place).initialize(to: Probe()) }
+        self.count = count
+    }
+
+    package mutating func setKey(_ key: UnsafeRawBufferPointer, at place: Int) { probes[place].key = key }
+
+    package mutating func run(_ engine: Engine, at lsn: LSN) {
+        let view: View = engine.views.load().view
+        self.view = view
+        let lsn: LSN = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
+        let (probes, count) = (probes, count)
+        withUnsafeTemporaryAllocation(of: Unmanaged<TableHandle>.self, capacity: 256) { candidates in
+            let bounds: TableBounds = view.version.bounds
+            func own(_ place: Int) -> UnsafeMutablePointer<Unmanaged<TableHandle>> {
+                candidates.baseAddress! + place * Self.candidateCountMax
+            }
+            for place in 0..<count {
+                probes[place].hash = filterHash(probes[place].key)
+                for table in view.tables { table._withUnsafeGuaranteedRef { $0.prefetch(hash: probes[place].hash) } }
+                Self.findCandidates(&probes[place], in: bounds, own(place))
+            }
+            for place in 0..<count where !view.prefetchEntry(hash: probes[place].hash) {
+                Self.chooseTable(&probes[place], own(place), at: lsn)
+            }
+        }
+        for place in 0..<count { Self.findBlock(&probes[place], at: lsn) }
+        for place in 0..<count { Self.pinBlock(&probes[place]) }
+        for place in 0..<count { Self.search(&probes[place], view, at: lsn) }
+    }
+
+    // MARK: Stages
+
+    /// Lists the tables whose bounds include the key, newest first, and prefetches their filters.
+    /// The last one is searched without its filter: most keys that are looked up exist.
+    @inline(__always)
+    private static func findCandidates(
+        _ probe: inout Probe, in bounds: TableBounds, _ candidates: UnsafeMutablePointer<Unmanaged<TableHandle>>
+    ) {
+        let (key, hash) = (probe.key, probe.hash)
+        var count: Int = 0
+        for level in 0..<Version.levelCount {
+            let slots = bounds.level(level)
+            var index: Int = level == 0 ? 0 : TableBounds.firstIndex(in: slots, notBelow: key)
+            while index < slots.count, count < candidateCountMax {
+                let slot = slots[index]
+                index += 1
+                guard compareKeys(key, slot.smallest) >= 0 else { if level == 0 { continue } else { break } }
+                if level == 0, compareKeys(key, slot.largest) > 0 { continue }
+                if count > 0 { candidates[count - 1]._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
+                (candidates + count).initialize(to: slot.table)
+                count += 1
+            }
+        }
+        probe.candidateCount = count
+    }
+
+    /// Takes the first table that may have the key, and prefetches the rows of its index.
+    @inline(__always)
+    private static func chooseTable(
+        _ probe: inout Probe, _ candidates: UnsafeMutablePointer<Unmanaged<TableHandle>>, at lsn: LSN
+    ) {
+        let (key, hash, last) = (probe.key, probe.hash, probe.candidateCount - 1)
+        for place in 0..<probe.candidateCount {
+            let handle = candidates[place]
+            guard place == last || handle._withUnsafeGuaranteedRef({ $0.filterAllows(hash) }) else { continue }
+            guard let table = handle._withUnsafeGuaranteedRef({ $0.openReader }) else { return }
+            if handle._withUnsafeGuaranteedRef({ $0.file.tombstoneCount > 0 }) {
+                let reader: TableReader = table.takeUnretainedValue()
+                if reader.coveringTombstone(key, at: lsn) > 0 { return }
+                if reader.index == nil || reader.filter?.mayContain(hash) == false { continue }
+            }
+            guard let search = table._withUnsafeGuaranteedRef({ $0.index?.beginSearch(key) }) else { return }
+            probe.table = table
+            probe.search = search
+            return
+        }
+    }
+
+    /// Finds the block's offset and prefetches its slot in the cache.
+    @inline(__always)
+    private static func findBlock(_ probe: inout Probe, at lsn: LSN) {
+        let (key, search) = (probe.key, probe.search)
+        let offset: UInt64? = probe.table?._withUnsafeGuaranteedRef { table in
+            guard let index = table.index else { return nil }
+            let ordinal: Int = index.ordinal(key, lsn, search)
+            guard ordinal < index.count else { return nil }
+            _ = table.cache.expect(context: table.footer.fileContext, offset: index.offset(ordinal))
+            return index.offset(ordinal)
+        }
+        if let offset { probe.offset = offset } else { probe.table = nil }
+    }
+
+    /// Pins the block if it is cached, and prefetches its keys. Large blocks are not held.
+    @inline(__always)
+    private static func pinBlock(_ probe: inout Probe) {
+        guard let table = probe.table else { return }
+        let offset: UInt64 = probe.offset
+        probe.block = table._withUnsafeGuaranteedRef {
+            $0.cache.find(context: $0.footer.fileContext, offset: offset, promote: true, pin: &probe.pin)
+        }
+        probe.pin.prefetch()
+    }
+
+    /// Decides the result and prefetches the value.
+    @inline(__always)
+    private static func search(_ probe: inout Probe, _ view: View, at lsn: LSN) {
+        switch view.find(probe.key, hash: probe.hash, at: lsn) {
+        case .value(let bytes, let lsn): probe.result = .value(StoredValue(bytes: bytes, lsn: lsn))
+        case .deleted: probe.result = .deleted
+        case .absent:
+            guard let block = probe.block else { return }
+            if probe.pin.isLarge { return probe.pin.release() }
+            var entry = nexa_entry()
+            guard nexa_block_get(block, probe.key.bytePointer, probe.key.count, lsn, &entry) else { return }
+            let bytes = UnsafeRawBufferPointer(start: entry.value, count: Int(entry.value_len))
+            probe.result = entry.kind == OpKind.delete.rawValue ? .deleted : .value(StoredValue(bytes: bytes, lsn: entry.lsn))
+        }
+        guard case .value(let value) = probe.result, let start = value.bytes.baseAddress else { return }
+        for offset in stride(from: 0, to: min(value.bytes.count + 63, valuePrefetchByteCountMax), by: 64) {
+            nexa_block_prefetch_slot(start + offset)
+        }
+    }
+}
