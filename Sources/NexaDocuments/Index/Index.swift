@@ -39,6 +39,7 @@ package final class Index: Sendable {
     private let notes = Atomic<UInt64>(0)
     /// `IndexFacts` of the position that was asked for last: position << `IndexFacts.bitCount` | facts.
     let lastFacts = Atomic<UInt64>(0)
+    let plans = PlanCache()
     private let useCount = Atomic<Int>(0)
     private let lastUse = Atomic<Int64>(0)
 

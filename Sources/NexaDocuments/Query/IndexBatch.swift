@@ -1,12 +1,10 @@
 import NexaStorage
 
-/// The next entries of an index scan, with the keys of their documents, so that these can be loaded into the processor's cache
-/// together. Reused from batch to batch.
+/// The next entries of an index scan, with the keys of their documents, so that these can be looked up together.
+/// Reused from batch to batch.
 struct IndexBatch: ~Copyable {
     /// Entries that are read ahead.
     static let countMax = 128
-    /// Documents that are loaded into the processor's cache together.
-    static let prefetchCountMax = DocumentWorker.prefetchCountMax
 
     private struct Entry {
         /// The engine's key of the document.
@@ -88,8 +86,8 @@ struct IndexBatch: ~Copyable {
             && (0..<documents.count).allSatisfy { areEqual(documents.key($0), bytes(entries[place + $0].document)) }
     }
 
-    /// Loads the documents of the next entries into the processor's cache: see `DocumentWorker.prefetch`.
-    func prefetch(_ count: Int, _ reader: Reader) {
-        reader.prefetch(count) { bytes(entries[place + $0].document) }
+    /// Looks up the documents of the next entries.
+    func lookUp(_ count: Int, in engine: Engine, at lsn: LSN, into documents: inout MultiGet) {
+        documents.lookUp(count, in: engine, at: lsn) { bytes(entries[place + $0].document) }
     }
 }

@@ -36,6 +36,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
     /// How many of the next documents `prepare` has prepared; at 0 it runs again.
     private var preparedCount = 0
     private var neighbours = NeighbourDocuments()
+    private var scattered = MultiGet()
     /// The entry of a unique index was looked up.
     private var isLookedUp = false
     /// Entries that the next batch may have.
@@ -89,8 +90,11 @@ final class IndexScan: DocumentSource, SourceDocuments {
 
     func stand() throws(DocumentError) -> IndexScan? {
         if isAtEnd { return nil }
-        // After a pause the document has to be looked up anew.
-        if document == nil { try load() }
+        // After a pause the document has to be looked up anew, and the prepared ones begin with it.
+        if document == nil {
+            preparedCount = 0
+            try load()
+        }
         return isAtEnd ? nil : self
     }
 
@@ -126,17 +130,24 @@ final class IndexScan: DocumentSource, SourceDocuments {
         }
     }
 
-    /// Prepares the look-up of the next documents: reads them together if their keys follow each other, or else loads them into
-    /// the processor's cache.
+    /// Reads the next documents: as a range if their keys follow each other, or else as a group.
     private func prepare() throws(StorageError) {
+        scattered.removeAll()
         preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn)
         guard preparedCount == 0 else { return }
         let missingCount = wantedCount - entryCount + 1
-        preparedCount = min(batch.count, IndexBatch.prefetchCountMax, missingCount > 0 ? missingCount : .max)
-        batch.prefetch(preparedCount, reader)
+        preparedCount = min(batch.count, MultiGet.countMax, missingCount > 0 ? missingCount : .max)
+        if preparedCount > 1 { batch.lookUp(preparedCount, in: engine, at: snapshot.lsn, into: &scattered) }
     }
 
     private func findDocument() throws(StorageError) -> StoredValue? {
+        if scattered.count > 0 {
+            switch scattered[scattered.count - 1 - preparedCount] {
+            case .value(let document): return document
+            case .deleted: return nil
+            case .undecided: break
+            }
+        }
         let key = batch.documentKey
         if let document = neighbours.next(key) { return document }
         return try reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn)
@@ -194,9 +205,12 @@ final class IndexScan: DocumentSource, SourceDocuments {
     func isWithinOneBatch() throws(DocumentError) -> Bool {
         guard runs.count == 1, runs[0].intervals.count == 1, !runs[0].isBackward, !isDistinct else { return false }
         // The first call finds the interval.
-        for _ in 0..<2 where batch.isEmpty { try fill() }
+        for _ in 0..<2 where batch.isEmpty && !isAtEnd { try fill() }
         return interval == nil
     }
+
+    /// Entries that were read ahead.
+    var bufferedCount: Int { batch.count }
 
     /// Looks up the only entry of the run, whose key is known. The second call ends the run.
     private func lookUp() throws(DocumentError) {
@@ -293,7 +307,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
     // MARK: Each document once
 
     /// A document may have several entries.
-    var mayRepeat: Bool { runs.count > 1 || runs[run].mayRepeat }
+    var mayRepeat: Bool { runs.count > 1 || runs[0].mayRepeat }
 
     private func isRepeated() throws(DocumentError) -> Bool {
         guard let document,
@@ -318,14 +332,30 @@ final class IndexScan: DocumentSource, SourceDocuments {
     func countEntries(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd {
             if try clock.isTimeUp(after: 0, context) { return false }
+            entryCount += batch.count
+            batch.removeAll()
+            if runs[run].isSingle {
+                try lookUp()
+                continue
+            }
             do throws(StorageError) {
-                guard try findEntry() else { continue }
-                entryCount += 1
-                try entries?.next()
+                if isBatchEnd { try entries?.next() }
+                isBatchEnd = false
+                guard try findEntry(), let entries, let upper = interval?.upper else { continue }
+                var count: Int = 0
+                try upper.span.withUnsafeBytes { upper throws(StorageError) in
+                    repeat {
+                        count += 1
+                        try entries.next()
+                    } while count < Self.countedAtOnceMax && entries.isValid && compareKeys(entries.key, upper) < 0
+                }
+                entryCount += count
             } catch { throw DocumentError(error) }
         }
         return true
     }
+
+    private static let countedAtOnceMax: Int = 32
 
     /// Calls `body` with the key of each entry's document, which is not read, until `entryCount` is `countMax`. False: time is up,
     /// go on later.
@@ -359,6 +389,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
         entries = nil
         document = nil
         neighbours.removeAll()
+        scattered.removeAll()
         preparedCount = 0
         reader.release()
     }

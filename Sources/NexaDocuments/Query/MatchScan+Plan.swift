@@ -19,6 +19,8 @@ struct MatchRequest {
     var hint: String?
     /// The costs of all ways are compared, even if one way is certainly the best.
     var weighsAll = false
+    /// False where the plan's estimate decides more than the speed of the request.
+    var mayUseCachedPlan: Bool = true
     /// The disk may be waited for; if not, `wouldBlock` is thrown where it is needed.
     var mayBlock = true
     var atLeast: LSN = 0
@@ -70,12 +72,20 @@ extension MatchScan {
         // If the filter names the keys, the documents are looked up by them, and no index is faster.
         let isKeyRead = keyRange.exactKeys != nil || keyRange.isEmpty
         if request.behind == nil, request.hint != nil || (collection.hasKeptIndexes && !isKeyRead) {
+            let bounds: FilterBounds = bounds ?? filter.bounds()
+            let cached = CachedPlans(engine, collection, bounds, request, snapshot, reader)
+            if let (scan, plan, isCountable) = try cached?.find() {
+                self.init(.index(scan), filter, plan, presence, isCountable: isCountable && presence == nil)
+                return
+            }
             let choice = try PlanChoice(
-                engine, collection, filter, bounds ?? filter.bounds(), request, snapshot, reader, keyRange,
-                entriesTellAll: presence == nil)
+                engine, collection, filter, bounds, request, snapshot, reader, keyRange, entriesTellAll: presence == nil)
             if !choice.runs.isEmpty {
+                // A sort needs all matches, however few of them are returned.
                 let scan = IndexScan(
-                    engine, snapshot, reader, collection, choice.runs, count: request.count, isDistinct: choice.isDistinct)
+                    engine, snapshot, reader, collection, choice.runs, count: choice.plan.order == .memory ? nil : request.count,
+                    isDistinct: choice.isDistinct)
+                try cached?.consider(scan, of: choice.runs[0].index, choice.plan)
                 self.init(.index(scan), filter, choice.plan, presence, isCountable: choice.isCountable)
                 if request.hint == nil {
                     fallback = Fallback(
@@ -339,7 +349,7 @@ extension Index {
 }
 
 extension PlannedIndex {
-    fileprivate init(_ index: Index, _ facts: IndexFacts) {
+    init(_ index: Index, _ facts: IndexFacts) {
         let definition = index.definition
         self.init(
             name: definition.name, keys: definition.keys, isUnique: definition.isUnique, isSparse: definition.isSparse,

@@ -40,7 +40,7 @@ package final class QueryCursor {
     private static let shortCountMax = 256
     /// An estimate up to this number may stand for only a few entries, because each table that may have some counts with a part
     /// of a block.
-    private static let doubtfulCountMax = 2_000
+    static let doubtfulCountMax = 2_000
 
     private var matches: MatchScan
     /// Of a page: the fingerprint of the query, which is part of the page's token.

@@ -61,6 +61,8 @@ package struct QueryPlan: Equatable, Sendable {
     /// About how many documents or entries are read; nil: no costs were compared.
     package var estimate: Int?
     package var rejected: [Rejected] = []
+    /// The plan is that of an earlier query of the same shape.
+    package var isCached: Bool = false
 
     package init(access: Access, order: Order, isFiltered: Bool) {
         self.access = access

@@ -20,6 +20,7 @@ struct VectorSource {
         var request = MatchRequest()
         request.snapshot = snapshot
         request.mayBlock = mayBlock
+        request.mayUseCachedPlan = false
         return try MatchScan(store, collection, filter, request)
     }
 }
