@@ -34,6 +34,27 @@ extension DocumentWorker {
     }
 }
 
+extension DocumentWorker {
+    /// Called before each item of a batch is applied. If the block cache has had a miss, reads the
+    /// documents of the next items in parallel.
+    @inline(__always)
+    func loadItems(from place: Int, _ progress: inout BatchLoading) {
+        guard place >= progress.loadedEnd, engine.blockMissCount != progress.missCount else { return }
+        progress.missCount = engine.blockMissCount
+        progress.loadedEnd = place + BlockBatch.countMax
+        guard plan.items[place].options.mayBlock, !plan.hasNewKeysOnly else { return }
+        engine.loadBlocks(plan.items.count - place, at: .max) { plan.engineKey(plan.items[place + $0]) }
+    }
+}
+
+/// How far the documents of a batch were read ahead.
+struct BatchLoading {
+    fileprivate var missCount: UInt64
+    fileprivate var loadedEnd: Int = 0
+
+    init(_ engine: Engine) { missCount = engine.blockMissCount }
+}
+
 /// A document that is looked up soon.
 struct ExpectedRead {
     let collectionID: UInt32

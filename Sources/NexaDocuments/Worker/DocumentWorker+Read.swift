@@ -55,11 +55,22 @@ extension DocumentWorker {
         beginWrite()
         output.writeArrayHeader(count)
         for index in 0..<count {
+            let rest: MessagePackReader = reader
             guard let key = try? reader.readStringBytes() else {
                 throw DocumentError(
                     .badRequest, "'keys' is a list of texts", details: [.init("path", .string("keys.\(index)"))])
             }
-            if let document = try read(collection, key: key, at: lsn, mayBlock: mayBlock) {
+            let document: DocumentView?
+            do throws(DocumentError) {
+                document = try read(collection, key: key, at: lsn, mayBlock: false)
+            } catch {
+                guard error.isWouldBlock, mayBlock else { throw error }
+                loadBlocks(of: rest, count: count - index, in: collection, at: lsn)
+                document = try read(collection, key: key, at: lsn, mayBlock: true)
+                // A wait for the disk counts as much as any amount of work.
+                try context.check(now: MonotonicClock.nanoseconds(), deadline: nil)
+            }
+            if let document {
                 // The output exists twice while it doubles.
                 try budget.reserve(.document, 2 * (output.byteCount - start) + document.bytes.count)
                 try budget.spend(1 + document.bytes.count >> 10)
@@ -74,5 +85,17 @@ extension DocumentWorker {
             }
         }
         return found
+    }
+
+    /// Reads the blocks of the next keys of a list in parallel.
+    @inline(never)
+    private func loadBlocks(of list: MessagePackReader, count: Int, in collection: Collection, at lsn: LSN) {
+        var list: MessagePackReader = list
+        engine.loadBlocks(at: lsn) { batch in
+            for _ in 0..<min(count, BlockBatch.countMax) {
+                guard !batch.isFull, let key = try? list.readStringBytes() else { return }
+                if NameRules.isValidKey(key) { batch.add(engineKey(collection, key)) }
+            }
+        }
     }
 }

@@ -36,6 +36,28 @@ extension Executor {
 
     package func prefetchAnnounced() { worker.prefetch() }
 
+    /// The keys of the requests at the front of `frames`, whose first one has to wait for the disk.
+    /// Nil if there is at most one. Overwrites `fields`.
+    func upcomingKeys(in frames: UnsafeRawBufferPointer, _ session: Session) -> UpcomingKeys? {
+        guard let first = Self.lookAhead.plainFrame(frames), first.byteCount < frames.count else { return nil }
+        let upcoming: UpcomingKeys = UpcomingKeys()
+        var rest: UnsafeRawBufferPointer = frames
+        while !upcoming.keys.isFull, let frame = Self.lookAhead.plainFrame(rest), let (id, key) = target(of: frame, session) {
+            upcoming.keys.append(key, in: id)
+            rest = UnsafeRawBufferPointer(rebasing: rest[frame.byteCount...])
+        }
+        return upcoming.keys.count > 1 ? upcoming : nil
+    }
+
+    /// The collection and the key of a small request that looks up one document.
+    private func target(of frame: Frame, _ session: Session) -> (collectionID: UInt32, key: Bytes)? {
+        guard let type = frame.type, type == .read || type == .update || type == .delete, frame.payload.count <= 4096,
+            fields.scan(frame.payload, type: type, acceptsCompact: session.features.contains(.compact)),
+            let key = try? requiredKey(""), let collection = try? collection(session, create: false, missing: "")
+        else { return nil }
+        return (collection.id, key)
+    }
+
     private static let lookAhead = FrameParser()
 
     @inline(__always)
@@ -48,6 +70,12 @@ extension Executor {
         }
         if let id { worker.willRead(id, key: names.key) }
     }
+}
+
+/// The documents of pipelined requests. The pool thread that executes the first request reads the
+/// blocks of all of them in parallel.
+final class UpcomingKeys {
+    var keys: DocumentKeys = DocumentKeys()
 }
 
 /// Collection and key of a request, read without a check of anything but the bounds.

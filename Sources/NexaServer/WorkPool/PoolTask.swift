@@ -46,6 +46,8 @@ package final class PoolTask: @unchecked Sendable {
     let context: WorkContext
     /// Its entry in LIST_OPERATIONS; nil for a point request.
     var operation: RunningOperation?
+    /// Documents that are read along with its own, at its first turn.
+    var upcoming: UpcomingKeys?
     private var payload: UnsafeRawBufferPointer
     /// Owns `payload` if that is still in the buffer in which it arrived; nil: the task has allocated it.
     private var storage: ByteBuffer?
@@ -75,6 +77,8 @@ package final class PoolTask: @unchecked Sendable {
     private(set) var lane: RequestPools.Lane
     /// The requests behind it on its connection wait for it.
     var holdsConnection = false
+    /// The number of keys that `upcoming` had.
+    var upcomingCount: Int = 0
     /// Chunks of a stream that the client still takes.
     var credit: Int
     /// The task is in the pool or on its way back.
@@ -192,6 +196,7 @@ package final class PoolTask: @unchecked Sendable {
         operation?.update { $0.state = .running }
         resumeClock()
         if pinGeneration == nil { pinGeneration = executor.engine.pinGeneration }
+        if let upcoming = upcoming.take(), !isEnding { upcoming.keys.load(into: executor.engine) }
         let turn = run(executor, othersWait: othersWait)
         if turn != .chunk || othersWait() { releasePins(executor) }
         switch turn {

@@ -1,4 +1,6 @@
+import NexaStorage
 import NexaWire
+import Synchronization
 
 /// The threads that execute requests off the event loops. Point requests have threads of their own, so they never queue behind
 /// scans or large batches, and reads that wait for the disk never queue behind writes that wait for a flush.
@@ -26,23 +28,35 @@ final class RequestPools: Sendable {
         }
     }
 
+    /// The stack and the scratch memory of a spare thread, which the block cache gives up.
+    private static let threadByteCount: Int = 128 << 10
+
+    private final class Counter: Sendable {
+        let value: Atomic<Int> = Atomic(0)
+    }
+
     let work: WorkPool<Executor>
     private let largeWrites: WorkPool<Executor>
     private let pointReads: WorkPool<Executor>
     private let pointWrites: WorkPool<Executor>
 
     init(_ node: NodeContext, threadCount: Int) {
-        func makePool(_ name: String) -> WorkPool<Executor> {
-            WorkPool(name: name, threadCount: threadCount, capacity: 65_536) {
-                Executor(node: node, mayBlock: true)
+        // 16 with 256 MiB, 64 from 1 GiB on.
+        let spareCount: Int = min(max(node.configuration.memory.value >> 24, 16), 64)
+        func makePool(_ name: String, spareCount: Int) -> WorkPool<Executor> {
+            let started: Counter = Counter()
+            return WorkPool(name: name, threadCount: threadCount, spareCount: spareCount, capacity: 65_536) {
+                let isSpare: Bool = started.value.add(1, ordering: .relaxed).newValue > threadCount
+                if isSpare { node.engine.lendCache(Self.threadByteCount) }
+                return Executor(node: node, mayBlock: true)
             } rest: {
                 $0.releaseViews()
             }
         }
-        work = makePool("nexa-io")
-        largeWrites = makePool("nexa-batch")
-        pointReads = makePool("nexa-read")
-        pointWrites = makePool("nexa-write")
+        work = makePool("nexa-io", spareCount: spareCount)
+        largeWrites = makePool("nexa-batch", spareCount: 0)
+        pointReads = makePool("nexa-read", spareCount: 4 * spareCount)
+        pointWrites = makePool("nexa-write", spareCount: spareCount)
     }
 
     subscript(lane: Lane) -> WorkPool<Executor> {

@@ -14,10 +14,25 @@ package final class NexaThread: @unchecked Sendable {
         }
     }
 
-    private var handle = pthread_t()
+    private let handle: pthread_t
+
+    private init(handle: pthread_t) { self.handle = handle }
 
     /// Starts a thread. `name` has at most 15 bytes: that is what the system keeps.
-    package init(name: String, _ run: @escaping @Sendable () -> Void) {
+    package convenience init(name: String, _ run: @escaping @Sendable () -> Void) {
+        let (handle, status): (pthread_t, Int32) = Self.create(name, run)
+        precondition(status == 0, "pthread_create failed with \(status)")
+        self.init(handle: handle)
+    }
+
+    /// The same for a thread that is optional. Nil if the system allows no more threads.
+    package static func startIfPossible(name: String, _ run: @escaping @Sendable () -> Void) -> NexaThread? {
+        let (handle, status): (pthread_t, Int32) = create(name, run)
+        return status == 0 ? NexaThread(handle: handle) : nil
+    }
+
+    private static func create(_ name: String, _ run: @escaping @Sendable () -> Void) -> (pthread_t, Int32) {
+        var handle: pthread_t = pthread_t()
         precondition(name.utf8.count <= 15, "thread names have at most 15 bytes")
         let body = Unmanaged.passRetained(Body(name: name, run: run))
         let status = pthread_create(
@@ -28,7 +43,8 @@ package final class NexaThread: @unchecked Sendable {
                 body.run()
                 return nil
             }, body.toOpaque())
-        precondition(status == 0, "pthread_create failed with \(status)")
+        if status != 0 { body.release() }
+        return (handle, status)
     }
 
     /// Waits until the thread has returned. Exactly once.

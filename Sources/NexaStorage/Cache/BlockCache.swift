@@ -36,6 +36,7 @@ package final class BlockCache: @unchecked Sendable {
     let vacated = Atomic<Int>(0)
     /// How often a large block was loaded or entered by an iterator.
     let largeUseCount = Atomic<UInt64>(0)
+    let reads: ReadCounters = ReadCounters()
     private let flights: [BlockFlights]
 
     /// - Parameters:
@@ -284,6 +285,8 @@ package final class BlockCache: @unchecked Sendable {
         /// Blocks that were not cached because all others were pinned.
         package var uncached: UInt64 = 0
     }
+
+    var missCount: UInt64 { misses.load(ordering: .relaxed) }
 
     /// Bytes of cached blocks, limited to `blockCapacity`.
     package var byteCount: Int { used.load(ordering: .relaxed) }

@@ -45,6 +45,7 @@ package final class BlockMemory: @unchecked Sendable {
         #if !DEBUG
             if byteCount <= BlockMemory.byteCountMax, let kept = takeKept(byteCount) { return kept }
         #endif
+        if byteCount >= LoadedBlock.largeByteCount { DiskWait.admitLargeBlock() }
         return .allocate(byteCount: byteCount, alignment: 16)
     }
 

@@ -8,6 +8,32 @@ package enum OpenMode: Sendable {
     case readWrite
 }
 
+/// One read of a batch. `@unchecked Sendable`: the buffer belongs to whoever executes the read.
+package struct FileRead: @unchecked Sendable {
+    /// The most reads in a batch.
+    package static let batchCountMax: Int = 128
+
+    package let file: any File
+    package let buffer: UnsafeMutableRawBufferPointer
+    package let offset: UInt64
+
+    package init(_ file: any File, into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) {
+        self.file = file
+        self.buffer = buffer
+        self.offset = offset
+    }
+
+    /// Reads synchronously, and returns whether the buffer was filled.
+    func execute() -> Bool { (try? file.read(into: buffer, at: offset)) == buffer.count }
+}
+
+/// How a file system executes a batch of reads.
+package enum ReadMethod: String, Sendable {
+    case ioUring = "io_uring"
+    case threads
+    case sequential
+}
+
 /// The only way from the engine to a disk. Three implementations: `PosixFileSystem`, and in NexaTestKit `CrashFileSystem` (in
 /// memory, forgets what was not synced) and `FaultFileSystem` (fails by rule).
 ///
@@ -39,6 +65,10 @@ package protocol FileSystem: AnyObject, Sendable {
     func lockFile(_ path: String) throws(StorageError) -> any FileLock
     /// Bytes that this process may still write there; 0 when unknown.
     func freeByteCount(_ directory: String) -> UInt64
+    /// Executes reads of its own files in any order, and returns when none is in flight. Calls
+    /// `completion` on this thread once for each, with its place and whether its buffer was filled.
+    func read(_ reads: [FileRead], completion: (Int, Bool) -> Void)
+    var readMethod: ReadMethod { get }
 }
 
 /// The reading half of an open file.
@@ -55,6 +85,10 @@ package protocol File: ReadableFile {
     var path: String { get }
     /// Fills the buffer from `offset` without waiting for a disk. False: not all of it is in memory, or that is not known.
     func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool
+    /// Turns off the kernel's read-ahead, and reports reads that wait to `DiskWait`.
+    func adviseRandomAccess()
+    /// Starts to read these bytes into the page cache, without waiting for them. A hint.
+    func readAhead(_ range: Range<UInt64>)
     /// Writes all bytes or throws; after an error any part of them may be there.
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError)
     /// Returns when the disk has taken these bytes, which were written. Large writes do this piece by piece: if a `sync` at the
@@ -75,6 +109,8 @@ package protocol File: ReadableFile {
 
 extension File {
     package func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool { false }
+    package func adviseRandomAccess() {}
+    package func readAhead(_ range: Range<UInt64>) {}
     package func writeBack(_ range: Range<UInt64>) {}
     package func writeZeros(_ range: Range<UInt64>) throws(StorageError) {}
     package func truncate(to byteCount: UInt64) throws(StorageError) {}
@@ -87,6 +123,11 @@ package protocol FileLock: AnyObject, Sendable {
 extension FileSystem {
     package func openDirect(_ path: String) throws(StorageError) -> any ReadableFile { try open(path, .read) }
     package func removeLarge(_ path: String) throws(StorageError) { try remove(path) }
+    package var readMethod: ReadMethod { .sequential }
+
+    package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+        for (place, read) in reads.enumerated() { completion(place, read.execute()) }
+    }
 
     /// The whole of a file that is known to be small.
     package func readAll(_ path: String, byteCountMax: Int = 1 << 30) throws(StorageError) -> [UInt8] {

@@ -6,6 +6,7 @@ import Synchronization
 package final class PosixFile: File {
     package let path: String
     private let descriptor: Atomic<Int32>
+    private let isRandomAccess: Atomic<Bool> = Atomic(false)
 
     init(descriptor: Int32, path: String) {
         self.descriptor = Atomic(descriptor)
@@ -24,6 +25,14 @@ package final class PosixFile: File {
     }
 
     package func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
+        guard isRandomAccess.load(ordering: .relaxed), buffer.count <= DiskWait.byteCountMax, DiskWait.isObserved else {
+            return try readBlocking(into: buffer, at: offset)
+        }
+        if readCached(into: buffer, at: offset) { return buffer.count }
+        return try DiskWait.during { () throws(StorageError) in try readBlocking(into: buffer, at: offset) }
+    }
+
+    private func readBlocking(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
         let number = try openDescriptor()
         var done = 0
         while done < buffer.count {
@@ -40,6 +49,20 @@ package final class PosixFile: File {
     package func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool {
         guard let number = try? openDescriptor() else { return false }
         return nexa_os_read_cached(number, buffer.baseAddress, buffer.count, Int64(offset))
+    }
+
+    package func adviseRandomAccess() {
+        _ = posix_fadvise(fileDescriptor, 0, 0, POSIX_FADV_RANDOM)
+        isRandomAccess.store(true, ordering: .relaxed)
+    }
+
+    /// In pieces, because the kernel truncates a request to the device's limit, by default 128 KiB.
+    package func readAhead(_ range: Range<UInt64>) {
+        let pieceByteCount: Int = 128 << 10
+        for start: UInt64 in stride(from: range.lowerBound, to: range.upperBound, by: pieceByteCount) {
+            _ = posix_fadvise(
+                fileDescriptor, off_t(start), min(pieceByteCount, Int(range.upperBound - start)), POSIX_FADV_WILLNEED)
+        }
     }
 
     package func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {

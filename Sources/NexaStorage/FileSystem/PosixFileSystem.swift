@@ -3,7 +3,16 @@ import Glibc
 /// The real disk. Files are created 0600 and directories 0700: a store holds other people's data. Symbolic links are not followed
 /// at the last component and descriptors do not leak into child processes.
 package final class PosixFileSystem: FileSystem {
-    package init() {}
+    private let parallelReads: ParallelReads
+
+    /// Without `allowsIOUring`, batches of reads use threads even where io_uring works.
+    package init(allowsIOUring: Bool = true) { parallelReads = ParallelReads(allowsIOUring: allowsIOUring) }
+
+    package var readMethod: ReadMethod { parallelReads.method }
+
+    package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+        parallelReads.read(reads, completion: completion)
+    }
 
     package func open(_ path: String, _ mode: OpenMode) throws(StorageError) -> any File {
         let common = O_CLOEXEC | O_NOFOLLOW

@@ -8,6 +8,7 @@ struct TableReadAhead: ~Copyable {
     private var context: UInt64 = 0
     private var start: UInt64 = 0
     private var filled = 0
+    private var window: ReadAheadWindow = ReadAheadWindow()
 
     init() {}
 
@@ -28,6 +29,7 @@ struct TableReadAhead: ~Copyable {
         -> UnsafeRawBufferPointer
     {
         let handle = index.handle(ordinal)
+        window.willRead(ordinal, of: index, in: table)
         if !holds(handle, of: table) { try fill(from: ordinal, of: index, in: table) }
         let position = Int(handle.offset - start)
         return UnsafeRawBufferPointer(rebasing: buffer[position..<(position + Int(handle.byteCount))])

@@ -5,6 +5,8 @@ import NexaWire
 ///
 /// If those are found by key or by an index, each row makes a search (index nested-loop join). Otherwise it is a hash join whose
 /// build side is the other collection: a `LookupTable`, or a `LookupFile` if that gets full.
+///
+/// While searches miss the block cache, rows pass through a `LookupQueue`.
 final class LookupStage: Stage {
     struct Options {
         /// Nil: there is no such collection, and so no document in it.
@@ -32,7 +34,7 @@ final class LookupStage: Stage {
     private var method = Method.undecided
     private var scan: MatchScan?
     /// The row that waits for its documents.
-    private let held: RowBuffer
+    private var held: RowBuffer
     private var isHolding = false
     private let local: LocalValues
     private var candidates: ReservedList<LookupCandidate>
@@ -43,6 +45,9 @@ final class LookupStage: Stage {
     private let documents: ListStage
     private let made: RowBuffer
     private var buffer: OutputBytes?
+    private var queue: LookupQueue?
+    /// `Engine.blockMissCount` at the last row that was not queued behind others.
+    private var missCount: UInt64
 
     init(
         _ options: Options, _ source: PipelineSource, byteCountMax: Int, _ program: ExpressionProgram, stage number: Int,
@@ -53,6 +58,7 @@ final class LookupStage: Stage {
         self.program = program
         self.number = number
         self.byteCountMax = byteCountMax
+        missCount = source.engine.blockMissCount
         held = RowBuffer(work.context)
         made = RowBuffer(work.context)
         local = LocalValues(options.localField, work)
@@ -61,18 +67,41 @@ final class LookupStage: Stage {
         super.init(work)
     }
 
-    override var isPending: Bool { isHolding }
+    override var isPending: Bool { isHolding || queue?.isDue == true }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
+        if method == .search, let queue = queueForNextRow() { return try queue.append(row) ? .more : .stop }
         try held.append(row)
         if method == .hash, row.count < RowBuffer.largeByteCount, try join() { return try handOn() }
         isHolding = true
         return .stop
     }
 
-    override func finish() { (table, file) = (nil, nil) }
+    override func finish() {
+        (table, file) = (nil, nil)
+        queue?.close()
+    }
+
+    private func queueForNextRow() -> LookupQueue? {
+        if let queue, !queue.isEmpty { return queue }
+        let count: UInt64 = source.engine.blockMissCount
+        guard count != missCount, let collection = options.collection else { return nil }
+        missCount = count
+        // Rows beyond a limit must not be computed: one of them could fail the pipeline.
+        if queue == nil, !sequence(first: self as Stage, next: { $0.next }).contains(where: { $0 is LimitStage }) {
+            let field: FieldPath = options.foreignField
+            let index: Index? =
+                field.text == Array("_id".utf8) ? nil : collection.indexes.first { $0.definition.keys[0].path == field }
+            queue = LookupQueue(source.engine, collection, index: index, work.context)
+        }
+        return queue
+    }
 
     override func resume() throws(DocumentError) -> Flow {
+        if !isHolding, let queue {
+            try queue.removeFirst(into: &held, local)
+            isHolding = true
+        }
         if method == .undecided { try decide() }
         if method == .building, try !build() { return .pause }
         guard try method == .hash ? join() : search() else { return .pause }

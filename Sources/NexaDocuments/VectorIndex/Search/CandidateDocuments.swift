@@ -21,18 +21,25 @@ final class CandidateDocuments {
     private let filter: CompiledFilter
     private let presence: Presence?
     private let lsn: LSN
+    private let engine: Engine
     private let reader: Reader
     private let vectorReader: VectorReader
     private var progress = FilterProgress()
     /// The candidates that come next.
     private var group: ContiguousArray<ClusterCandidates.Candidate> = []
     private var place = 0
+    /// A look-up has waited for the disk: groups are larger from then on, to need fewer waits.
+    private var hasWaited: Bool = false
+    /// The caller is going to look up all candidates of the group.
+    private var isGroupRead: Bool = false
+    private static let diskGroupCountMax: Int = 64
 
     init(_ source: VectorSource) {
         candidates = ClusterCandidates(collectionID: source.collection.id, source.context)
         filter = source.filter
         presence = source.presence
         lsn = source.snapshot.lsn
+        engine = source.store.engine
         reader = source.store.engine.makeReader(mayBlock: source.mayBlock)
         vectorReader = source.vectorReader
         group.reserveCapacity(DocumentWorker.prefetchCountMax)
@@ -54,11 +61,13 @@ final class CandidateDocuments {
         if place == group.count {
             group.removeAll(keepingCapacity: true)
             place = 0
-            while group.count < DocumentWorker.prefetchCountMax, let candidate = candidates.next(), candidate.bound <= limit {
+            let countMax: Int = hasWaited ? Self.diskGroupCountMax : DocumentWorker.prefetchCountMax
+            while group.count < countMax, let candidate = candidates.next(), candidate.bound <= limit {
                 group.append(candidate)
             }
             if group.isEmpty { return nil }
-            if prefetches { reader.prefetch(group.count) { candidates.key(of: group[$0]) } }
+            isGroupRead = prefetches
+            if prefetches { reader.prefetch(min(group.count, DocumentWorker.prefetchCountMax)) { candidates.key(of: group[$0]) } }
         }
         return group[place].bound <= limit ? candidates.key(of: group[place]) : nil
     }
@@ -72,7 +81,12 @@ final class CandidateDocuments {
     func judge(_ key: UnsafeRawBufferPointer, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError)
         -> Verdict
     {
-        guard let document = try reader.document(key, at: lsn) else { return .noMatch }
+        let found: DocumentView? = try reader.document(key, at: lsn) {
+            guard isGroupRead else { return }
+            hasWaited = true
+            engine.loadBlocks(group.count - place, at: lsn) { candidates.key(of: group[place + $0]) }
+        }
+        guard let document = found else { return .noMatch }
         guard let isMatch = try progress.judge(document, by: filter, &clock, context) else { return .paused }
         readCount += 1
         lastByteCount = document.bytes.count
@@ -88,8 +102,14 @@ extension Reader {
     /// The document with this engine's key; valid until the next call.
     @inline(__always)
     func document(_ key: UnsafeRawBufferPointer, at lsn: LSN) throws(DocumentError) -> DocumentView? {
+        try document(key, at: lsn) {}
+    }
+
+    /// The same, with a call of `willWait` before a wait for the disk.
+    @inline(__always)
+    func document(_ key: UnsafeRawBufferPointer, at lsn: LSN, willWait: () -> Void) throws(DocumentError) -> DocumentView? {
         let stored: StoredValue?
-        do throws(StorageError) { stored = try get(key, hash: DocumentWorker.hash(key), at: lsn) } catch {
+        do throws(StorageError) { stored = try get(key, hash: DocumentWorker.hash(key), at: lsn, willWait: willWait) } catch {
             throw DocumentError(error)
         }
         guard let stored else { return nil }
