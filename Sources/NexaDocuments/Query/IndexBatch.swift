@@ -29,6 +29,11 @@ struct IndexBatch: ~Copyable {
 
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
 
+    /// Reads the blocks of the next `count` documents in parallel.
+    func loadBlocks(_ count: Int, _ engine: Engine, at lsn: LSN) {
+        engine.loadBlocks(min(count, self.count), at: lsn) { bytes(entries[place + $0].document) }
+    }
+
     mutating func pass() { place += 1 }
 
     mutating func removeAll() {

@@ -133,7 +133,7 @@ final class IndexScan: DocumentSource, SourceDocuments {
     /// Reads the next documents: as a range if their keys follow each other, or else as a group.
     private func prepare() throws(StorageError) {
         scattered.removeAll()
-        preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn)
+        preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn) { loadBlocks() }
         guard preparedCount == 0 else { return }
         let missingCount = wantedCount - entryCount + 1
         preparedCount = min(batch.count, MultiGet.countMax, missingCount > 0 ? missingCount : .max)
@@ -150,7 +150,13 @@ final class IndexScan: DocumentSource, SourceDocuments {
         }
         let key = batch.documentKey
         if let document = neighbours.next(key) { return document }
-        return try reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn)
+        return try reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn) { loadBlocks() }
+    }
+
+    /// The current document has to wait for the disk: reads the wanted ones of the batch with it.
+    private func loadBlocks() {
+        let missingCount: Int = wantedCount - entryCount + 1
+        batch.loadBlocks(missingCount > 0 ? missingCount : .max, engine, at: snapshot.lsn)
     }
 
     /// Reads the next entries of the interval into the batch. If it stays empty, the scan has only moved to the next interval,

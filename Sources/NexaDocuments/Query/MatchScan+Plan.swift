@@ -96,6 +96,11 @@ extension MatchScan {
             }
         }
         let plan = QueryPlan(collection: keyRange, filter, order: request.order)
+        if let keys = keyRange.exactKeys {
+            let count: Int? = plan.order == .memory ? nil : request.count
+            self.init(.keys(KeyScan(engine, snapshot, reader, collection, keys: keys, count: count)), filter, plan, presence)
+            return
+        }
         self.init(.collection(CollectionScan(snapshot, reader, collection, range: keyRange)), filter, plan, presence)
     }
 

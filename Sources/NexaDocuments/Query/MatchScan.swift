@@ -6,6 +6,7 @@ struct MatchScan {
     enum Source {
         case collection(CollectionScan)
         case index(IndexScan)
+        case keys(KeyScan)
     }
 
     private var source: Source
@@ -45,6 +46,7 @@ struct MatchScan {
         switch source {
         case .collection(let scan): scan.lsn
         case .index(let scan): scan.snapshot.lsn
+        case .keys(let scan): scan.snapshot.lsn
         }
     }
 
@@ -65,6 +67,7 @@ struct MatchScan {
         switch source {
         case .collection(let scan): scan.park()
         case .index(let scan): scan.park()
+        case .keys(let scan): scan.park()
         }
     }
 
@@ -97,6 +100,7 @@ struct MatchScan {
         switch source {
         case .collection(let scan): try each(in: scan, &clock, context, body)
         case .index(let scan): try each(in: scan.using(context), &clock, context, body)
+        case .keys(let scan): try each(in: scan, &clock, context, body)
         }
     }
 
@@ -106,6 +110,7 @@ struct MatchScan {
         switch source {
         case .collection(let scan): try next(in: scan, body)
         case .index(let scan): try next(in: scan, body)
+        case .keys(let scan): try next(in: scan, body)
         }
     }
 

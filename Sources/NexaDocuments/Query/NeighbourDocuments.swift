@@ -12,7 +12,9 @@ struct NeighbourDocuments: ~Copyable {
     private var areScattered = false
 
     /// Reads the documents of the next entries and answers how many: 0 where they have to be looked up one by one.
-    mutating func read(_ batch: borrowing IndexBatch, _ reader: Reader, at lsn: LSN) throws(StorageError) -> Int {
+    mutating func read(_ batch: borrowing IndexBatch, _ reader: Reader, at lsn: LSN, willWait: () -> Void) throws(StorageError)
+        -> Int
+    {
         documents.removeAll()
         place = 0
         guard !areScattered, batch.count >= Self.countMin, let last = batch.lastAscendingKey else { return 0 }
@@ -20,7 +22,7 @@ struct NeighbourDocuments: ~Copyable {
         // A few are read first: they show whether other documents lie between them, before many are read in vain.
         for countMax in [4, batch.count + 1] {
             let isRead = try end.span.withUnsafeBytes { end throws(StorageError) in
-                try reader.copy(from: first, below: end, countMax: countMax, at: lsn, to: documents)
+                try reader.copy(from: first, below: end, countMax: countMax, at: lsn, to: documents, willWait: willWait)
             }
             areScattered = !isRead || documents.count == 0 || !batch.beginsWith(documents)
             if areScattered {

@@ -225,9 +225,11 @@ extension DocumentWorker {
             batchStates.begin(count: plan.items.count)
         }
         var guards = BatchGuard()
+        var loading: BatchLoading = BatchLoading(engine)
         for place: Int in 0..<plan.items.count {
             let item: BatchItem = plan.items[place]
             try budget.spend(2)
+            loadItems(from: place, &loading)
             do throws(DocumentError) {
                 try apply(item, &guards)
             } catch {

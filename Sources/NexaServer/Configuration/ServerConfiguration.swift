@@ -37,6 +37,9 @@ package enum HTTPPort: Equatable, Sendable {
 /// What serves plain TCP connections: the node's own loop, or SwiftNIO's, which serves TLS and HTTP anyway.
 package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 
+/// How batches of blocks are read: by io_uring where it is available, or always by threads.
+package enum DiskReadsKind: String, CaseIterable, Sendable { case auto, threads }
+
 /// Whether a port with a certificate also serves clients that do not use TLS.
 package enum TLSMode: String, CaseIterable, Sendable { case require, allow }
 
@@ -222,6 +225,8 @@ package struct ServerConfiguration: Equatable, Sendable {
 
     @Configured(.choice("network", "what serves plain TCP: epoll (the node's own loops) or nio (SwiftNIO's)", \.network))
     package var network: NetworkKind = .epoll
+    @Configured(.choice("disk-reads", "what reads blocks in parallel: auto (io_uring where available) or threads", \.diskReads))
+    package var diskReads: DiskReadsKind = .auto
     @Configured(.number("threads", "event loops, 0: one for each core", \.loopCount, 0...256))
     package var loopCount: Int = 0
     @Configured(

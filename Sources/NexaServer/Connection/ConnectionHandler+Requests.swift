@@ -90,7 +90,7 @@ extension ConnectionHandler {
             if offset >= prefetched, !rest.isEmpty { prefetched = offset + executor.prefetch(rest, in: session.database) }
             switch machine.decide(rest) {
             case .execute(let frame), .control(let frame):
-                execute(frame, on: executor, into: output)
+                execute(frame, of: rest, on: executor, into: output)
                 offset += frame.byteCount
             case .reject(let rejection):
                 refuse(DocumentError(rejection.error), requestID: rejection.requestID)
@@ -120,7 +120,8 @@ extension ConnectionHandler {
 
     // MARK: Requests
 
-    private func execute(_ frame: Frame, on executor: Executor, into output: OutputBytes) {
+    /// `frames` is the input from this frame on.
+    private func execute(_ frame: Frame, of frames: UnsafeRawBufferPointer, on executor: Executor, into output: OutputBytes) {
         executor.metrics.countRequest(frame.header.type)
         machine.clock.served(at: loop.now)
         guard let type = frame.type else {
@@ -158,9 +159,19 @@ extension ConnectionHandler {
                 executor.messages.isWrite(type) ? .write : .read)
             if !isHeld { answeredCount += 1 }
             if type == .connect { connected() }
+        } else if case .offload = outcome, let upcoming = upcomingKeys(in: frames) {
+            depart(type, frame, payload, wantsToken: wantsToken, upcoming: upcoming)
         } else {
             carryOut(outcome, type, frame, payload, wantsToken: wantsToken)
         }
+    }
+
+    /// The keys of pipelined requests, unless an earlier task reads their documents already.
+    private func upcomingKeys(in frames: UnsafeRawBufferPointer) -> UpcomingKeys? {
+        if let last = tasks.lastIndex(where: { $0.upcomingCount > 0 }), tasks.count - last < tasks[last].upcomingCount {
+            return nil
+        }
+        return loop.executor.upcomingKeys(in: frames, session)
     }
 
     /// Carries out what the executor leaves to the connection.

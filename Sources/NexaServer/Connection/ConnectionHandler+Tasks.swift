@@ -17,7 +17,7 @@ extension ConnectionHandler {
     /// this connection, which has the new password only when the request returns (`passwordChanged`).
     func depart(
         _ type: MessageType, _ frame: Frame, _ payload: UnsafeRawBufferPointer, wantsToken: Bool,
-        inflatedByteCount: Int? = nil, isValidated: Bool = true, responseByteCount: Int? = nil
+        inflatedByteCount: Int? = nil, isValidated: Bool = true, responseByteCount: Int? = nil, upcoming: UpcomingKeys? = nil
     ) {
         // A payload that the loop has inflated is in the inflater's memory.
         let isInPlace = frame.inflatedByteCount == inflatedByteCount
@@ -28,6 +28,7 @@ extension ConnectionHandler {
             streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory,
             storage: large != nil && isInPlace ? frameStorage : nil)
         task.inputClaim = large?.claim
+        (task.upcoming, task.upcomingCount) = (upcoming, upcoming?.keys.count ?? 0)
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         machine.depart(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)

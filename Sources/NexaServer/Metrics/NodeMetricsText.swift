@@ -148,6 +148,7 @@ extension NodeContext {
         }
         text.counter("nexadb_engine_cache_hits_total", "Blocks found in the cache.", metrics.cacheHitCount)
         text.counter("nexadb_engine_cache_misses_total", "Blocks read from disk.", metrics.cacheMissCount)
+        text.addReads(of: engine)
         text.gauge("nexadb_engine_cache_bytes", "Bytes in the block cache.", metrics.cacheByteCount)
         text.gauge(
             "nexadb_engine_open_table_bytes", "Indexes and filters of open tables, taken off the block cache.",

@@ -166,7 +166,12 @@ package final class NexaNode: Sendable {
             if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
             let identity = try NodeIdentity.load(directory: configuration.dataDirectory, fileSystem: fileSystem)
             let milliseconds = (MonotonicClock.nanoseconds() &- start) / 1_000_000
-            logger.info("data open", metadata: ["lsn": "\(engine.appliedLSN)", "milliseconds": "\(milliseconds)"])
+            logger.info(
+                "data open",
+                metadata: [
+                    "lsn": "\(engine.appliedLSN)", "milliseconds": "\(milliseconds)",
+                    "disk_reads": "\(engine.readMethod.rawValue)",
+                ])
             if let path = engine.keptTail {
                 logger.notice("what only the replaced data had is kept in a rollback file", metadata: ["kept_in": "\(path)"])
             }

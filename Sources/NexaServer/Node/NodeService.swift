@@ -78,7 +78,9 @@ package struct NodeService: Sendable {
     ) async throws -> (NexaNode, (any NodeGateway)?) {
         let node: NexaNode
         do {
-            node = try await NexaNode.start(configuration, logger: logger, counters: counters)
+            node = try await NexaNode.start(
+                configuration, logger: logger, fileSystem: PosixFileSystem(allowsIOUring: configuration.diskReads == .auto),
+                counters: counters)
         } catch {
             throw DamageReport.explaining(error, configuration)
         }

@@ -11,6 +11,7 @@ package final class LevelIterator: InternalIterator {
     private var keyBuffer: UnsafeMutablePointer<UInt8>
     private var pin = BlockPin()
     private var readAhead: TableReadAhead?
+    private var window: ReadAheadWindow = ReadAheadWindow()
     /// Where the current block is.
     private var tableIndex = 0
     private var ordinal = 0
@@ -143,12 +144,13 @@ package final class LevelIterator: InternalIterator {
         guard let index = table.index else { return }
         if holdsLargeBlock, pin.block(context: table.footer.fileContext, offset: index.offset(ordinal)) == nil { releaseValue() }
         let block: UnsafePointer<nexa_block>
-        if readAhead == nil {
-            block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
-        } else if let cached = table.cache.find(
-            context: table.footer.fileContext, offset: index.offset(ordinal), promote: false, pin: &pin)
+        if let cached = table.cache.find(
+            context: table.footer.fileContext, offset: index.offset(ordinal), promote: options.fillCache, pin: &pin)
         {
             block = cached
+        } else if readAhead == nil {
+            if options.mayBlock { window.willRead(ordinal, of: index, in: table) }
+            block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
         } else {
             guard options.mayBlock else { throw .wouldBlock }
             let loaded = try readAhead!.block(ordinal, of: index, in: table)

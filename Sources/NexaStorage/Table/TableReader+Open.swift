@@ -16,6 +16,7 @@ extension TableReader {
         let file = try fileSystem.open(path, .read)
         do throws(StorageError) {
             let opening = try TableOpening(path: path, file: file, expecting: expecting)
+            file.adviseRandomAccess()
             return TableReader(opening, file: file, metadata: try opening.metadata(), cache: cache, damaged: damaged)
         } catch {
             file.close()
