@@ -140,10 +140,19 @@ static inline bool mp_read_head(const uint8_t *p, const uint8_t *end, mp_head *h
     }
 }
 
+/* `mp_fixed_size`, with branches for the most common tags: the address of the next tag depends on
+ * the result, and a predicted branch is faster than a second load. */
+static inline size_t mp_short_size(uint8_t tag) {
+    if (__builtin_expect((size_t)tag - 0xa0 < 32, 1)) return (size_t)tag - 0x9f;
+    if (tag < 0x80) return 1;
+    if (tag == 0xcd) return 3;
+    return mp_fixed_size[tag];
+}
+
 /* The end of the value at p, or NULL. */
 static inline const uint8_t *mp_next(const uint8_t *p, const uint8_t *end) {
     if (p >= end) return NULL;
-    const uint8_t fixed = mp_fixed_size[*p];
+    const size_t fixed = mp_short_size(*p);
     if (fixed != 0) return (size_t)(end - p) >= fixed ? p + fixed : NULL;
     const size_t size = nexa_mp_skip(p, (size_t)(end - p));
     return size != 0 ? p + size : NULL;

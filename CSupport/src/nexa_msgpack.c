@@ -29,10 +29,13 @@ size_t nexa_mp_skip(const void *data, size_t len) {
     uint64_t values = 1;
     do {
         if (p >= end) return 0;
-        const uint8_t fixed = mp_fixed_size[*p];
+        const size_t fixed = mp_short_size(*p);
         if (fixed != 0) {
             if ((size_t)(end - p) < fixed) return 0;
             p += fixed;
+        } else if (*p < 0xa0) { /* fixmap or fixarray */
+            values += (uint64_t)(*p & 15) << (*p < 0x90);
+            p += 1;
         } else {
             mp_head h;
             if (!mp_read_head(p, end, &h)) return 0;

@@ -13,7 +13,22 @@ enum UpdateNumber {
     static let byteCountMax = 9
 
     /// Nil if the value is no number.
+    @inline(__always)
     init?(_ value: UnsafeRawBufferPointer) {
+        switch (value.count, value.first) {
+        case (1, let tag?) where tag < 0x80: self = .integer(Int128(tag))
+        case (2, 0xCC): self = .integer(Int128(value[1]))
+        case (3, 0xCD): self = .integer(Int128(UInt16(bigEndian: value.loadUnaligned(fromByteOffset: 1, as: UInt16.self))))
+        case (5, 0xCE): self = .integer(Int128(UInt32(bigEndian: value.loadUnaligned(fromByteOffset: 1, as: UInt32.self))))
+        case (9, 0xCB):
+            self = .float(Double(bitPattern: UInt64(bigEndian: value.loadUnaligned(fromByteOffset: 1, as: UInt64.self))))
+        default:
+            guard let number = UpdateNumber(reading: value) else { return nil }
+            self = number
+        }
+    }
+
+    private init?(reading value: UnsafeRawBufferPointer) {
         var reader = MessagePackReader(value)
         switch reader.nextKind {
         case .int:
@@ -31,22 +46,22 @@ enum UpdateNumber {
         }
     }
 
-    private var double: Double {
+    var asDouble: Double {
         switch self {
-        case .integer(let number): Double(number)
+        case .integer(let number): number.asDouble
         case .float(let number): number
         }
     }
 
     /// Nil: overflow.
     func adding(_ other: UpdateNumber) -> UpdateNumber? {
-        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(double + other.double) }
+        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(asDouble + other.asDouble) }
         return Self.checked(left + right, left, right)
     }
 
     /// Nil: overflow.
     func multiplied(by other: UpdateNumber) -> UpdateNumber? {
-        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(double * other.double) }
+        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(asDouble * other.asDouble) }
         let (product, overflow) = left.multipliedReportingOverflow(by: right)
         return overflow ? nil : Self.checked(product, left, right)
     }
@@ -70,5 +85,13 @@ enum UpdateNumber {
         case .integer(let number):
             if number > 0 { output.writeUInt(UInt64(number)) } else { output.writeInt(Int64(number)) }
         }
+    }
+}
+
+extension Int128 {
+    /// `Double.init` takes an unspecialized generic path for this type, which costs a microsecond.
+    var asDouble: Double {
+        let low: Int64 = Int64(truncatingIfNeeded: self)
+        return Int128(low) == self ? Double(low) : Double(self)
     }
 }

@@ -54,7 +54,7 @@ extension ExpressionProgram {
 
     /// The zone that operand `index` names; UTC without one, nil if it is null.
     private func zone(_ index: Int, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> TimeZone? {
-        guard hasOperand(index, node) else { return .utc }
+        guard hasOperand(index, node) else { return utc }
         let value = try operand(index, node, row)
         if value.isNullOrMissing { return nil }
         guard let text = value.textBytes else { throw wrongType(node.op, "text as 'timezone'", value) }
@@ -90,7 +90,7 @@ extension ExpressionProgram {
         let name = try operand(1, node, row)
         let size = hasOperand(2, node) ? try operand(2, node, row) : single[1]
         if name.isNullOrMissing || size.isNullOrMissing { return single.null }
-        guard let unit = DateBins.Unit(rawValue: name.textBytes?.text ?? "") else {
+        guard let unit = unit(named: name) else {
             throw failure(
                 .dateTrunc,
                 "takes 'year', 'quarter', 'month', 'week', 'day', 'hour', 'minute', 'second' or 'millisecond' as 'unit'")
@@ -105,13 +105,21 @@ extension ExpressionProgram {
             }
             firstWeekday = index
         }
-        guard let count = size.wholeNumber, count > 0 else { throw failure(.dateTrunc, "needs a 'binSize' of 1 or more") }
+        guard let count = hasOperand(2, node) ? size.wholeNumber : 1, count > 0 else {
+            throw failure(.dateTrunc, "needs a 'binSize' of 1 or more")
+        }
         guard let zone = try zone(3, node, row) else { return single.null }
         let bins = DateBins(unit: unit, size: count, zone: zone, firstWeekday: firstWeekday)
         guard let start = bins.start(of: try instant(value, .dateTrunc)) else {
             throw failure(.dateTrunc, "leaves the range of dates with a 'binSize' of \(count)")
         }
         return try self.value(start)
+    }
+
+    private func unit(named name: ValueBytes) -> DateBins.Unit? {
+        if let lastUnit, lastUnit.name.withUnsafeBytes({ areEqual($0, name) }) { return lastUnit.unit }
+        lastUnit = DateBins.Unit(rawValue: name.textBytes?.text ?? "").map { (Array(name), $0) }
+        return lastUnit?.unit
     }
 
     // MARK: $dateToString

@@ -96,7 +96,7 @@ struct AccumulatorState: BitwiseCopyable {
     /// The sum of the integers is added in two parts, so that one beyond 2^53 is not rounded twice.
     var floatSum: Double {
         var total = self
-        let upper = Double(integers)
+        let upper = integers.asDouble
         total.add(float: upper)
         if upper.magnitude >= 0x1p53 { total.add(float: Double(integers - Int128(upper))) }
         return total.float.isFinite ? total.float + total.correction : total.float

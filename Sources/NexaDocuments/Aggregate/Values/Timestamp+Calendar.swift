@@ -5,6 +5,10 @@ extension UnsafeRawBufferPointer {
     /// The instant of a MessagePack timestamp; nil for other values, and for instants that are farther away than
     /// `Timestamp.secondsMax`.
     var timestamp: Timestamp? {
+        // Whole seconds until 2106, the most common form.
+        if count == 6, self[0] == 0xD6, self[1] == 0xFF {
+            return Timestamp(seconds: Int64(UInt32(bigEndian: loadUnaligned(fromByteOffset: 2, as: UInt32.self))), nanoseconds: 0)
+        }
         guard kind == .ext else { return nil }
         var reader = MessagePackReader(self)
         guard let (type, bytes) = try? reader.readExt(), type == -1, let date = Timestamp(bytes) else { return nil }
@@ -20,8 +24,7 @@ extension UnsafeRawBufferPointer {
 
     /// The instant of a timestamp, or of a text in ISO 8601: without a zone it is in UTC.
     var date: Timestamp? {
-        guard let text = textBytes else { return timestamp }
-        return Timestamp(text: text)
+        timestamp ?? textBytes.flatMap { Timestamp(text: $0) }
     }
 }
 

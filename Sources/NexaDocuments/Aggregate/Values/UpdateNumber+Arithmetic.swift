@@ -10,13 +10,6 @@ extension UpdateNumber {
         }
     }
 
-    var asDouble: Double {
-        switch self {
-        case .integer(let number): Double(number)
-        case .float(let number): number
-        }
-    }
-
     var isFloat: Bool { if case .float = self { true } else { false } }
 
     func subtracting(_ other: UpdateNumber) -> UpdateNumber? {

@@ -16,6 +16,10 @@ struct ValueHash {
         let tag = value[0]
         if tag & 0xE0 == 0xA0 { return nexa_xxh3(value.baseAddress! + 1, value.count - 1, seed) }
         if tag < 0x80 { return mixed(UInt64(tag)) }
+        // A timestamp of whole seconds.
+        if tag == 0xD6, value[1] == 0xFF {
+            return mixed(UInt64(UInt32(bigEndian: value.loadUnaligned(fromByteOffset: 2, as: UInt32.self))))
+        }
         return other(value, 0)
     }
 

@@ -10,8 +10,6 @@ final class TimeZone: Sendable {
     /// The rule for instants from the last change on; nil: the last offset stays.
     private let rule: ZoneRule?
 
-    static let utc = TimeZone(offset: 0)
-
     /// Whether the clocks always show UTC.
     var isUTC: Bool { first == 0 && changes.isEmpty && rule == nil }
 
