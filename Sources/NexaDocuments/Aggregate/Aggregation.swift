@@ -15,6 +15,11 @@ package final class Aggregation {
     private let work: WorkClock
     private let computed: ComputedFields
     private var buffer: OutputBytes?
+    private let source: PipelineSource
+    /// The first stage that depends on the order of the rows. Helpers run those before it.
+    private let ordered: Stage
+    /// The pipeline as in the request, which each helper compiles; nil: it uses no helpers.
+    private let pipeline: [UInt8]?
     /// The log position at which the documents are read: an answer made from them may be sent when it is acknowledged.
     package let lsn: LSN
 
@@ -29,7 +34,7 @@ package final class Aggregation {
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
         work = WorkClock(worker.context, deadline: spec.deadline)
-        let source = PipelineSource(
+        let source: PipelineSource = PipelineSource(
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
             atLeast: spec.atLeast, shape: spec.shape)
         var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
@@ -37,6 +42,10 @@ package final class Aggregation {
         computed = compiler.fields.computed
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
+        self.source = source
+        ordered = compiler.stages.first { !$0.isStateless } ?? output
+        let isCopied: Bool = worker.context.parallelism != nil && spec.pipeline.count <= ParallelScan.requestByteCountMax
+        pipeline = isCopied ? Array(spec.pipeline) : nil
         if let collection {
             let sort = compiler.firstSort
             let (scan, isSorted) = try source.matches(
@@ -71,16 +80,35 @@ package final class Aggregation {
 
     private func read() throws(DocumentError) -> StepOutcome {
         var clock = work.restOfStep
-        let first = chain.first
-        let outcome = try matches!.each(&clock, work.context) { view throws(DocumentError) in
-            try first.take(computed.added(to: view, in: &buffer)) == .stop || work.isStepOver ? .full : nil
-        }
+        let (first, ordered, work) = (chain.first, ordered, work)
+        considerHelpers()
+        let outcome = try matches!.each(
+            &clock, work.context,
+            replaying: { record throws(DocumentError) in try ordered.replay(record) == .stop || work.isStepOver ? .full : nil },
+            { view throws(DocumentError) in
+                try first.take(computed.added(to: view, in: &buffer)) == .stop || work.isStepOver ? .full : nil
+            })
         buffer?.removeAll(keepingCapacity: false)
         if outcome == .done {
             isInputOver = true
             matches!.park()
         }
         return outcome
+    }
+
+    private func considerHelpers() {
+        guard let pipeline, ordered.needsFewBytes || matches!.isSelective, matches!.isDivisible(context) else { return }
+        let cutoff: () -> SortBound? = { [sort = ordered as? SortStage] in sort?.copyCutoff() }
+        matches!.divide(source.engine, context, cutoff: cutoff) {
+            [source, computed] (context: WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?) in
+            let work: WorkClock = WorkClock(context, deadline: nil)
+            var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
+            let filter: CompiledFilter = try pipeline.span.withUnsafeBytes { pipeline throws(DocumentError) in
+                try compiler.compile(pipeline)
+                return try CompiledFilter.compile(compiler.filter, shape: source.shape)
+            }
+            return (filter, PipelineEncoder(compiler.stages, computing: computed, work))
+        }
     }
 
     /// Releases the engine's memory while the stream waits.

@@ -30,7 +30,7 @@ struct PipelineCompiler {
         self.work = work
         self.byteCountMax = byteCountMax
         program = ExpressionProgram(work: work)
-        expressions = ExpressionCompiler(program)
+        expressions = ExpressionCompiler(program, now: source.now)
     }
 
     mutating func compile(_ pipeline: ValueBytes) throws(DocumentError) {

@@ -9,6 +9,8 @@ struct PipelineSource {
     let catalog: CatalogView
     let atLeast: LSN
     let shape: DocumentShape
+    /// When the pipeline began, in microseconds since 1970.
+    let now: Int64 = WallClock.system.microseconds()
 
     var engine: Engine { store.engine }
 

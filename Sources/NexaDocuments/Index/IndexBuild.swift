@@ -7,7 +7,8 @@ import NexaWire
 ///
 /// A document that was written after the index was created has its entries already (`Index.hasEntries`). The build skips it, and
 /// also the documents that change between the scan and the latches. Each commit stores the position of the build: after a
-/// restart, or on a new leader, the build goes on there. Confined to one thread.
+/// restart, or on a new leader, the build goes on there. Helpers may compute entries ahead of it (`ParallelScan`).
+/// Confined to one thread.
 package final class IndexBuild {
     /// The most documents of one record: enough that the cost of a record hardly matters, and few enough that writers hardly wait
     /// for their latches.
@@ -17,7 +18,7 @@ package final class IndexBuild {
     private static let documentByteCountMax: Int = 4 << 20
     /// What an entry takes beside its values and its document's key.
     private static let entryOverheadByteCount: Int = 32
-    /// The documents after which a new iterator is opened, because an iterator keeps its memtable in memory. Not more often,
+    /// The documents after which a new scan begins, because a scan keeps its memtable and its snapshot. Not more often,
     /// because a seek sorts all keys that were written to the memtable before it, and the new entries are among them.
     private static let iteratorDocumentCountMax = 1 << 16
     /// Documents after which the entries get a memtable of their own.
@@ -48,15 +49,18 @@ package final class IndexBuild {
     private var position: [UInt8]?
     /// The scan, at the document behind `position`. It may show an old state: `commit` skips the documents that have changed
     /// since.
-    private var documents: EngineIterator?
-    private var iteratorDocumentCount = 0
-    /// The position that the iterator reads, or that of the build's last commit if no other writer has committed since.
+    private var documents: MatchScan?
+    /// Holds the memory of helpers, which the build does without rather than wait for it.
+    private let scanContext: WorkContext
+    /// The position that the scan reads, or that of the build's last commit if no other writer has committed since.
     private var quietLSN: LSN = 0
     private var isMass = false
     private var notes: Set<IndexNote> = []
 
     /// Goes on where the notes of the index say that an earlier build ended.
-    package init(_ store: DocumentStore, _ index: Index) throws(DocumentError) {
+    package init(_ store: DocumentStore, _ index: Index, parallelism: Parallelism? = nil) throws(DocumentError) {
+        scanContext = WorkContext(store.memory, .restartable)
+        scanContext.parallelism = parallelism
         self.store = store
         self.index = index
         memory = JobMemory(store.memory, for: "The index build")
@@ -76,6 +80,9 @@ package final class IndexBuild {
         else { return true }
         defer { reader.release() }
         if memory.isWaiting { return false }
+        // Most of a step lies outside the scan, whose own measurements are too short.
+        let meter: CoreMeter? = scanContext.parallelism.map { _ in CoreMeter() }
+        defer { if meter?.isContended == true { scanContext.parallelism?.threads.report(isContended: true) } }
         do throws(DocumentError) {
             let isAtEnd = try scan(collection)
             // The entries exist in the arena and in the batch, and both grow by doubling.
@@ -85,14 +92,13 @@ package final class IndexBuild {
             }
             try commit(collection)
             guard isAtEnd else { return false }
+            park()
             try store.catalog.finishIndex(index, .ready)
         } catch  where error.code == .duplicate || error.code == .tooLarge {
             // One of two documents with the same value may have expired. If so it is removed, and the build goes on.
             let keys = error.details.compactMap(\.value.stringValue).map { Array($0.utf8) }
-            if try store.makeWorker().removeEnded(keys, of: collection) > 0 {
-                documents = nil
-                return false
-            }
+            park()
+            if try store.makeWorker().removeEnded(keys, of: collection) > 0 { return false }
             try store.catalog.finishIndex(index, .failed(error.message))
         }
         return true
@@ -101,6 +107,7 @@ package final class IndexBuild {
     /// Releases the engine's memory between two steps.
     package func park() {
         documents = nil
+        scanContext.finish()
         reader.release()
     }
 
@@ -119,37 +126,35 @@ package final class IndexBuild {
         found.removeAll(keepingCapacity: true)
         entries.removeAll(keepingCapacity: true)
         entryByteCount = 0
+        if (documents?.scannedCount ?? .max) >= Self.iteratorDocumentCountMax { try beginScan(collection) }
+        if documents!.isDivisible(scanContext) {
+            documents!.divide(store.engine, scanContext) {
+                [index] (_: WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?) in
+                (try CompiledFilter.compile(.none), try IndexEncoder(index))
+            }
+        }
+        let prefix: [UInt8] = collection.keySpace.lower
+        var clock: StepClock = StepClock(StepBudget(nanoseconds: .max), deadline: nil)
         var documentByteCount: Int = 0
-        let documents = try openDocuments(collection)
-        while documents.isValid {
-            if found.count == Self.documentCountMax || entryByteCount > Self.entryByteCountMax { return false }
-            if documentByteCount > Self.documentByteCountMax { return false }
-            documentByteCount += documents.value.count
-            try take(documents)
-            iteratorDocumentCount += 1
-            do throws(StorageError) { try documents.next() } catch { throw DocumentError(error) }
-        }
-        return true
+        let outcome: StepOutcome = try documents!.each(
+            &clock, scanContext, replaying: { replay($0, prefix) },
+            { document throws(DocumentError) in
+                documentByteCount += document.bytes.count
+                let outcome: StepOutcome? = try take(document, prefix)
+                return documentByteCount > Self.documentByteCountMax ? .full : outcome
+            })
+        return outcome == .done
     }
 
-    private func openDocuments(_ collection: Collection) throws(DocumentError) -> EngineIterator {
-        if let documents, iteratorDocumentCount < Self.iteratorDocumentCountMax { return documents }
-        let space = collection.keySpace
-        let lower = position.map { space.lower + $0 + [0] } ?? space.lower
-        quietLSN = store.engine.appliedLSN
-        let opened = reader.makeIterator(lowerBound: lower, upperBound: space.upper, at: quietLSN)
-        opened.releaseUnneededMemTables()
-        do throws(StorageError) { try opened.seekToFirst() } catch { throw DocumentError(error) }
-        (documents, iteratorDocumentCount) = (opened, 0)
-        return opened
+    private func beginScan(_ collection: Collection) throws(DocumentError) {
+        let range: KeyRange = KeyRange(lower: position.map(KeyRange.successor))
+        let scan: CollectionScan = CollectionScan(store.engine, collection, range: range, atLeast: store.engine.appliedLSN)
+        quietLSN = scan.lsn
+        let plan: QueryPlan = QueryPlan(access: .collection, order: .none, isFiltered: false)
+        documents = MatchScan(.collection(scan), try CompiledFilter.compile(.none), plan, nil)
     }
 
-    private func take(_ documents: EngineIterator) throws(DocumentError) {
-        let engineKey = documents.key
-        guard let document = DocumentView(key: DocumentWorker.documentKey(engineKey), value: documents.value, lsn: documents.lsn)
-        else {
-            throw QueryCursor.damage(DocumentWorker.documentKey(engineKey))
-        }
+    private func take(_ document: DocumentView, _ prefix: [UInt8]) throws(DocumentError) -> StepOutcome? {
         let first = entries.count
         if document.lsn <= index.start {
             do throws(DocumentError) { try values.load(document.bytes, index) } catch {
@@ -157,19 +162,39 @@ package final class IndexBuild {
                 throw DocumentError(
                     error.code, "Document '\(key)': \(error.message)", details: [.init("id", .string(key))] + error.details)
             }
-            for place in 0..<values.count {
-                let start = arena.append(values[place])
-                entries.append(start..<arena.byteCount)
-                entryByteCount += arena.byteCount - start + engineKey.count + Self.entryOverheadByteCount
-            }
-            if values.hasArrays { notes.insert(.hasArrays) }
-            if values.hasCutValues { notes.insert(.hasCutValues) }
+            for place in 0..<values.count { addEntry(values[place], of: document.key) }
+            note(hasArrays: values.hasArrays, hasCutValues: values.hasCutValues)
         }
-        let start = arena.append(engineKey)
-        found.append(
-            Found(
-                key: start..<arena.byteCount, hash: DocumentWorker.hash(engineKey), lsn: document.lsn,
-                entries: first..<entries.count))
+        return addDocument(prefix, document.key, lsn: document.lsn, firstEntry: first)
+    }
+
+    /// As `take`, for a record of `IndexEncoder`.
+    private func replay(_ record: UnsafeRawBufferPointer, _ prefix: [UInt8]) -> StepOutcome? {
+        var fields: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: record[IndexEncoder.headerByteCount...])
+        let (key, first): (UnsafeRawBufferPointer, Int) = (fields.takeField(), entries.count)
+        while !fields.isEmpty { addEntry(fields.takeField(), of: key) }
+        note(hasArrays: record[8] != 0, hasCutValues: record[9] != 0)
+        return addDocument(prefix, key, lsn: record.loadUnaligned(as: LSN.self), firstEntry: first)
+    }
+
+    private func note(hasArrays: Bool, hasCutValues: Bool) {
+        if hasArrays { notes.insert(.hasArrays) }
+        if hasCutValues { notes.insert(.hasCutValues) }
+    }
+
+    private func addEntry(_ values: UnsafeRawBufferPointer, of key: UnsafeRawBufferPointer) {
+        let start = arena.append(values)
+        entries.append(start..<arena.byteCount)
+        entryByteCount += values.count + Collection.prefixByteCount + key.count + Self.entryOverheadByteCount
+    }
+
+    /// Returns `full` if the step has enough for its record.
+    private func addDocument(_ prefix: [UInt8], _ key: UnsafeRawBufferPointer, lsn: LSN, firstEntry: Int) -> StepOutcome? {
+        let start: Int = prefix.withUnsafeBytes { arena.append($0) }
+        _ = arena.append(key)
+        let range: Range<Int> = start..<arena.byteCount
+        found.append(Found(key: range, hash: DocumentWorker.hash(bytes(range)), lsn: lsn, entries: firstEntry..<entries.count))
+        return found.count == Self.documentCountMax || entryByteCount > Self.entryByteCountMax ? .full : nil
     }
 
     /// Writes the collected entries, except those of documents that have changed meanwhile.
@@ -179,7 +204,9 @@ package final class IndexBuild {
             isMass = true
             do throws(StorageError) { try store.engine.beginMemTable() } catch { throw DocumentError(error) }
         }
-        let stripes = Set(found.map { KeyLatches.stripe(of: $0.hash) }).sorted()
+        var isLatched: [Bool] = Array(repeating: false, count: KeyLatches.stripeCount)
+        for document in found { isLatched[KeyLatches.stripe(of: document.hash)] = true }
+        let stripes: [Int] = isLatched.indices.filter { isLatched[$0] }
         let passed = Array(bytes(last.key).dropFirst(Collection.prefixByteCount))
         // A writer checks the values of a unique index, and commits, under this latch. It is taken after those of the documents.
         let unique = index.definition.isUnique ? [KeyLatches.stripe(of: UInt64(index.id))] : []

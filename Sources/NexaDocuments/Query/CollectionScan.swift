@@ -9,8 +9,8 @@ final class CollectionScan: DocumentSource {
     var lsn: LSN { snapshot.lsn }
     private let snapshot: Snapshot
     private let reader: Reader
-    private let lower: [UInt8]
-    private let upper: [UInt8]
+    private var lower: [UInt8]
+    private var upper: [UInt8]
     /// The keys that the filter names, in order: the scan seeks from one to the next. Nil: the filter names none, and all
     /// documents within the bounds are read.
     private let targets: [[UInt8]]?
@@ -35,6 +35,32 @@ final class CollectionScan: DocumentSource {
         upper = range.upper.map { space.lower + $0 } ?? space.upper
         targets = range.exactKeys
         isAtEnd = range.isEmpty
+    }
+
+    private init(_ snapshot: Snapshot, _ reader: Reader) {
+        self.snapshot = snapshot
+        self.reader = reader
+        (lower, upper, isAtEnd) = ([], [], true)
+        targets = nil
+    }
+
+    /// A scan of the same snapshot for another thread. It has no documents until it is moved.
+    func copy(_ engine: Engine) -> CollectionScan { CollectionScan(snapshot, engine.makeReader()) }
+
+    /// All documents of the range have been read.
+    var isExhausted: Bool { isAtEnd || iterator?.isValid == false }
+
+    /// Parks the scan, and returns the keys of the engine that it has yet to read. Nil: there are
+    /// none, or they are not a range.
+    func remainingRange() -> (lower: [UInt8], upper: [UInt8])? {
+        park()
+        return !isAtEnd && targets == nil && lower.lexicographicallyPrecedes(upper) ? (resumeKey ?? lower, upper) : nil
+    }
+
+    /// Replaces the range by one of keys of the engine.
+    func move(from lower: [UInt8], below upper: [UInt8]) {
+        (self.lower, self.upper) = (lower, upper)
+        (iterator, resumeKey, isAtEnd) = (nil, nil, lower == upper)
     }
 
     /// Opens the iterator at the next document, if it is not open. Nil if there is nothing to read.

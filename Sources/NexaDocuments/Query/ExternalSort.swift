@@ -36,7 +36,7 @@ final class ExternalSort {
     private var memory: MemoryReservation
     /// Only documents between these two are kept.
     private let start: SortBound?
-    private var cutoff: SortBound?
+    var cutoff: SortBound?
     /// The sort values of the document that is offered, and the bytes of its `_rev`.
     private let values: UnsafeMutableBufferPointer<SortValue>
     private let revision: UnsafeMutableRawPointer
@@ -86,8 +86,7 @@ final class ExternalSort {
     func offer(_ document: DocumentView) throws(DocumentError) {
         guard capacity > 0 else { return }
         if isPending { try complete() }
-        findValues(document)
-        if let cutoff, order.compare(values, key: document.key, cutoff) > 0 { return }
+        guard admits(document) else { return }
         if let start, order.compare(values, key: document.key, start) <= 0 { return }
         let byteCount = SortRecord.byteCount(document, valueCount: order.valueCount)
         let needed = runByteCount + Self.footprint(ofBlock: block.byteCount + min(byteCount, blockByteCount)) + byteCount
@@ -107,8 +106,25 @@ final class ExternalSort {
         }
     }
 
-    private func findValues(_ document: DocumentView) {
-        for index in 0..<order.valueCount {
+    /// False if the document sorts after the cutoff.
+    @inline(__always)
+    func admits(_ document: DocumentView) -> Bool {
+        // The first value decides for most documents.
+        let first: Int = min(1, order.valueCount)
+        findValues(document, 0..<first)
+        if first > 0, let bound = cutoff?.values[0], order.compare(values[0], bound, at: 0) > 0 { return false }
+        findValues(document, first..<order.valueCount)
+        return cutoff.map { order.compare(values, key: document.key, $0) <= 0 } ?? true
+    }
+
+    /// A copy of the cutoff for another thread; nil if there is none, or it is large.
+    func copyCutoff() -> SortBound? {
+        guard let cutoff, SortBound.byteCount(Array(cutoff.values), key: cutoff.key) <= 4096 else { return nil }
+        return SortBound(Array(cutoff.values), key: cutoff.key)
+    }
+
+    private func findValues(_ document: DocumentView, _ indexes: Range<Int>) {
+        for index in indexes {
             values[index] = keys[index].path.sortValue(in: document.bytes, descending: keys[index].isDescending)
             guard !computed.isEmpty, case .missing = values[index] else { continue }
             let field = ComputedFields(path: keys[index].path.text).intersection(computed)

@@ -18,6 +18,7 @@ struct MatchScan {
     /// Every entry of the source is a match, and no document has two of them.
     private let isCountable: Bool
     private var progress = FilterProgress()
+    private var parallel: ParallelScan?
     /// Matches seen so far.
     private(set) var matchedCount = 0
     /// Documents that were read so far.
@@ -69,6 +70,7 @@ struct MatchScan {
         case .index(let scan): scan.park()
         case .keys(let scan): scan.park()
         }
+        parallel?.park()
     }
 
     /// Where the documents come from, if that is an index.
@@ -86,11 +88,69 @@ struct MatchScan {
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
     mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
-        guard isCountable, case .index(let scan) = source else { return try each(&clock, context) { _ in nil } }
+        guard isCountable, case .index(let scan) = source else {
+            return try each(&clock, context, replaying: { _ in nil }, { _ in nil })
+        }
         let isDone = try scan.countEntries(&clock, context)
         matchedCount = scan.entryCount
         return isDone ? .done : .paused
     }
+
+    // MARK: Helpers
+
+    /// So few documents match that helpers save more than copying the matches costs.
+    var isSelective: Bool { matchedCount <= scannedCount / 4 }
+
+    /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
+    func isDivisible(_ context: WorkContext) -> Bool {
+        guard parallel == nil, case .collection = source, let parallelism = context.parallelism else { return false }
+        if case .keys = plan.access { return false }
+        return scannedCount >= parallelism.serialDocumentCount && parallelism.threads.isAvailable
+    }
+
+    /// Lets helpers scan ahead. From now on the matches have to be read by `each(_:_:replaying:_:)`.
+    /// `copy` makes a helper's filter and encoder.
+    mutating func divide(
+        _ engine: Engine, _ context: WorkContext, cutoff: @escaping () -> SortBound? = { nil },
+        copy: @escaping (WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?)
+    ) {
+        guard case .collection(let scan) = source, let parallelism = context.parallelism else { return }
+        parallel = ParallelScan(engine, scan, filterByteCount: filter.byteCount, parallelism, context, cutoff: cutoff) {
+            [presence] (scan: CollectionScan, context: WorkContext) throws(DocumentError) -> MorselWorker in
+            let (filter, encoder) = try copy(context)
+            return MorselWorker(scan, filter, presence, encoder, context)
+        }
+    }
+
+    /// As the other `each`, but for the matches that a helper has found, `replay` gets its records.
+    @inline(__always)
+    mutating func each(
+        _ clock: inout StepClock, _ context: WorkContext,
+        replaying replay: (UnsafeRawBufferPointer) throws(DocumentError) -> StepOutcome?,
+        _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
+    ) throws(DocumentError) -> StepOutcome {
+        let parallel: ParallelScan? = parallel
+        parallel?.resume()
+        defer { parallel?.pause() }
+        while true {
+            if let morsel = parallel?.replayed {
+                while let record = morsel.nextRecord() {
+                    scannedCount += record.scannedCount
+                    matchedCount += record.matchedCount
+                    if let outcome = try replay(record.bytes) { return outcome }
+                    if try clock.isTimeUp(after: record.bytes.count, context) { return .paused }
+                }
+                scannedCount += morsel.scannedCount
+                matchedCount += morsel.matchedCount
+                parallel?.replayed = nil
+            }
+            let outcome: StepOutcome = try each(&clock, context, body)
+            guard outcome == .done, let parallel, parallel.advance(scannedCount: scannedCount) else { return outcome }
+            if try clock.look(context) { return .paused }
+        }
+    }
+
+    // MARK: Reading
 
     /// Goes on: calls `body` for every match and moves behind it, until `body` answers an outcome.
     @inline(__always)

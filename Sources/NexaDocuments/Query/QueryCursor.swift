@@ -63,6 +63,8 @@ package final class QueryCursor {
     private var sorter: ExternalSort?
     /// Covers the compiled filter, its bounds and the projection.
     private var memory: MemoryReservation
+    /// The filter as in the request, which each helper compiles; nil: the query uses no helpers.
+    private let filterBytes: [UInt8]?
 
     init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, _ context: WorkContext) throws(DocumentError) {
         self.context = context
@@ -95,6 +97,8 @@ package final class QueryCursor {
         request.start = start
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory
+        filterBytes =
+            context.parallelism != nil && spec.filter.count <= ParallelScan.requestByteCountMax ? Array(spec.filter) : nil
         engine = store.engine
         self.start = start
         sortByteCountMax = spec.sortByteCountMax
@@ -149,6 +153,7 @@ package final class QueryCursor {
         let before = returnedCount
         matches.reconsider(engine)
         if mode == .streaming, !matches.isOrdered { beginSorting() }
+        considerHelpers()
         let outcome: StepOutcome
         switch mode {
         case .streaming: outcome = try stream(into: output, budget, &clock)
@@ -163,6 +168,35 @@ package final class QueryCursor {
     /// snapshot.
     package func park() { matches.park() }
 
+    /// Helpers pay only if they leave out most documents.
+    private func considerHelpers() {
+        guard let filterBytes, mode != .popping, mode == .counting || sorter?.cutoff != nil || matches.isSelective,
+            matches.isDivisible(context)
+        else { return }
+        let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
+        matches.divide(engine, context, cutoff: cutoff) {
+            [mode, shape, sortKeys] (context: WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?) in
+            let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
+                try CompiledFilter.compile(bytes, shape: shape)
+            }
+            guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
+            let keys: [SortSpec.Key] = sortKeys.map { key in
+                SortSpec.Key(path: key.path.text.withUnsafeBytes { FieldPath($0) } ?? key.path, isDescending: key.isDescending)
+            }
+            let sorter: ExternalSort = ExternalSort(SortSpec(keys: keys), computing: filter.availableFields, capacity: 0, context)
+            return (filter, DocumentEncoder(sorter))
+        }
+    }
+
+    /// Calls `body` for the next matches, whichever thread has found them.
+    @inline(__always)
+    private func eachMatch(
+        _ clock: inout StepClock, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
+    ) throws(DocumentError) -> StepOutcome {
+        try matches.each(
+            &clock, context, replaying: { (record) throws(DocumentError) in try body(DocumentEncoder.document(record)) }, body)
+    }
+
     // MARK: Modes
 
     private func stream(
@@ -170,7 +204,7 @@ package final class QueryCursor {
     ) throws(DocumentError) -> StepOutcome {
         guard returnedCount < limit || isPage else { return .done }
         let room = OutputRoom(budget, output, returnedCount)
-        return try matches.each(&clock, context) { view in
+        return try eachMatch(&clock) { view in
             if skip > 0 {
                 skip -= 1
                 return nil
@@ -196,7 +230,7 @@ package final class QueryCursor {
         let sorter = sorter!
         while true {
             guard try resume(sorter, &clock) else { return .paused }
-            let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
+            let outcome = try eachMatch(&clock) { (view) throws(DocumentError) in
                 try sorter.offer(view)
                 return sorter.isPending ? .full : nil
             }

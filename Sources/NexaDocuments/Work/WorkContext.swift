@@ -1,3 +1,4 @@
+import Glibc
 import NexaStorage
 import NexaWire
 import Synchronization
@@ -21,9 +22,18 @@ package final class WorkContext: @unchecked Sendable {
 
     package static let allowanceByteCount: Int = 2 << 20
     private static let stepByteCount: Int = 64 << 10
+    private static let yieldIntervalNanoseconds: UInt64 = 10_000
+    /// A yield that takes longer has met a thread that keeps its core busy.
+    private static let preemptionNanoseconds: UInt64 = 500_000
 
     package let accountant: MemoryAccountant
     package var mode: Mode
+    /// Nil: its scans use one thread.
+    package var parallelism: Parallelism?
+    private let allowanceByteCount: Int
+    /// When `check` offers the core to other threads next; `.max`: never.
+    private var yieldAt: UInt64 = .max
+    private var endsWhenPreempted: Bool = false
     /// The grant that the work has to wait for; 0: none.
     package private(set) var wantedByteCount: Int = 0
     /// It has to wait for its turn to spill, or has that turn: see `GrantPolicy.spillerCountMax`.
@@ -39,7 +49,8 @@ package final class WorkContext: @unchecked Sendable {
     private let killed = Atomic<Bool>(false)
     private let end = Atomic<UInt64>(.max)
 
-    package init(_ accountant: MemoryAccountant, _ mode: Mode) {
+    package init(_ accountant: MemoryAccountant, _ mode: Mode, allowanceByteCount: Int = WorkContext.allowanceByteCount) {
+        self.allowanceByteCount = allowanceByteCount
         self.accountant = accountant
         self.mode = mode
     }
@@ -77,9 +88,25 @@ package final class WorkContext: @unchecked Sendable {
 
     func check(now: UInt64, deadline own: UInt64?) throws(DocumentError) {
         if isCancelled { throw cancellationError }
+        if now >= yieldAt { yield(at: now) }
         if now >= min(own ?? .max, deadline) {
             throw DocumentError(.timeout, "The request took longer than its timeout_ms or the node's request-timeout")
         }
+    }
+
+    /// Makes `check` offer the core to other threads, which would otherwise wait for the end of the
+    /// kernel's time slice. It stops once one of them has kept the core for long; with
+    /// `endsWhenPreempted` the work then times out.
+    func beginYielding(endsWhenPreempted: Bool) { (yieldAt, self.endsWhenPreempted) = (0, endsWhenPreempted) }
+
+    func endYielding() { yieldAt = .max }
+
+    private func yield(at start: UInt64) {
+        sched_yield()
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        let isPreempted: Bool = now - start > Self.preemptionNanoseconds
+        yieldAt = isPreempted ? .max : now + Self.yieldIntervalNanoseconds
+        if isPreempted, endsWhenPreempted { deadline = 0 }
     }
 
     // MARK: Memory
@@ -149,7 +176,7 @@ package final class WorkContext: @unchecked Sendable {
 
     private func cover(_ total: Int, _ need: GrantPolicy.Need) -> Bool {
         let held = memoryByteCount
-        if total <= max(held, Self.allowanceByteCount) { return true }
+        if total <= max(held, allowanceByteCount) { return true }
         guard mode != .inline, accountant.grow(from: held, to: Self.steps(total), need) else { return false }
         granted.store(Self.steps(total), ordering: .relaxed)
         return true

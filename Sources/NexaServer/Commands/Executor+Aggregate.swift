@@ -21,6 +21,7 @@ extension Executor {
         let found = try collection(session, create: false, missing: "Missing 'collection' or 'pipeline' field")
         let names = requestedNames(session)
         spec.database = names.database
+        allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the answer still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)

@@ -149,6 +149,7 @@ extension Executor {
         spec.skip = try fields.count(.skip) ?? 0
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.shape = try shape(session)
+        allowHelpers()
         spec.atLeast = try readPosition(call)
         spec.deadline = try deadline(call)
         return spec

@@ -21,6 +21,7 @@ package final class IndexKeeper: Sendable {
     private let logger: Logger
     private let running: RunningOperations
     private let vectors: VectorKeeper
+    private let parallelism: Parallelism?
     private let condition = NexaCondition()
     // Guarded by `condition`.
     nonisolated(unsafe) private var isStopping = false
@@ -41,7 +42,8 @@ package final class IndexKeeper: Sendable {
 
     private static let waiterCountMax = 10_000
 
-    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations) {
+    init(_ store: DocumentStore, gate: ReplicationGate, logger: Logger, running: RunningOperations, workerCount: Int = 0) {
+        parallelism = HelperPool.parallelism(workerCount: workerCount)
         self.store = store
         self.gate = gate
         self.logger = logger
@@ -177,7 +179,7 @@ package final class IndexKeeper: Sendable {
         let name = Logger.MetadataValue.string(index.definition.name)
         guard let collection: Collection = store.catalog.view.index(id: index.id)?.collection else { return }
         do throws(DocumentError) {
-            let build = try IndexBuild(store, index)
+            let build = try IndexBuild(store, index, parallelism: parallelism)
             let job: ListedJob = ListedJob("index build", of: collection, build.memory, in: running)
             var begin = MonotonicClock.nanoseconds()
             defer { condition.withLock { progress = nil } }

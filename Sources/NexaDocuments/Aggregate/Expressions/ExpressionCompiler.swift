@@ -13,8 +13,10 @@ struct ExpressionCompiler {
     var stage = 0
     /// The variables that are in scope at this point of the expression, and their numbers in the program.
     private var variables: [(name: String, number: Int32)] = []
+    /// `$$NOW`, in microseconds since 1970.
+    private let now: Int64
 
-    init(_ program: ExpressionProgram) { self.program = program }
+    init(_ program: ExpressionProgram, now: Int64) { (self.program, self.now) = (program, now) }
 
     /// Answers the number of the node.
     mutating func compile(_ value: ValueBytes) throws(DocumentError) -> Int32 {
@@ -119,7 +121,7 @@ struct ExpressionCompiler {
             node = .init(op: .variable, variable: known.number)
         } else if name == "NOW", parts.count == 1 {
             program.begin(stage: stage)
-            return constant(try program.value(Timestamp(microseconds: WallClock.system.microseconds() / 1000 * 1000)))
+            return constant(try program.value(Timestamp(microseconds: now / 1000 * 1000)))
         } else if name == "REMOVE", parts.count == 1 {
             return constant(.none)
         } else if name != "ROOT" && name != "CURRENT" {

@@ -55,6 +55,40 @@ final class GroupStage: Stage {
         for index in 0..<arguments.count where table.needsValue(index, of: group) {
             try table.take(try argument(index, row), index, of: group)
         }
+        return endRow()
+    }
+
+    /// Writes the key and the arguments of a row as fields.
+    private final class Encoder: EncodingStage {
+        private let stage: GroupStage
+
+        init(_ stage: GroupStage) {
+            self.stage = stage
+            super.init(stage.work)
+        }
+
+        override func encode(_ row: ValueBytes) throws(DocumentError) {
+            let (stage, program, morsel): (GroupStage, ExpressionProgram, Morsel) = (stage, stage.program, morsel)
+            program.begin(stage: stage.number)
+            try morsel.appendField(try program.evaluate(stage.key, row))
+            for index in 0..<stage.arguments.count { try morsel.appendField(try program.evaluate(stage.arguments[index], row)) }
+        }
+    }
+
+    override var needsFewBytes: Bool { true }
+
+    override func makeEncoder() -> EncodingStage { Encoder(self) }
+
+    override func replay(_ record: UnsafeRawBufferPointer) throws(DocumentError) -> Flow {
+        var fields: UnsafeRawBufferPointer = record
+        let value: ValueBytes = fields.takeField()
+        let group: GroupTable.Group = try table.group(value.count > 0 ? value : program.single.null)
+        for index in 0..<arguments.count { try table.take(fields.takeField(), index, of: group) }
+        return endRow()
+    }
+
+    @inline(__always)
+    private func endRow() -> Flow {
         guard table.memory.isFull else { return .more }
         if spilled == nil { spilled = SpilledGroups(byteCountMax: byteCountMax, work) }
         (phase, position) = (.spilling(isLast: false), table.first)

@@ -10,6 +10,8 @@ final class MatchStage: Stage {
         super.init(work)
     }
 
+    override var isStateless: Bool { true }
+
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         try work.matches(row, filter, &progress) ? try next.take(row) : .more
     }
@@ -65,6 +67,14 @@ final class CountStage: Stage {
         count += 1
         return .more
     }
+
+    private final class Encoder: EncodingStage {
+        override func encode(_ row: ValueBytes) {}
+    }
+
+    override var needsFewBytes: Bool { true }
+
+    override func makeEncoder() -> EncodingStage { Encoder(work) }
 
     override func finish() { isFinished = true }
 

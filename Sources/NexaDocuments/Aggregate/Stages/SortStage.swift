@@ -34,6 +34,35 @@ final class SortStage: Stage {
         return sorter.isPending ? .stop : .more
     }
 
+    /// Leaves out the rows that the sort would not keep.
+    private final class Encoder: EncodingStage {
+        private let sorter: ExternalSort
+
+        init(_ sorter: ExternalSort, _ work: WorkClock) {
+            self.sorter = sorter
+            super.init(work)
+        }
+
+        override func begin(_ morsel: Morsel) {
+            super.begin(morsel)
+            sorter.cutoff = morsel.cutoff
+        }
+
+        override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
+            // The cutoff is an earlier row, so it wins a tie.
+            let isAdmitted: Bool = withUnsafeBytes(of: UInt64.max) {
+                sorter.admits(DocumentView(key: $0, bytes: row, flags: [], lsn: 0))
+            }
+            return isAdmitted ? try super.take(row) : .more
+        }
+    }
+
+    override var needsFewBytes: Bool { sorter?.cutoff != nil }
+
+    override func makeEncoder() -> EncodingStage { Encoder(sorter!, work) }
+
+    func copyCutoff() -> SortBound? { sorter?.copyCutoff() }
+
     override func finish() throws(DocumentError) {
         isInputOver = true
         sorter?.finish()

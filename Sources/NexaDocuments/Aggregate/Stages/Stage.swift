@@ -29,6 +29,15 @@ class Stage {
     func resume() throws(DocumentError) -> Flow { .more }
     /// Further rows would not change the result, so the stages in front of this one can end.
     var isSatisfied: Bool { false }
+
+    /// What it does with a row does not depend on other rows, so a helper can do it.
+    var isStateless: Bool { false }
+    /// Helpers pay even if all documents reach this stage, since it needs little of each.
+    var needsFewBytes: Bool { false }
+    /// The stage that replaces this one in a helper, and writes the records for `replay`.
+    func makeEncoder() -> EncodingStage { EncodingStage(work) }
+    /// Has the effect of `take` with the row of which the record was made.
+    func replay(_ record: UnsafeRawBufferPointer) throws(DocumentError) -> Flow { try take(record) }
 }
 
 /// A stage that makes a new row of each row.
@@ -59,6 +68,7 @@ class RewritingStage: Stage {
         return .stop
     }
 
+    final override var isStateless: Bool { true }
     final override var isPending: Bool { isHolding }
 
     final override func resume() throws(DocumentError) -> Flow {

@@ -40,6 +40,7 @@ final class UnwindStage: Stage {
         super.init(work)
     }
 
+    override var isStateless: Bool { true }
     override var isPending: Bool { remaining > 0 }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
