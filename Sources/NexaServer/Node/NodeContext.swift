@@ -67,7 +67,7 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
-        indexes = IndexKeeper(store, gate: gate, logger: logger, running: running)
+        indexes = IndexKeeper(store, gate: gate, logger: logger, running: running, workerCount: configuration.workerCount)
         indexAdvisor = IndexAdvisor(logger: logger)
         limits = ConnectionLimits(configuration)
         buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
