@@ -53,7 +53,7 @@ struct IntervalOrder {
         guard place >= 0 else { return .end }
         let lower = run.intervals[place].lower
         if lower.lexicographicallyPrecedes(end) {
-            var start = try engine.pieceStart(before: end, notBelow: lower, mayBlock: reader.mayBlock)
+            var start = try engine.pieceStart(before: end, notBelow: lower, at: lsn, mayBlock: reader.mayBlock)
             if share < 1 {
                 start = Self.key(from: start, to: end, share: share)
                 share *= 4

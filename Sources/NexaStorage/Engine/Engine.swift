@@ -35,6 +35,7 @@ package final class Engine: Sendable {
     /// What an idle reader holds, so that it keeps no memtable and no table in memory.
     let emptyView = View(memTables: [], version: .empty, floor: 0, counts: EntryCounts([:]))
     let snapshots: SnapshotList
+    let skipping: SkippedEntries
     let tableStore: TableStore
     let segments: LogSegments
     let pipeline: CommitPipeline
@@ -72,6 +73,7 @@ package final class Engine: Sendable {
         lock = parts.lock
         views = parts.views
         snapshots = SnapshotList(from: parts.views.load().view.floor)
+        skipping = SkippedEntries(parts.pipeline, snapshots)
         tableStore = parts.tableStore
         segments = parts.segments
         pipeline = parts.pipeline

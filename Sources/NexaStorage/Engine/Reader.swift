@@ -96,6 +96,7 @@ package final class Reader {
             view: view, lowerBound: lowerBound, upperBound: upperBound, at: lsn,
             TableReadOptions(fillCache: fillCache, mayBlock: mayBlock))
         iterator.isSettled = lsn <= applied
+        iterator.skipping = engine.skipping
         if !fillCache { iterator.releaseUnneededMemTables() }
         return iterator
     }
