@@ -1,6 +1,7 @@
-// Does the compaction that was picked: a move changes only the manifest, anything else is a merge. The inputs stay until the edit
-// is durable and their last reader has ended; the outputs are durable before the edit names them.
+// Does the compaction that was picked: a move or a drop changes only the manifest, anything else is a merge. The inputs stay until
+// the edit is durable and their last reader has ended; the outputs are durable before the edit names them.
 
+import Glibc
 import Synchronization
 
 extension Engine {
@@ -10,66 +11,120 @@ extension Engine {
             defer { tableStore.removeDiscarded() }
             let version = views.load().view.version
             let boundaries = snapshots.boundaries { visibleLSN }
-            let levels = version.levels.enumerated().map { level, tables in tables.map { $0.file(inLevel: level) } }
+            if try dropCoveredTables(of: version, boundaries: boundaries) { return true }
+            let levels: [[TableFile]] = version.files
             let policy = CompactionPolicy(options, plan)
             guard let pick = CompactionPicker.pick(levels: levels, oldestBoundary: boundaries.positions[0], policy: policy) else {
                 return false
             }
-            if !LevelShape(levels: levels, policy: policy).isUrgent && background.mayDefer() { return false }
             if pick.isMove {
                 try move(pick, in: version)
-            } else {
-                try merge(pick, in: version, boundaries: boundaries)
+                return true
+            }
+            if !LevelShape(levels: levels, policy: policy).isUrgent && background.mayDefer() { return false }
+            try merge(pick, in: version, boundaries: boundaries, isFinal: false) { _ in }
+            return true
+        }
+    }
+
+    /// Does the next step of a range; false when it is done. `isFinal` applies in the last level.
+    /// `check` is called before the step and about every mebibyte, with the bytes of the inputs
+    /// that have reached the last level, and abandons the step by throwing.
+    func compactStep(
+        _ range: RangeCompaction, isFinal: Bool, check: (UInt64) throws(StorageError) -> Void
+    ) throws(StorageError) -> Bool {
+        defer { tableStore.removeDiscarded() }
+        return try compacting.withLock { () throws(StorageError) -> Bool in
+            let version: Version = views.load().view.version
+            let boundaries: RetentionBoundaries = snapshots.boundaries { visibleLSN }
+            if try dropCoveredTables(of: version, boundaries: boundaries) { return true }
+            guard let pick = range.pick(levels: version.files, policy: CompactionPolicy(options, plan)) else { return false }
+            let isLast: Bool = pick.outputLevel == Version.levelCount - 1
+            let byteCount: Double = isLast ? Double((pick.inputs + pick.overlapping).byteCount) : 0
+            try check(0)
+            try merge(pick, in: version, boundaries: boundaries, isFinal: isFinal && isLast) {
+                (share: Double) throws(StorageError) in try check(UInt64(byteCount * share))
             }
             return true
         }
     }
 
+    /// For work that can be left undone: throws `ENOSPC` while the disk has no room for another log
+    /// segment. A full disk is final for the log.
+    func checkRoomForLog() throws(StorageError) {
+        // 0 also stands for a file system that does not tell.
+        let free: UInt64 = fileSystem.freeByteCount(layout.directory)
+        if free > 0 && free < UInt64(options.segmentByteCount) {
+            throw .io(operation: "compact", path: layout.tableDirectory, errno: ENOSPC)
+        }
+    }
+
+    /// Removes the tables that a range tombstone hides whole from every reader, without reading
+    /// them (a delete-only compaction). False when there is none.
+    private func dropCoveredTables(of version: Version, boundaries: RetentionBoundaries) throws(StorageError) -> Bool {
+        var covered: [UInt64: Int] = [:]
+        for holder in version.levels.joined() where holder.file.rangeTombstoneCount > 0 {
+            // A table that cannot be read fails its own compaction; it must not stop all others.
+            guard let reader = try? holder.reader(mayBlock: true) else { continue }
+            for tombstone in reader.rangeTombstones.tombstones where boundaries.isOldestStripe(tombstone.lsn) {
+                for level in 0..<Version.levelCount {
+                    for table in version.tables(inLevel: level, lowerBound: tombstone.start, upperBound: tombstone.end)
+                    where table.file.largestLSN < tombstone.lsn && !isBelow(table.file.smallestKey, tombstone.start)
+                        && isBelow(table.file.largestKey, tombstone.end)
+                    {
+                        covered[table.file.number] = level
+                    }
+                }
+            }
+        }
+        guard !covered.isEmpty else { return false }
+        var edit = VersionEdit()
+        edit.removed = covered.sorted { $0.key < $1.key }.map { VersionEdit.RemovedFile(level: $0.value, number: $0.key) }
+        try publish(edit, adding: [], floor: boundaries.visible)
+        counters.compactionCount.add(1, ordering: .relaxed)
+        return true
+    }
+
     private func move(_ pick: CompactionPick, in version: Version) throws(StorageError) {
-        let handles = version.handles(of: pick.inputs, inLevel: pick.inputLevel)
+        let handles = version.handles(of: pick.inputs)
         var edit = VersionEdit()
         edit.removed = pick.inputs.map { VersionEdit.RemovedFile(level: pick.inputLevel, number: $0.number) }
         edit.added = handles.map { $0.file(inLevel: pick.outputLevel) }
-        try publish(edit) { view in
-            let added = handles.map { (level: pick.outputLevel, table: $0) }
-            return View(
-                memTables: view.memTables, version: view.version.applying(added: added, removed: edit.removed),
-                floor: view.floor, counts: view.counts)
-        }
+        try publish(edit, adding: handles.map { (level: pick.outputLevel, table: $0) }, floor: 0)
         counters.trivialMoveCount.add(1, ordering: .relaxed)
     }
 
+    /// `check` gets the share of the entries that were read.
     private func merge(
-        _ pick: CompactionPick, in version: Version, boundaries: RetentionBoundaries
+        _ pick: CompactionPick, in version: Version, boundaries: RetentionBoundaries, isFinal: Bool,
+        check: (Double) throws(StorageError) -> Void
     ) throws(StorageError) {
-        let inputs = version.handles(of: pick.inputs, inLevel: pick.inputLevel)
-        let overlapping = version.handles(of: pick.overlapping, inLevel: pick.outputLevel)
         let reading = TableReadOptions(fillCache: false, mayBlock: true)
         var children: [InternalIterator] = []
         var tombstones: [RangeTombstone] = []
-        for handle in inputs {
-            let reader = try handle.reader(mayBlock: true)
-            children.append(reader.makeIterator(reading))
-            tombstones += reader.rangeTombstones.tombstones
-        }
-        if !overlapping.isEmpty {
+        for run in (pick.inputLevel == 0 ? pick.inputs.map { [$0] } : [pick.inputs]) + [pick.overlapping] where !run.isEmpty {
             var readers: [TableReader] = []
-            for handle in overlapping {
+            for handle in version.handles(of: run) {
                 let reader = try handle.reader(mayBlock: true)
                 readers.append(reader)
                 tombstones += reader.rangeTombstones.tombstones
             }
             children.append(LevelIterator(readers, options: reading))
         }
-        let below = pick.outputLevel + 1 < Version.levelCount ? Array(version.levels[(pick.outputLevel + 1)...]) : []
+        let below = Array(version.levels.dropFirst(pick.outputLevel + 1))
+        let tableByteCount: UInt64 = UInt64(options.tableByteCount)
         let plan = MergePlan(
             outputLevel: pick.outputLevel, boundaries: boundaries, tombstones: tombstones, below: below,
-            alignment: below.first?.map(\.file) ?? [], tableByteCount: UInt64(options.tableByteCount))
-        var pacer = Pacer()
+            alignment: below.first?.map(\.file) ?? [], tableByteCount: tableByteCount,
+            splitPoints: SplitPoints(version, tableByteCount: tableByteCount), isFinal: isFinal)
+        let read: [TableFile] = pick.inputs + pick.overlapping
+        let entryCount: Double = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
+        var pacer = Pacer(yieldsToReaders: isFinal)
         let files = try MergeJob.run(
             children.count == 1 ? children[0] : MergingIterator(children), store: tableStore, plan: plan
-        ) { () throws(StorageError) in
+        ) { (readCount: Int) throws(StorageError) in
             if background.mustStop { throw .closed }
+            try check(min(Double(readCount) / entryCount, 1))
             pacer.rest(self)
         }
         var edit = VersionEdit()
@@ -79,21 +134,17 @@ extension Engine {
             + pick.overlapping.map { VersionEdit.RemovedFile(level: pick.outputLevel, number: $0.number) }
         let added = files.map { (level: pick.outputLevel, table: TableHandle($0, store: tableStore)) }
         for (_, table) in added { table.openAhead() }
+        try publish(edit, adding: added, floor: boundaries.visible)
+        counters.compactionCount.add(1, ordering: .relaxed)
+        counters.compactionReadByteCount.add(read.byteCount, ordering: .relaxed)
+        counters.compactionWrittenByteCount.add(files.byteCount, ordering: .relaxed)
+    }
+
+    private func publish(_ edit: VersionEdit, adding added: [(level: Int, table: TableHandle)], floor: LSN) throws(StorageError) {
         try publish(edit) { view in
             View(
                 memTables: view.memTables, version: view.version.applying(added: added, removed: edit.removed),
-                floor: max(view.floor, boundaries.visible), counts: view.counts)
+                floor: max(view.floor, floor), counts: view.counts)
         }
-        let read = (pick.inputs + pick.overlapping).reduce(0) { $0 + $1.byteCount }
-        counters.compactionCount.add(1, ordering: .relaxed)
-        counters.compactionReadByteCount.add(read, ordering: .relaxed)
-        counters.compactionWrittenByteCount.add(files.reduce(0) { $0 + $1.byteCount }, ordering: .relaxed)
-    }
-}
-
-extension Version {
-    /// The handles of these files, in their order.
-    func handles(of files: [TableFile], inLevel level: Int) -> [TableHandle] {
-        files.map { file in levels[level].first { $0.file.number == file.number }! }
     }
 }

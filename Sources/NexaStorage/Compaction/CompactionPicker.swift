@@ -6,12 +6,12 @@
 //     L0 ──────────────────────────► base (64 MiB) ──► x m ──► ... ──► L6
 //                                    m = (L6 / base) ^ (1 / levels between), at most about `levelSizeRatio`
 //
-// Scores. L0: depth of overlap over its trigger, or its bytes over those of the base level. Others: bytes over target. The
+// Scores. L0: the highest of depth of overlap, bytes and number of tables, each over its trigger. Others: bytes over target. The
 // highest score from 1 on wins. When none does, tables with range tombstones, or with mostly deletions, go down one level
 // (or are rewritten at the bottom once no snapshot needs what they hide), so deleted data leaves the disk without new writes.
 //
 // Invariants of a pick: if it has an L0 table, it has all L0 tables that overlap that one, directly or through others; it has all
-// tables of the output level that overlap its inputs; no level between input and output holds anything.
+// tables of the output level that overlap its inputs; no level between input and output overlaps the inputs.
 
 /// The limits by which the picker decides.
 package struct CompactionPolicy: Sendable {
@@ -19,6 +19,11 @@ package struct CompactionPolicy: Sendable {
     package var baseLevelByteCount: UInt64 = 64 << 20
     package var levelSizeRatio: UInt64 = 10
     package var tableByteCount: UInt64 = 32 << 20
+
+    /// Tables in L0 from which it is compacted: a point read checks the bounds of each.
+    var levelZeroTableCount: Int { 8 * levelZeroDepth }
+    /// A smaller table is not worth a file of its own.
+    var smallTableByteCount: UInt64 { tableByteCount / 16 }
 
     package init() {}
 
@@ -33,7 +38,7 @@ package struct CompactionPolicy: Sendable {
 /// A compaction to do.
 package struct CompactionPick: Equatable, Sendable {
     package enum Reason: String, Sendable {
-        case levelZero, size, deletions, bottom
+        case levelZero, size, deletions, bottom, range
     }
 
     package let reason: Reason
@@ -56,9 +61,7 @@ package enum CompactionPicker {
         let shape = LevelShape(levels: levels, policy: policy)
         let best = shape.scores.indices.max { shape.scores[$0] < shape.scores[$1] }!
         if shape.scores[best] >= 1 {
-            return best == 0
-                ? pickLevelZero(levels, shape, policy, reason: .levelZero)
-                : pickLevel(best, levels, policy)
+            return best == 0 ? pickLevelZero(levels, shape, policy) : pickLevel(best, levels, policy)
         }
         return pickDeletions(levels, shape, oldestBoundary: oldestBoundary, policy)
     }
@@ -85,13 +88,27 @@ package enum CompactionPicker {
 
     // MARK: - By size
 
+    /// One group of overlapping tables: the deepest if depth is what makes L0 due, else the one
+    /// that rewrites the fewest bytes for what it removes. Of equal ones the oldest.
     private static func pickLevelZero(
-        _ levels: [[TableFile]], _ shape: LevelShape, _ policy: CompactionPolicy, reason: CompactionPick.Reason,
-        seed: TableFile? = nil
+        _ levels: [[TableFile]], _ shape: LevelShape, _ policy: CompactionPolicy
     ) -> CompactionPick {
-        let seed = seed ?? levels[0][levels[0].count - 1]
-        let inputs = closure(of: seed, in: levels[0])
-        return makePick(reason, 0, inputs, shape.levelZeroOutput, levels, policy)
+        var groups: [[TableFile]] = []
+        var taken: Set<UInt64> = []
+        for table in levels[0].reversed() where !taken.contains(table.number) {
+            groups.append(closure(of: table, in: levels[0]))
+            taken.formUnion(groups[groups.count - 1].map(\.number))
+        }
+        let isTooDeep: Bool = Double(shape.levelZeroDepth) / Double(policy.levelZeroDepth) >= shape.scores[0]
+        let isTooLong: Bool = Double(levels[0].count) / Double(policy.levelZeroTableCount) >= shape.scores[0]
+        let costs: [Double] = groups.map { group in
+            if isTooDeep { return -Double(depth(group)) }
+            let below: UInt64 = levels.tables(inLevel: shape.levelZeroOutput, overlapping: group).byteCount
+            if below == 0 && group.count == 1 { return 0 }
+            return Double(below + group.byteCount) / (isTooLong ? Double(group.count) : Double(max(group.byteCount, 1)))
+        }
+        let best: Int = costs.indices.min { costs[$0] < costs[$1] }!
+        return makePick(.levelZero, 0, groups[best], shape.levelZeroOutput, levels, policy)
     }
 
     /// The table whose merge rewrites the fewest bytes of the next level for each byte that it removes from this one.
@@ -101,7 +118,7 @@ package enum CompactionPicker {
         var best = levels[level][0]
         var bestCost = Double.infinity
         for table in levels[level] {
-            let below = overlap(of: [table], in: levels[level + 1]).reduce(0) { $0 + $1.byteCount }
+            let below = levels.tables(inLevel: level + 1, overlapping: [table]).byteCount
             let freed = Double(table.byteCount) * (1 + Double(table.tombstoneCount) / Double(max(table.entryCount, 1)))
             let cost = Double(below) / freed
             if cost < bestCost {
@@ -121,9 +138,9 @@ package enum CompactionPicker {
             for table in levels[level] where table.largestLSN <= oldestBoundary {
                 guard table.rangeTombstoneCount > 0 || (level > 0 && table.isMostlyDeletions) else { continue }
                 if level == 0 {
-                    return pickLevelZero(levels, shape, policy, reason: .deletions, seed: table)
+                    return makePick(.deletions, 0, closure(of: table, in: levels[0]), shape.levelZeroOutput, levels, policy)
                 }
-                let hidesBelow = levels[(level + 1)...].contains { !overlap(of: [table], in: $0).isEmpty }
+                let hidesBelow = (level + 1..<levels.count).contains { !levels.tables(inLevel: $0, overlapping: [table]).isEmpty }
                 return hidesBelow
                     ? makePick(.deletions, level, [table], level + 1, levels, policy)
                     : CompactionPick(
@@ -139,19 +156,33 @@ package enum CompactionPicker {
         _ reason: CompactionPick.Reason, _ inputLevel: Int, _ inputs: [TableFile], _ outputLevel: Int,
         _ levels: [[TableFile]], _ policy: CompactionPolicy
     ) -> CompactionPick {
-        let overlapping = overlap(of: inputs, in: levels[outputLevel])
+        var outputLevel: Int = outputLevel
+        let isFree: Bool = (outputLevel..<levels.count).allSatisfy { levels.tables(inLevel: $0, overlapping: inputs).isEmpty }
+        if isFree { outputLevel = levels.count - 1 }
+        var overlapping: [TableFile] = levels.tables(inLevel: outputLevel, overlapping: inputs)
+        if overlapping.isEmpty, inputs.byteCount < policy.smallTableByteCount {
+            overlapping = smallNeighbor(before: inputs[0], in: levels[outputLevel], policy)
+        }
         var isMove = inputs.count == 1 && overlapping.isEmpty && reason != .deletions
         if isMove && outputLevel + 1 < levels.count {
-            let under = overlap(of: inputs, in: levels[outputLevel + 1]).reduce(0) { $0 + $1.byteCount }
-            isMove = under <= 10 * policy.tableByteCount
+            isMove = levels.tables(inLevel: outputLevel + 1, overlapping: inputs).byteCount <= 10 * policy.tableByteCount
         }
         return CompactionPick(
             reason: reason, inputLevel: inputLevel, inputs: inputs, outputLevel: outputLevel, overlapping: overlapping,
             isMove: isMove)
     }
 
+    /// The table in front of `table`, if it is small and ends in the same collection or index.
+    /// Merging the two keeps a trickle of ascending keys from leaving one file for each flush.
+    private static func smallNeighbor(before table: TableFile, in tables: [TableFile], _ policy: CompactionPolicy) -> [TableFile]
+    {
+        tables[..<tables.partitioningIndex { !isBelow($0.largestKey, table.smallestKey) }].suffix(1).filter {
+            $0.byteCount < policy.smallTableByteCount && keyPrefix($0.largestKey) == keyPrefix(table.smallestKey)
+        }
+    }
+
     /// Every table of L0 that overlaps `seed`, directly or through others, newest first.
-    private static func closure(of seed: TableFile, in tables: [TableFile]) -> [TableFile] {
+    static func closure(of seed: TableFile, in tables: [TableFile]) -> [TableFile] {
         var smallest = seed.smallestKey
         var largest = seed.largestKey
         var chosen: Set<UInt64> = [seed.number]
@@ -167,23 +198,8 @@ package enum CompactionPicker {
         }
         return tables.filter { chosen.contains($0.number) }
     }
-
-    static func overlap(of inputs: [TableFile], in tables: [TableFile]) -> [TableFile] {
-        guard let first = inputs.first else { return [] }
-        var smallest = first.smallestKey
-        var largest = first.largestKey
-        for table in inputs.dropFirst() {
-            if compareBytes(table.smallestKey, smallest) < 0 { smallest = table.smallestKey }
-            if compareBytes(table.largestKey, largest) > 0 { largest = table.largestKey }
-        }
-        return tables.filter { $0.overlaps(smallest, largest) }
-    }
 }
 
 extension TableFile {
-    func overlaps(_ smallest: [UInt8], _ largest: [UInt8]) -> Bool {
-        compareBytes(smallestKey, largest) <= 0 && compareBytes(largestKey, smallest) >= 0
-    }
-
     var isMostlyDeletions: Bool { tombstoneCount > 0 && tombstoneCount * 2 >= entryCount }
 }

@@ -40,7 +40,8 @@ struct LevelShape {
         levelZeroDepth = CompactionPicker.depth(levels[0])
         var scores = [Double](repeating: 0, count: levels.count)
         scores[0] = max(
-            Double(levelZeroDepth) / Double(policy.levelZeroDepth), Double(sizes[0]) / Double(policy.baseLevelByteCount))
+            Double(levelZeroDepth) / Double(policy.levelZeroDepth), Double(sizes[0]) / Double(policy.baseLevelByteCount),
+            Double(levels[0].count) / Double(policy.levelZeroTableCount))
         for level in 1..<bottom where sizes[level] > 0 { scores[level] = Double(sizes[level]) / Double(targets[level]) }
         self.scores = scores
 

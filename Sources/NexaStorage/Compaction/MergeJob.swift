@@ -2,7 +2,7 @@
 //
 // Retention. Boundaries (pinned snapshots, and what is visible) cut history into stripes. In a stripe only the newest version
 // of a key is observable, so it is the only one kept; above the last boundary everything is kept. A deletion in the oldest
-// stripe is dropped when nothing lies under the output that it could hide; a version that a range tombstone of its own stripe
+// stripe is dropped when bounds and filters show that no table under the output has its key; a version that a range tombstone of its own stripe
 // hides is dropped; the tombstone itself goes when nothing under the output can be hidden by it. So the data of a dropped
 // collection leaves the disk with the compactions that meet its range tombstone.
 //
@@ -16,13 +16,16 @@ struct MergePlan {
     var boundaries: RetentionBoundaries
     /// Range tombstones of all inputs.
     var tombstones: [RangeTombstone]
-    /// Tables under the output level, level by level: what deletions may still have to hide. Nil: assume that there is
+    /// Tables under the output, in sorted runs: what deletions may still have to hide. Nil: assume that there is
     /// something everywhere.
     var below: [[TableHandle]]?
     /// Tables of the next level that outputs are aligned with; empty cuts by size alone.
     var alignment: [TableFile]
     /// Bytes of a table, about.
     var tableByteCount: UInt64
+    var splitPoints: SplitPoints = SplitPoints()
+    /// The tables are not expected to be merged again soon, so smaller ones are worth more time.
+    var isFinal: Bool = false
 }
 
 /// Runs one merge. Confined to its thread.
@@ -30,6 +33,8 @@ struct MergeJob {
     private let store: TableStore
     private let plan: MergePlan
     private let hiding: RangeTombstoneSet
+    /// Tables under the output may be opened for their filters.
+    private let opensTables: Bool = Descriptors.areSpare
     private var keptTombstones: [RangeTombstone] = []
     private var outputs: [TableFile] = []
     private var paths: [String] = []
@@ -37,20 +42,24 @@ struct MergeJob {
     /// Where the open table begins; nil before the first cut.
     private var cutKey: [UInt8]?
     private var overlap: NextLevelOverlap
-    /// Bytes read from the source since the last call of `pause`.
-    private var sincePause = 0
+    /// The split points that are still ahead.
+    private var splitPoints: ArraySlice<UInt32>
+    /// The open table's writer, for calls that count no reference.
+    private var writer: Unmanaged<TableWriter>?
 
     init(store: TableStore, plan: MergePlan) {
         self.store = store
         self.plan = plan
         hiding = RangeTombstoneSet(plan.tombstones)
         overlap = NextLevelOverlap(plan.alignment)
+        splitPoints = plan.splitPoints.prefixes[...]
     }
 
-    /// Writes everything in `source`; `pause` is called about every mebibyte and stops the merge by throwing. The tables are
-    /// durable on return, their names too. After an error nothing of them is left.
+    /// Writes everything in `source`; `pause` is called about every mebibyte with the number of entries read, and
+    /// stops the merge by throwing. The tables are durable on return, their names too. After an error
+    /// nothing of them is left.
     static func run(
-        _ source: InternalIterator, store: TableStore, plan: MergePlan, pause: () throws(StorageError) -> Void
+        _ source: InternalIterator, store: TableStore, plan: MergePlan, pause: (Int) throws(StorageError) -> Void
     ) throws(StorageError) -> [TableFile] {
         var job = MergeJob(store: store, plan: plan)
         do throws(StorageError) {
@@ -63,37 +72,57 @@ struct MergeJob {
         }
     }
 
+    /// The same for a merge that is never stopped.
+    static func run(_ source: InternalIterator, store: TableStore, plan: MergePlan, pause: () -> Void) throws(StorageError)
+        -> [TableFile]
+    {
+        try run(source, store: store, plan: plan) { (_: Int) in pause() }
+    }
+
     // MARK: - Entries
 
-    private mutating func merge(_ source: InternalIterator, pause: () throws(StorageError) -> Void) throws(StorageError) {
+    private mutating func merge(_ source: InternalIterator, pause: (Int) throws(StorageError) -> Void) throws(StorageError) {
         let boundaries = plan.boundaries
+        let oldest: LSN = boundaries.positions[0]
+        let hasTombstones: Bool = !hiding.isEmpty
         keptTombstones = plan.tombstones.filter { !isUseless($0) }
         var lastKey = ByteBuffer()
-        var isFirst = true
+        var lastPrefix: UInt32 = 0
         var lastStripe = -1
         var lastLSN: LSN = 0
+        var (readCount, sincePause, sinceCheck): (Int, Int, Int) = (0, 0, 0)
+        // Small tables are checked more often, so that they keep their size.
+        let checkByteCount: Int = Int(min(plan.tableByteCount / 256, 32 << 10))
         try source.seekToFirst()
         while source.isValid {
-            let lsn = source.lsn
-            let key = source.key
-            let stripe = boundaries.stripe(of: lsn)
-            let isNewKey = isFirst || compareBytes(key, lastKey.bytes) != 0
+            let (key, lsn, value) = (source.key, source.lsn, source.value)
+            let stripe: Int = lsn <= oldest ? 0 : boundaries.stripe(of: lsn)
+            let isNewKey = readCount == 0 || compareKeys(key, lastKey.bytes) != 0
             if isNewKey {
                 lastKey.set(key)
-                isFirst = false
-                try cutIfDue(before: key)
+                let prefix: UInt32 = keyPrefix(key)
+                if prefix != lastPrefix || sinceCheck >= checkByteCount || overlap.isDue(at: key) {
+                    try cutIfDue(before: key, beginsPrefix: prefix != lastPrefix)
+                    (lastPrefix, sinceCheck) = (prefix, 0)
+                }
             }
             let isHidden =
                 !isNewKey && (lsn == lastLSN || (stripe == lastStripe && !boundaries.isAboveAll(stripe)))
-            if !isHidden && !isCovered(key, lsn: lsn, stripe: stripe) && !isUselessDelete(source.kind, key, lsn: lsn) {
-                try add(key, lsn: lsn, kind: source.kind, value: source.value)
+            let kind: OpKind = source.kind
+            if !isHidden && !(hasTombstones && isCovered(key, lsn: lsn, stripe: stripe))
+                && !(kind == .delete && lsn <= oldest && !mayLieBelow(key))
+            {
+                if writer == nil { try openTable() }
+                try writer.unsafelyUnwrapped.add(key: key, lsn: lsn, kind: kind, value: value)
             }
             lastStripe = stripe
             lastLSN = lsn
-            sincePause += key.count + source.value.count + 16
+            readCount += 1
+            sinceCheck += key.count + value.count + 16
+            sincePause += key.count + value.count + 16
             if sincePause > 1 << 20 {
                 sincePause = 0
-                try pause()
+                try pause(readCount)
             }
             try source.next()
         }
@@ -104,13 +133,18 @@ struct MergeJob {
         return hiding.covering(key, at: plan.boundaries.positions[stripe]) > lsn
     }
 
-    private func isUselessDelete(_ kind: OpKind, _ key: UnsafeRawBufferPointer, lsn: LSN) -> Bool {
-        guard kind == .delete, plan.boundaries.isOldestStripe(lsn), let below = plan.below else { return false }
+    /// False: no table under the output has an entry of `key`.
+    private func mayLieBelow(_ key: UnsafeRawBufferPointer) -> Bool {
+        guard let below = plan.below else { return true }
+        let hash: UInt64 = filterHash(key)
         for tables in below where !tables.isEmpty {
-            let index = Version.firstIndex(in: tables, notBelow: key)
-            if index < tables.count && compareBytes(key, tables[index].file.smallestKey) >= 0 { return false }
+            // More than one table only where a range tombstone ends at the next table's first key.
+            for table in tables[Version.firstIndex(in: tables, notBelow: key)...] {
+                if compareBytes(key, table.file.smallestKey) < 0 { break }
+                if table.mayHaveEntry(hash: hash, opens: opensTables) { return true }
+            }
         }
-        return true
+        return false
     }
 
     private func isUseless(_ tombstone: RangeTombstone) -> Bool {
@@ -126,28 +160,34 @@ struct MergeJob {
         return true
     }
 
-    private mutating func add(
-        _ key: UnsafeRawBufferPointer, lsn: LSN, kind: OpKind, value: UnsafeRawBufferPointer
-    ) throws(StorageError) {
-        if open == nil { try openTable() }
-        try open!.writer.add(key: key, lsn: lsn, kind: kind, value: value)
-    }
-
     // MARK: - Tables
 
-    private mutating func cutIfDue(before key: UnsafeRawBufferPointer) throws(StorageError) {
+    private mutating func cutIfDue(before key: UnsafeRawBufferPointer, beginsPrefix: Bool) throws(StorageError) {
         let crossed = overlap.advance(to: key)
-        guard let writer = open?.writer else { return }
+        if beginsPrefix { try split(through: keyPrefix(key)) }
+        guard let writer = open?.writer else { return overlap.restart() }
         let byteCount = writer.estimatedByteCount
         let isDue =
             byteCount >= plan.tableByteCount + plan.tableByteCount / 2
             || (byteCount >= plan.tableByteCount && plan.alignment.isEmpty)
             || (byteCount >= plan.tableByteCount / 2 && crossed)
+            || (byteCount >= plan.tableByteCount / 4 && beginsPrefix)
             || overlap.byteCount > 10 * plan.tableByteCount
-        guard isDue else { return }
-        let cut = Array(key)
-        try finishTable(before: cut)
-        cutKey = cut
+        if isDue { try cut(before: Array(key)) }
+    }
+
+    /// Cuts at each split point up to `prefix`, also where only range tombstones lie between two.
+    private mutating func split(through prefix: UInt32) throws(StorageError) {
+        while let point = splitPoints.first, point <= prefix {
+            splitPoints.removeFirst()
+            // No key lies before prefix 0, whose first keys may be written already.
+            if point > 0 { try cut(before: SplitPoints.key(point)) }
+        }
+    }
+
+    private mutating func cut(before key: [UInt8]) throws(StorageError) {
+        try finishTable(before: key)
+        cutKey = key
         overlap.restart()
     }
 
@@ -160,6 +200,7 @@ struct MergeJob {
             file: file, path: path, fileNumber: number, fileContext: .random(in: .min ... .max),
             options: store.options.forLevel(plan.outputLevel, memoryIsScarce: store.cache.isScarce), cache: store.cache)
         open = (writer, file, number)
+        self.writer = .passUnretained(writer)
     }
 
     /// Closes the open table at `end` (exclusive; nil: the end of all keys), with the range tombstones of its interval.
@@ -173,7 +214,7 @@ struct MergeJob {
         for tombstone in clipped { try writer.addRangeTombstone(tombstone) }
         let info = try writer.finish()
         file.close()
-        open = nil
+        (open, self.writer) = (nil, nil)
         outputs.append(TableFile(info, number: number, level: plan.outputLevel))
     }
 
@@ -185,14 +226,35 @@ struct MergeJob {
     }
 
     private mutating func finish() throws(StorageError) {
+        try split(through: .max)
         try finishTable(before: nil)
         if !outputs.isEmpty { try store.fileSystem.syncDirectory(store.layout.tableDirectory) }
     }
 
     private mutating func abandon() {
         open?.file.close()
-        open = nil
+        (open, writer) = (nil, nil)
         for path in paths { try? store.fileSystem.remove(path) }
+    }
+}
+
+extension Unmanaged<TableWriter> {
+    @inline(__always)
+    fileprivate func add(key: UnsafeRawBufferPointer, lsn: LSN, kind: OpKind, value: UnsafeRawBufferPointer) throws(StorageError)
+    {
+        let failure: StorageError? = _withUnsafeGuaranteedRef { writer in
+            do throws(StorageError) { try writer.add(key: key, lsn: lsn, kind: kind, value: value) } catch { return error }
+            return nil
+        }
+        if let failure { throw failure }
+    }
+}
+
+extension TableHandle {
+    /// False: the table has no put and no deletion of a key with this hash. True where that is not known.
+    fileprivate func mayHaveEntry(hash: UInt64, opens: Bool) -> Bool {
+        if file.entryCount == 0 { return false }
+        return (try? reader(mayBlock: opens))?.filter?.mayContain(hash) ?? true
     }
 }
 
@@ -204,11 +266,17 @@ struct NextLevelOverlap {
 
     init(_ tables: [TableFile]) { self.tables = tables }
 
+    /// `advance` would cross the end of a table.
+    @inline(__always)
+    func isDue(at key: UnsafeRawBufferPointer) -> Bool {
+        index < tables.count && compareBytes(key, tables[index].largestKey) > 0
+    }
+
     /// Moves up to `key`. True when that crossed the end of a table.
     @inline(__always)
     mutating func advance(to key: UnsafeRawBufferPointer) -> Bool {
         var crossed = false
-        while index < tables.count, compareBytes(key, tables[index].largestKey) > 0 {
+        while isDue(at: key) {
             byteCount += tables[index].byteCount
             index += 1
             crossed = true

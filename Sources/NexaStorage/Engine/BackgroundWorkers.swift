@@ -37,6 +37,12 @@ final class BackgroundWorkers: Sendable {
     private let hasDeferred = Atomic<Bool>(false)
     /// Clients have read since the last check.
     private let hasReaders = Atomic<Bool>(false)
+    /// The same for `takeReads`.
+    private let hasReadersForPacer: Atomic<Bool> = Atomic(false)
+    /// Memtables with batches up to here are flushed at once.
+    private let flushRequest: Atomic<LSN> = Atomic(0)
+    /// Held by background work on other threads than these.
+    private let foreignWork: NexaLock = NexaLock()
     /// No client writes, but deferred work still waits for readers to pause.
     private let waitsForReaders = Atomic<Bool>(false)
     private let isStopping = Atomic<Bool>(false)
@@ -87,6 +93,15 @@ final class BackgroundWorkers: Sendable {
             return threads
         }
         for thread in joined { thread.join() }
+        foreignWork.withLock {}
+    }
+
+    /// Runs background work on the calling thread, one piece at a time; `stop` waits for it.
+    func whileOpen<Result>(_ work: () throws(StorageError) -> Result) throws(StorageError) -> Result {
+        try foreignWork.withLock { () throws(StorageError) -> Result in
+            if mustStop { throw .closed }
+            return try work()
+        }
     }
 
     // MARK: - Calls
@@ -108,7 +123,11 @@ final class BackgroundWorkers: Sendable {
     @inline(__always)
     func noteRead() {
         if !hasReaders.load(ordering: .relaxed) { hasReaders.store(true, ordering: .relaxed) }
+        if !hasReadersForPacer.load(ordering: .relaxed) { hasReadersForPacer.store(true, ordering: .relaxed) }
     }
+
+    /// Whether clients have read since the last call.
+    func takeReads() -> Bool { hasReadersForPacer.exchange(false, ordering: .relaxed) }
 
     /// Has the log thread write now what is pending.
     func wakeLog() {
@@ -122,6 +141,13 @@ final class BackgroundWorkers: Sendable {
 
     /// A memtable was closed.
     func wakeFlush() { flushBell.ring() }
+
+    var requestedFlushLSN: LSN { flushRequest.load(ordering: .acquiring) }
+
+    func requestFlush(through lsn: LSN) {
+        flushRequest.max(lsn, ordering: .releasing)
+        wakeFlush()
+    }
 
     /// The set of tables changed, or the last reader of a removed table has ended. The end of a snapshot does not call this:
     /// compactions that it held back are done after the next change.
@@ -229,6 +255,7 @@ final class BackgroundWorkers: Sendable {
     private func runFlush(_ engine: Engine) {
         run(flushBell, flushFailure) { () throws(StorageError) in
             if self.takesActive.exchange(false, ordering: .relaxed) { try engine.closeActiveMemTable() }
+            try engine.closeRequestedMemTable()
             let didFlush = try engine.flushClosedMemTables()
             if didFlush { self.wakeCompaction() }
             try engine.releaseLog()

@@ -1,4 +1,4 @@
-// Turns closed memtables into one table of L0.
+// Turns closed memtables into tables of L0: one, unless `SplitPoints` separates large collections and indexes.
 //
 //     closed memtables ── wait: applied and on disk ──► table ── edit: table, flushedLSN, walLow ──► view ──► old segments go
 //
@@ -9,7 +9,7 @@ import Glibc
 import Synchronization
 
 extension Engine {
-    /// Writes the closed memtables as one table; those beyond the flush ceiling only when `isForced` or when memory is short.
+    /// Writes the closed memtables as tables; those beyond the flush ceiling only when `isForced` or when memory is short.
     /// False when there was none. One flush at a time.
     func flushClosedMemTables(isForced: Bool = false) throws(StorageError) -> Bool {
         try flushing.withLock { () throws(StorageError) -> Bool in
@@ -27,12 +27,38 @@ extension Engine {
     private func flushableMemTables(isForced: Bool) -> [MemTableSlot] {
         let closed = Array(views.load().view.memTables.dropFirst())
         if closed.isEmpty { return [] }
-        if !isForced && closed.count <= plan.deferredMemTableCountMax && background.mayDefer() { return [] }
+        let isRequested: Bool = closed[closed.count - 1].firstLSN <= background.requestedFlushLSN
+        if !isForced && !isRequested && closed.count <= plan.deferredMemTableCountMax && background.mayDefer() { return [] }
         let ceiling = flushCeiling.load(ordering: .acquiring)
         if isForced || ceiling == .max { return closed }
         // With one more memtable writers would have to wait: then the ceiling does not hold.
         if pipeline.gate.withLock({ pipeline.state.pointee.memTableCount }) >= plan.memTableCountMax - 1 { return closed }
         return Array(closed.drop { $0.lastLSN.load(ordering: .acquiring) > ceiling })
+    }
+
+    /// Asks the flush thread for the memtables with batches up to `lsn`, within the flush ceiling.
+    /// True when tables hold them; until then the caller repeats the request.
+    func requestFlush(through lsn: LSN) throws(StorageError) -> Bool {
+        func isFlushed() -> Bool { views.load().view.memTables.allSatisfy { $0.firstLSN > lsn } }
+        if isFlushed() { return true }
+        background.requestFlush(through: lsn)
+        if background.isManual {
+            while try flushClosedMemTables() {}
+            try closeRequestedMemTable()
+            while try flushClosedMemTables() {}
+        }
+        return isFlushed()
+    }
+
+    /// Closes the active memtable if `requestFlush` has asked for it and another one has room.
+    func closeRequestedMemTable() throws(StorageError) {
+        try pipeline.gate.withLock { () throws(StorageError) in
+            guard pipeline.state.pointee.active.firstLSN <= background.requestedFlushLSN,
+                pipeline.state.pointee.memTableCount < plan.memTableCountMax,
+                pipeline.state.pointee.memTableCount == 1 || pipeline.memTablePool.hasRoom(for: plan.memTableByteCount)
+            else { return }
+            try pipeline.rotateMemTable(capacityAtLeast: 0)
+        }
     }
 
     /// Asks flushes to leave records above `lsn` in memory and in the log, where a truncation can still take them back, as long
@@ -41,7 +67,7 @@ extension Engine {
         if flushCeiling.exchange(lsn, ordering: .acquiringAndReleasing) < lsn { background.wakeFlush() }
     }
 
-    /// Everything in `slots` becomes a table of L0, durably, which takes their place in the view.
+    /// Everything in `slots` becomes tables of L0, durably, which take their place in the view.
     private func replace(_ slots: [MemTableSlot], flushedLSN: LSN) throws(StorageError) {
         let boundaries = snapshots.boundaries { visibleLSN }
         let tables = try writeTables(of: slots, boundaries: boundaries)
@@ -73,10 +99,13 @@ extension Engine {
     private func writeTables(
         of slots: [MemTableSlot], boundaries: RetentionBoundaries
     ) throws(StorageError) -> [TableHandle] {
+        // These are the oldest memtables, so all that their deletions can hide is in this version.
+        let version: Version = views.load().view.version
         let plan = MergePlan(
             outputLevel: 0, boundaries: boundaries,
-            tombstones: slots.flatMap { $0.table.rangeTombstones.tombstones }, below: nil, alignment: [],
-            tableByteCount: .max / 64)
+            tombstones: slots.flatMap { $0.table.rangeTombstones.tombstones },
+            below: version.levels[0].map { [$0] } + version.levels.dropFirst(), alignment: [], tableByteCount: .max / 64,
+            splitPoints: SplitPoints(version, memTables: slots.map(\.table), tableByteCount: UInt64(options.tableByteCount)))
         let children = slots.map { $0.table.makeIterator() }
         let source = children.count == 1 ? children[0] : MergingIterator(children)
         var pacer = Pacer()

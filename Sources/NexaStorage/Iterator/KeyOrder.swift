@@ -11,3 +11,12 @@ package func compareKeys(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBuffe
 package func filterHash(_ key: UnsafeRawBufferPointer) -> UInt64 {
     nexa_xxh3(key.baseAddress, key.count, 0)
 }
+
+/// The first four bytes, big-endian, which name a collection or an index. A shorter key is padded
+/// with zeros, so a lower key never has a higher prefix.
+@inline(__always)
+func keyPrefix(_ key: UnsafeRawBufferPointer) -> UInt32 {
+    key.isEmpty ? 0 : UInt32(truncatingIfNeeded: nexa_load_be64_padded(key.bytePointer, key.count) >> 32)
+}
+
+func keyPrefix(_ key: [UInt8]) -> UInt32 { key.withUnsafeBytes { keyPrefix($0) } }

@@ -13,6 +13,7 @@ package final class MergingIterator: InternalIterator {
         var prefix: UInt64
         var entry: UnsafeMutablePointer<nexa_entry>
         var child: Int
+        var iterator: Unmanaged<InternalIterator>
     }
 
     private let children: [InternalIterator]
@@ -51,13 +52,19 @@ package final class MergingIterator: InternalIterator {
     }
 
     package override func next() throws(StorageError) {
-        let child = children[heads[0].child]
-        do throws(StorageError) { try child.next() } catch {
+        let index: Int = heads[0].child
+        var failure: StorageError?
+        let holdsLargeBlock: Bool = heads[0].iterator._withUnsafeGuaranteedRef { child in
+            do throws(StorageError) { try child.next() } catch { failure = error }
+            return child.holdsLargeBlock
+        }
+        if let failure {
             invalidate()
-            throw error
+            throw failure
         }
         settle()
-        guard hasLargeBlocks || child.holdsLargeBlock else { return }
+        guard hasLargeBlocks || holdsLargeBlock else { return }
+        let child: InternalIterator = children[index]
         if headCount == 0 || heads[0].entry != child.entry { releaseLargeBlock(of: child) }
         try reloadFront()
     }
@@ -114,7 +121,7 @@ package final class MergingIterator: InternalIterator {
         for (index, child) in children.enumerated() where child.isValid {
             let entry = child.entry
             let prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len))
-            (heads + headCount).initialize(to: Head(prefix: prefix, entry: entry, child: index))
+            (heads + headCount).initialize(to: Head(prefix: prefix, entry: entry, child: index, iterator: .passUnretained(child)))
             headCount += 1
         }
         for position in stride(from: headCount / 2 - 1, through: 0, by: -1) { siftDown(position) }

@@ -118,7 +118,7 @@ extension RangeTombstoneSet.Fragment {
 
 extension Array {
     /// The first index from which on `isReached` holds; the elements for which it does come last.
-    fileprivate func partitioningIndex(_ isReached: (Element) -> Bool) -> Int {
+    func partitioningIndex(_ isReached: (Element) -> Bool) -> Int {
         var low = 0
         var high = count
         while low < high {

@@ -119,6 +119,9 @@ package struct CrashSimulation {
         case 84..<90:
             try engine.flush()
             report.flushCount += 1
+        case 90..<95 where history.lastLSN % 4 == 0:
+            try engine.makeCompaction(from: BatchGenerator().key(Int(history.lastLSN % 20))).run()
+            report.compactionCount += 1
         case 90..<95: if try engine.stepCompaction() { report.compactionCount += 1 }
         case 95..<97: try failAndReopen(&engine, files, crash)
         default:

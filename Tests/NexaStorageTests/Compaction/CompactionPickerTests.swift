@@ -60,16 +60,43 @@ import Testing
         #expect(pick("L5 #5 a-m 1 del / L6 #1 a-f 300") == "deletions L5 #5 -> L6 with #1")
     }
 
+    @Test func theDeepestGroupOfL0IsTaken() {
+        #expect(pick("L0 #5 m-p 1 / L0 #4 m-p 1 / L0 #3 m-p 1 / L0 #2 m-p 1 / L0 #1 a-c 9") == "levelZero L0 #5 #4 #3 #2 -> L6")
+    }
+
+    @Test func aTableWithNothingUnderItMovesToTheLastLevelBeforeOthersAreMerged() {
+        #expect(pick("L0 #3 k-l 30 / L0 #2 x-z 20 / L0 #1 x-z 20 / L6 #9 a-j 900") == "levelZero L0 #3 -> L6 move")
+    }
+
+    @Test func manySmallTablesOfL0JoinTheirSmallNeighbor() {
+        let small = (10..<42).reversed().map { "L0 #\($0) coll\($0)-coll\($0)z 1" }.joined(separator: " / ")
+        #expect(pick(small + " / L6 #1 coll0-coll0z 1") == "levelZero L0 #10 -> L6 with #1")
+        #expect(pick(small + " / L6 #1 coll0-coll0z 2") == "levelZero L0 #10 -> L6 move")
+    }
+
+    @Test func aRangeGoesDownInBoundedSteps() {
+        func step(_ text: String) -> String {
+            let range = RangeCompaction(smallestKey: Array("c".utf8), largestKey: Array("f".utf8), lsn: 100, fileNumber: 50)
+            return describe(range.pick(levels: parse(text), policy: CompactionPolicy()))
+        }
+        #expect(step("L0 #3 x-z 1 / L0 #2 e-g 1 / L0 #1 g-h 1 / L6 #9 a-k 30") == "range L0 #2 #1 -> L6 with #9")
+        #expect(step("L0 #2 a-z 1 / L6 #9 a-k 300 / L6 #10 l-z 300") == "range L0 #2 -> L5")
+        #expect(step("L5 #2 a-c 1 / L5 #3 d-e 1 / L5 #4 x-y 1 / L6 #9 a-k 30") == "range L5 #2 #3 -> L6 with #9")
+        #expect(step("L6 #60 a-c 30 / L6 #8 d-d 9 / L6 #9 e-e 9 / L6 #10 f-g 30") == "range L6 #8 #9 -> L6")
+        #expect(step("L0 #3 x-z 1 / L6 #60 a-k 30 / L6 #9 l-z 30") == "nothing")
+    }
+
     @Test func depthCountsTablesThatShareAKey() {
         #expect(CompactionPicker.depth(parse("L0 #1 a-c 1 / L0 #2 c-e 1 / L0 #3 f-g 1")[0]) == 2)
         #expect(CompactionPicker.depth([]) == 0)
     }
 
     private func pick(_ text: String, oldestBoundary: UInt64 = 1000) -> String {
-        guard let pick = CompactionPicker.pick(levels: parse(text), oldestBoundary: oldestBoundary, policy: CompactionPolicy())
-        else {
-            return "nothing"
-        }
+        describe(CompactionPicker.pick(levels: parse(text), oldestBoundary: oldestBoundary, policy: CompactionPolicy()))
+    }
+
+    private func describe(_ pick: CompactionPick?) -> String {
+        guard let pick else { return "nothing" }
         var words = [pick.reason.rawValue, "L\(pick.inputLevel)"] + pick.inputs.map { "#\($0.number)" }
         words += ["->", "L\(pick.outputLevel)"]
         if !pick.overlapping.isEmpty { words += ["with"] + pick.overlapping.map { "#\($0.number)" } }

@@ -79,7 +79,10 @@ struct ModelRun {
             _ = try engine.commit(batch, durability: generator.chance(0.5) ? .disk : .os)
         case 60..<70: engine.flushLogInline()
         case 70..<74: try engine.flush()
-        case 74..<80: try engine.stepCompaction()
+        case 74..<79: try engine.stepCompaction()
+        case 79..<80:
+            let first: Int = generator.below(60)
+            try engine.makeCompaction(from: batches.key(first), below: batches.key(first + generator.below(30))).run()
         case 80..<84:
             engine.flushLogInline()
             snapshots.append(engine.makeSnapshot())
