@@ -22,16 +22,16 @@ extension Engine {
                 return true
             }
             if !LevelShape(levels: levels, policy: policy).isUrgent && background.mayDefer() { return false }
-            try merge(pick, in: version, boundaries: boundaries, isFinal: false) { _ in }
+            try merge(pick, in: version, boundaries: boundaries, effort: .fast) { _ in }
             return true
         }
     }
 
-    /// Does the next step of a range; false when it is done. `isFinal` applies in the last level.
+    /// Does the next step of a range; false when it is done. `effort` applies in the last level.
     /// `check` is called before the step and about every mebibyte, with the bytes of the inputs
     /// that have reached the last level, and abandons the step by throwing.
     func compactStep(
-        _ range: RangeCompaction, isFinal: Bool, check: (UInt64) throws(StorageError) -> Void
+        _ range: RangeCompaction, effort: CompressionEffort, check: (UInt64) throws(StorageError) -> Void
     ) throws(StorageError) -> Bool {
         defer { tableStore.removeDiscarded() }
         return try compacting.withLock { () throws(StorageError) -> Bool in
@@ -42,7 +42,7 @@ extension Engine {
             let isLast: Bool = pick.outputLevel == Version.levelCount - 1
             let byteCount: Double = isLast ? Double((pick.inputs + pick.overlapping).byteCount) : 0
             try check(0)
-            try merge(pick, in: version, boundaries: boundaries, isFinal: isFinal && isLast) {
+            try merge(pick, in: version, boundaries: boundaries, effort: isLast ? effort : .fast) {
                 (share: Double) throws(StorageError) in try check(UInt64(byteCount * share))
             }
             return true
@@ -96,7 +96,7 @@ extension Engine {
 
     /// `check` gets the share of the entries that were read.
     private func merge(
-        _ pick: CompactionPick, in version: Version, boundaries: RetentionBoundaries, isFinal: Bool,
+        _ pick: CompactionPick, in version: Version, boundaries: RetentionBoundaries, effort: CompressionEffort,
         check: (Double) throws(StorageError) -> Void
     ) throws(StorageError) {
         let reading = TableReadOptions(fillCache: false, mayBlock: true)
@@ -116,10 +116,10 @@ extension Engine {
         let plan = MergePlan(
             outputLevel: pick.outputLevel, boundaries: boundaries, tombstones: tombstones, below: below,
             alignment: below.first?.map(\.file) ?? [], tableByteCount: tableByteCount,
-            splitPoints: SplitPoints(version, tableByteCount: tableByteCount), isFinal: isFinal)
+            splitPoints: SplitPoints(version, tableByteCount: tableByteCount), effort: effort)
         let read: [TableFile] = pick.inputs + pick.overlapping
         let entryCount: Double = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
-        var pacer = Pacer(yieldsToReaders: isFinal)
+        var pacer = Pacer(yieldsToReaders: effort == .strong)
         let files = try MergeJob.run(
             children.count == 1 ? children[0] : MergingIterator(children), store: tableStore, plan: plan
         ) { (readCount: Int) throws(StorageError) in

@@ -85,7 +85,7 @@ package final class ManualCompaction: Sendable {
         while engine.pressureGauge.delays, try engine.compactOnce() {}
         let before: UInt64 = done.load(ordering: .relaxed)
         let total: UInt64 = total.load(ordering: .relaxed)
-        let didCompact: Bool = try engine.compactStep(range, isFinal: true) { (finished: UInt64) throws(StorageError) in
+        let didCompact: Bool = try engine.compactStep(range, effort: .strong) { (finished: UInt64) throws(StorageError) in
             if isCancelled { throw .closed }
             try engine.checkRoomForLog()
             done.store(min(before + finished, total), ordering: .releasing)

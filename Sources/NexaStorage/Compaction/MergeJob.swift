@@ -24,8 +24,7 @@ struct MergePlan {
     /// Bytes of a table, about.
     var tableByteCount: UInt64
     var splitPoints: SplitPoints = SplitPoints()
-    /// The tables are not expected to be merged again soon, so smaller ones are worth more time.
-    var isFinal: Bool = false
+    var effort: CompressionEffort = .fast
 }
 
 /// Runs one merge. Confined to its thread.
@@ -198,7 +197,8 @@ struct MergeJob {
         paths.append(path)
         let writer = try TableWriter(
             file: file, path: path, fileNumber: number, fileContext: .random(in: .min ... .max),
-            options: store.options.forLevel(plan.outputLevel, memoryIsScarce: store.cache.isScarce), cache: store.cache)
+            options: store.options.forLevel(plan.outputLevel, memoryIsScarce: store.cache.isScarce, effort: plan.effort),
+            cache: store.cache)
         open = (writer, file, number)
         self.writer = .passUnretained(writer)
     }

@@ -150,7 +150,7 @@ final class BackgroundWorkers: Sendable {
     }
 
     /// The set of tables changed, or the last reader of a removed table has ended. The end of a snapshot does not call this:
-    /// compactions that it held back are done after the next change.
+    /// the compaction thread looks once a second for what it held back.
     func wakeCompaction() { compactionBell.ring() }
 
     /// Clients write now, and threads do the work behind them.
@@ -268,8 +268,10 @@ final class BackgroundWorkers: Sendable {
         // Lowers the priority of the calling thread only: on few cores a merge would otherwise get as much processor time as an
         // event loop.
         _ = setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
-        run(compactionBell, compactionFailure) { () throws(StorageError) in
-            if try engine.compactOnce() { return true }
+        let maintenance = Maintenance(engine, now: MonotonicClock.nanoseconds())
+        run(compactionBell, compactionFailure, every: Maintenance.tickNanoseconds) { () throws(StorageError) in
+            let didCompact: Bool = try engine.compactOnce()
+            if try maintenance.step(now: MonotonicClock.nanoseconds()) || didCompact { return true }
             return try engine.countTables()
         }
     }
@@ -281,12 +283,12 @@ final class BackgroundWorkers: Sendable {
         }
     }
 
-    /// Sleeps until called, then works until `work` says that nothing is left.
-    private func run(_ bell: Bell, _ failure: LastFailure, _ work: () throws(StorageError) -> Bool) {
+    /// Sleeps until called or until `period` is over, then works until `work` says that nothing is left.
+    private func run(_ bell: Bell, _ failure: LastFailure, every period: UInt64? = nil, _ work: () throws(StorageError) -> Bool) {
         var hasFailed = false
         while true {
             // After a failure it tries again by itself: the disk may have room by then.
-            bell.wait(nanosecondsMax: hasFailed ? 1_000_000_000 : nil, unless: { mustStop })
+            bell.wait(nanosecondsMax: hasFailed ? 1_000_000_000 : period, unless: { mustStop })
             if mustStop { return }
             do throws(StorageError) {
                 while !mustStop, try work() {}

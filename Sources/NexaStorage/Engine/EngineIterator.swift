@@ -11,6 +11,8 @@ package final class EngineIterator {
     private var merged: UserIterator?
     /// All writes up to its position are in the view, so no memtable gets an entry that it would show.
     var isSettled: Bool = false
+    /// Nil where the view is not the engine's own.
+    var skipping: SkippedEntries?
 
     init(view: View, lowerBound: [UInt8]?, upperBound: [UInt8]?, at lsn: LSN, _ options: TableReadOptions) {
         self.view = view
@@ -89,6 +91,7 @@ package final class EngineIterator {
         let iterator = UserIterator(
             source: children.count == 1 ? children[0] : MergingIterator(children),
             tombstones: tombstones.filter { !$0.isEmpty }, at: position, lowerBound: lowerBound, upperBound: upperBound)
+        (iterator.skipping, iterator.isSettled) = (skipping, isSettled)
         merged = iterator
         return iterator
     }

@@ -116,11 +116,11 @@ extension RangeTombstoneSet.Fragment {
     }
 }
 
-extension Array {
+extension RandomAccessCollection where Index == Int {
     /// The first index from which on `isReached` holds; the elements for which it does come last.
     func partitioningIndex(_ isReached: (Element) -> Bool) -> Int {
-        var low = 0
-        var high = count
+        var low = startIndex
+        var high = endIndex
         while low < high {
             let middle = (low + high) / 2
             if isReached(self[middle]) { high = middle } else { low = middle + 1 }

@@ -20,6 +20,8 @@ package final class ShortRange {
     private static let byteCountMax = 64 << 10
     /// Versions that are read from one source at most; there are more only where a reader is far behind the writers.
     private static let versionCountMax = 2_000
+    /// Deletions and other versions in a row that are read at most: an iterator can seek past them.
+    private static let skippedCountMax: Int = 12
 
     private var memory = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     private var byteCount = 0
@@ -31,6 +33,7 @@ package final class ShortRange {
     private var firstPlace = 0
     private var firstByte = 0
     private var versionCount = 0
+    private var skippedCount: Int = 0
     private var countMax = 0
     private var lsnMax: LSN = 0
 
@@ -60,7 +63,7 @@ package final class ShortRange {
         end = nil
     }
 
-    /// False: there are range tombstones, or too many versions: an iterator has to read it.
+    /// False: there are range tombstones, or too many deletions or versions: an iterator has to read it.
     func fill(
         _ view: View, from lower: UnsafeRawBufferPointer, below upper: UnsafeRawBufferPointer, countMax: Int, at lsn: LSN,
         mayBlock: Bool
@@ -109,7 +112,7 @@ package final class ShortRange {
 
     // MARK: Sources
 
-    private func beginSource() { (firstPlace, firstByte, versionCount) = (entries.count, byteCount, 0) }
+    private func beginSource() { (firstPlace, firstByte, versionCount, skippedCount) = (entries.count, byteCount, 0, 0) }
 
     /// False: the source was left before `upper`.
     private func read(
@@ -169,7 +172,8 @@ package final class ShortRange {
 
     /// Copies an entry unless it is too new, or older than the one in front of it. False: the source has given enough.
     private func take(_ entry: nexa_entry) -> Bool {
-        versionCount += 1
+        skippedCount += 1
+        versionCount = skippedCount > Self.skippedCountMax ? Self.versionCountMax + 1 : versionCount + 1
         if versionCount > Self.versionCountMax { return false }
         if entry.lsn > lsnMax { return true }
         let key = UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
@@ -183,6 +187,7 @@ package final class ShortRange {
             key: byteCount, keyByteCount: keyByteCount, value: byteCount + keyByteCount, valueByteCount: valueByteCount,
             lsn: entry.lsn, isPut: entry.kind == OpKind.put.rawValue)
         entries.append(copy)
+        if copy.isPut { skippedCount = 0 }
         byteCount += keyByteCount + valueByteCount
         // At least two entries: the last one only says where the rest begins, and is left out of the result.
         let count = entries.count - firstPlace

@@ -2,6 +2,8 @@ import CSupport
 
 /// What a reader at an LSN sees: one entry a key, deletes and range deletes applied, within bounds, in ascending order.
 ///
+/// Long runs of deleted keys are reported to `skipping`, and passed with one seek once they are known there.
+///
 /// The source stands on the entry that is shown, and nothing is copied but keys to tell versions apart.
 /// Confined to one thread. After a thrown error the iterator is invalid until the next seek.
 package final class UserIterator {
@@ -16,11 +18,38 @@ package final class UserIterator {
     package private(set) var deletedCount = 0
     /// The key whose further versions are passed over.
     private var savedKey = ByteBuffer()
+    var skipping: SkippedEntries?
+    /// The source has all writes up to the iterator's LSN.
+    var isSettled: Bool = false
+    /// Where the current run of deleted keys begins: at this key, or behind it.
+    private var runStart = ByteBuffer()
+    private var shownCount: Int = 0
+    /// Deletions and old versions that were read in vain, and about where they begin.
+    private var skippedCount: Int = 0
+    private var firstSkipped: [UInt8]?
+    private var reportedRunCount: Int = 0
+
+    /// What was skipped between two visible keys.
+    private struct Run {
+        /// In entries.
+        var cost: Int = 0
+        var keyCount: Int = 0
+        /// The `keyCount` at which the empty ranges are asked next, and the distance to the time after that.
+        var nextLookUp: Int = 2
+        var lookUpDistance: Int = 1
+    }
 
     /// Versions of one key passed one by one before a seek takes the rest at once.
     private static let stepsBeforeSeek = 16
     /// Hidden entries between two tries to skip a range tombstone as a whole.
     private static let stepsBetweenSkips = 64
+    /// What a seek costs, in entries.
+    private static let seekCost: Int = 4
+    /// A run is reported from this cost on. After the first few of an iterator only long ones are:
+    /// a scan must not push out the ranges that other readers need.
+    private static let reportedCostMin: Int = 16
+    private static let shortRunCountMax: Int = 8
+    private static let longRunCost: Int = 1024
 
     /// - Parameters:
     ///   - source: the entries of everything that is read; usually a `MergingIterator`.
@@ -39,6 +68,12 @@ package final class UserIterator {
         self.upperBound = upperBound
     }
 
+    deinit {
+        if let firstSkipped, skippedCount >= max(256, 4 * shownCount) {
+            skipping?.note(skippedCount, from: firstSkipped, through: savedKey.bytes)
+        }
+    }
+
     /// Key of the entry; valid until the iterator moves.
     package var key: UnsafeRawBufferPointer { source.key }
 
@@ -52,11 +87,14 @@ package final class UserIterator {
     package func seekToFirst() throws(StorageError) {
         isValid = false
         if let lowerBound {
-            try lowerBound.withBytes { (bytes) throws(StorageError) in try source.seek(bytes, .max) }
+            try lowerBound.withBytes { (bytes) throws(StorageError) in
+                try source.seek(bytes, .max)
+                try showNext(from: bytes)
+            }
         } else {
             try source.seekToFirst()
+            try showNext(from: UnsafeRawBufferPointer(start: nil, count: 0))
         }
-        try showNext(passing: false)
     }
 
     /// To the first visible key at or after `key`.
@@ -64,7 +102,7 @@ package final class UserIterator {
         if let lowerBound, isBelow(key, lowerBound) { return try seekToFirst() }
         isValid = false
         try source.seek(key, .max)
-        try showNext(passing: false)
+        try showNext(from: key)
     }
 
     /// To the next visible key; the iterator must be valid. After an error it is invalid.
@@ -72,20 +110,24 @@ package final class UserIterator {
         precondition(isValid, "next() on an iterator that stands nowhere")
         isValid = false
         savedKey.set(source.key)
+        shownCount &+= 1
         try source.next()
-        try showNext(passing: true)
+        try showNext(from: nil)
     }
 
-    /// From where the source stands to the first visible entry; `passing`: entries of `savedKey` do not count.
-    private func showNext(passing: Bool) throws(StorageError) {
-        var passing = passing
+    /// From where the source stands to the first visible entry. `sought`: the key of a seek; nil: the
+    /// source has moved on from `savedKey`, whose further entries do not count.
+    private func showNext(from sought: UnsafeRawBufferPointer?) throws(StorageError) {
+        var passing: Bool = sought == nil
+        var run = Run()
         var steps = 0
         var hidden = 0
         while source.isValid {
             let key = source.key
-            if let upperBound, !isBelow(key, upperBound) { return }
+            if let upperBound, !isBelow(key, upperBound) { break }
             if passing, compareKeys(key, savedKey.bytes) == 0 {
                 steps += 1
+                run.cost &+= 1
                 if steps < UserIterator.stepsBeforeSeek { try source.next() } else { try source.seek(savedKey.bytes, 0) }
                 continue
             }
@@ -104,12 +146,20 @@ package final class UserIterator {
             let isHidden = tombstones?.hides(key, source.lsn) ?? false
             if !isHidden, source.kind == .put {
                 isValid = true
-                return
+                break
             }
+            if run.keyCount == 0 { runStart.set(sought ?? savedKey.bytes) }
+            run.keyCount &+= 1
+            run.cost &+= 1
             savedKey.set(key)
             passing = true
             steps = 0
             deletedCount &+= 1
+            if run.keyCount == run.nextLookUp, let end = emptyRangeEnd(from: key, &run) {
+                if let upperBound, !isBelow(end, upperBound) { break }
+                try end.withBytes { (end) throws(StorageError) in try source.seek(end, .max) }
+                continue
+            }
             if isHidden {
                 hidden += 1
                 if hidden % UserIterator.stepsBetweenSkips == 1, try skipRange() {
@@ -119,6 +169,29 @@ package final class UserIterator {
             }
             try source.next()
         }
+        if run.cost > 0 { report(run, includesStart: sought != nil) }
+    }
+
+    /// Asks less and less often while the answer is nil.
+    private func emptyRangeEnd(from key: UnsafeRawBufferPointer, _ run: inout Run) -> [UInt8]? {
+        let end: [UInt8]? = skipping?.emptyRanges.end(from: key, at: lsnLimit)
+        run.lookUpDistance = end == nil ? min(run.lookUpDistance + 1, 64) : 1
+        run.nextLookUp += run.lookUpDistance
+        if end != nil { run.cost += Self.seekCost }
+        return end
+    }
+
+    @inline(never)
+    private func report(_ run: Run, includesStart: Bool) {
+        skippedCount += run.cost
+        if skippedCount >= 64, firstSkipped == nil { firstSkipped = Array(run.keyCount > 0 ? runStart.bytes : savedKey.bytes) }
+        guard run.cost >= (reportedRunCount < Self.shortRunCountMax ? Self.reportedCostMin : Self.longRunCost),
+            run.keyCount > 0, isSettled, let skipping
+        else { return }
+        reportedRunCount += 1
+        let lower: [UInt8] = Array(runStart.bytes) + (includesStart ? [] : [0])
+        let upper: [UInt8] = isValid ? Array(source.key) : upperBound ?? Array(savedKey.bytes) + [0]
+        skipping.emptyRanges.note(from: lower, below: upper, at: lsnLimit)
     }
 
     /// Moves the source past what the range tombstone at its key hides, as far as the source can do that. False: it did not move.

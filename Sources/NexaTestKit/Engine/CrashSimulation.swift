@@ -122,6 +122,9 @@ package struct CrashSimulation {
         case 90..<95 where history.lastLSN % 4 == 0:
             try engine.makeCompaction(from: BatchGenerator().key(Int(history.lastLSN % 20))).run()
             report.compactionCount += 1
+        case 90..<95 where history.lastLSN % 4 == 1:
+            let maintenance = Maintenance(engine, now: 0)
+            while try maintenance.step(now: 60_000_000_000) {}
         case 90..<95: if try engine.stepCompaction() { report.compactionCount += 1 }
         case 95..<97: try failAndReopen(&engine, files, crash)
         default:

@@ -1,0 +1,139 @@
+// Space comes back by itself, and an idle engine settles. The tests tell `Maintenance` the time.
+
+import NexaStorage
+import NexaTestKit
+import Testing
+
+/// An engine with manual background work, and its clock.
+final class MaintainedEngine {
+    let engine: Engine
+    private let maintenance: Maintenance
+    private var now: UInt64 = 0
+
+    init(_ files: any FileSystem = CrashFileSystem(), options: EngineOptions = smallOptions()) throws {
+        engine = try Engine.open(directory: "/db", fileSystem: files, options: options)
+        maintenance = Maintenance(engine, now: 0)
+    }
+
+    var tableByteCount: UInt64 { engine.metrics().levelByteCounts.reduce(0, +) }
+
+    /// Does what the compaction thread would do in that time; `load` runs once a second.
+    func pass(seconds: Int, load: () throws -> Void = {}) throws {
+        for _ in 0..<seconds {
+            try load()
+            now += 1_000_000_000
+            var steps = 0
+            while try maintenance.step(now: now) {
+                steps += 1
+                try #require(steps < 1000, "maintenance does not end")
+            }
+        }
+    }
+}
+
+@Suite struct MaintenanceTests {
+    private func loaded(_ files: any FileSystem = CrashFileSystem(), valueByteCount: Int = 1000) throws -> MaintainedEngine {
+        let test = try MaintainedEngine(files)
+        try test.engine.fill("docs", 0..<300, valueByteCount: valueByteCount)
+        try test.engine.makeCompaction().run()
+        return test
+    }
+
+    @Test(arguments: [30, 1000]) func deletionsInAnIdleMemTableFreeTheirSpace(valueByteCount: Int) throws {
+        let test = try loaded(valueByteCount: valueByteCount)
+        let before = test.tableByteCount
+        try test.engine.delete("docs", (0..<300).filter { $0 % 10 != 0 })
+        #expect(test.tableByteCount == before)
+        try test.pass(seconds: 10)
+        #expect(test.engine.metrics().tableEntryCount <= 39 && test.tableByteCount < before / 4)
+        #expect(try test.engine.contents().count == 30)
+        try test.engine.close()
+    }
+
+    @Test func aFewLargeValuesAmongManySmallOnesAreFound() throws {
+        let test = try loaded(valueByteCount: 10)
+        try test.engine.fill("docs", [50, 150, 250], valueByteCount: 30_000)
+        try test.engine.makeCompaction().run()
+        try test.engine.delete("docs", [50, 150, 250])
+        try test.pass(seconds: 10)
+        #expect(test.tableByteCount < 20_000)
+        try test.engine.close()
+    }
+
+    @Test func spaceComesBackAfterARestartAndUnderOtherLoad() throws {
+        let disk = CrashFileSystem()
+        var test = try loaded(disk)
+        try test.engine.delete("docs", (0..<300).filter { $0 % 10 != 0 })
+        try test.engine.flush()
+        try test.engine.close()
+        test = try MaintainedEngine(disk)
+        let engine = test.engine
+        try test.pass(seconds: 12) {
+            for _ in 0..<10 { try engine.fill("logs", [0], valueByteCount: 10_000) }
+            try engine.flush()
+            try engine.compactAll()
+        }
+        #expect(engine.metrics().tableEntryCount < 45)
+        try engine.close()
+    }
+
+    @Test func overwrittenValuesLeaveWhenTheLastSnapshotOfThemEnds() throws {
+        let test = try loaded()
+        let snapshot = test.engine.makeSnapshot()
+        try test.engine.fill("docs", 0..<300, valueByteCount: 10)
+        let written = test.engine.metrics().compactionWrittenByteCount
+        try test.pass(seconds: 12)
+        #expect(test.engine.metrics().compactionWrittenByteCount == written)
+        #expect(try test.engine.contents(at: snapshot.lsn).allSatisfy { $0.value.count == 1000 })
+        snapshot.release()
+        try test.pass(seconds: 12)
+        #expect(test.tableByteCount < 30_000)
+        try test.engine.close()
+    }
+
+    @Test func aFollowersFlushCeilingHolds() throws {
+        let test = try loaded()
+        test.engine.setFlushCeiling(test.engine.appliedLSN)
+        try test.engine.delete("docs", 0..<270)
+        try test.pass(seconds: 20)
+        #expect(test.engine.metrics().tableEntryCount == 300)
+        test.engine.setFlushCeiling(.max)
+        try test.pass(seconds: 20)
+        #expect(test.engine.metrics().tableEntryCount <= 39)
+        try test.engine.close()
+    }
+
+    @Test func anIdleEngineSettlesOnceAndATrickleRewritesNothing() throws {
+        let test = try MaintainedEngine()
+        for round in 0..<3 {
+            try test.engine.fill("docs", stride(from: round, to: 600, by: 3), valueByteCount: 300)
+            try test.engine.flush()
+        }
+        try test.pass(seconds: 6)
+        let settled = test.engine.metrics()
+        #expect(settled.levelTableCounts.dropLast().allSatisfy { $0 == 0 } && settled.levelTableCounts[6] > 0)
+        var number = 0
+        try test.pass(seconds: 12) {
+            number += 41
+            try test.engine.fill("docs", [number], valueByteCount: 300)
+            try test.engine.flush()
+        }
+        #expect(test.engine.metrics().compactionCount == settled.compactionCount)
+        #expect(try test.engine.contents().count == 600)
+        try test.engine.close()
+    }
+
+    @Test func readsThatSkipOldVersionsHaveThemFlushed() throws {
+        var options = smallOptions()
+        options.memTableByteCount = 1 << 20
+        let test = try MaintainedEngine(options: options)
+        for _ in 0..<15 { try test.engine.fill("docs", 0..<100, valueByteCount: 1) }
+        #expect(try test.engine.contents().count == 100)
+        try test.pass(seconds: 1)
+        #expect(test.engine.metrics().flushCount == 0)
+        for _ in 0..<400 { _ = try test.engine.contents() }
+        try test.pass(seconds: 1)
+        #expect(test.engine.metrics().flushCount == 1 && test.engine.metrics().tableEntryCount == 100)
+        try test.engine.close()
+    }
+}
