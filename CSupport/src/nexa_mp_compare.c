@@ -139,6 +139,9 @@ static int compare(const uint8_t **a, const uint8_t *a_end, const uint8_t **b, c
 
 int nexa_mp_compare(const void *a, size_t a_len, const void *b, size_t b_len) {
     const uint8_t *p = a, *q = b;
+    /* Two whole short strings, as most keys are. */
+    if (a_len - 1 < 32 && b_len - 1 < 32 && p[0] == 0xA0 + a_len - 1 && q[0] == 0xA0 + b_len - 1)
+        return compare_bytes(p + 1, a_len - 1, q + 1, b_len - 1);
     return compare(&p, p + a_len, &q, q + b_len, 0);
 }
 

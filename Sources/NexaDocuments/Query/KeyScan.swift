@@ -16,8 +16,9 @@ final class KeyScan: DocumentSource, SourceDocuments {
     private var window: DocumentKeys = DocumentKeys()
     private var windowStart: Int = 0
     private var place: Int = 0
-    /// The documents before this place were loaded into the processor's cache.
-    private var prefetchedEnd: Int = 0
+    /// The documents from `groupStart` on, as far as they are in memory.
+    private var group: MultiGet = MultiGet()
+    private var groupStart: Int = 0
     private var document: StoredValue?
 
     /// From here on only the scan uses the reader. `count`: how many documents are wanted; nil: all.
@@ -50,6 +51,7 @@ final class KeyScan: DocumentSource, SourceDocuments {
 
     func park() {
         document = nil
+        group.removeAll()
         reader.release()
     }
 
@@ -58,10 +60,16 @@ final class KeyScan: DocumentSource, SourceDocuments {
         guard isValid else { return }
         if place == windowStart + window.count { fillWindow() }
         let first: Int = place - windowStart
-        if place >= prefetchedEnd {
-            let count: Int = min(window.count - first, DocumentWorker.prefetchCountMax)
-            reader.prefetch(count) { window[first + $0] }
-            prefetchedEnd = place + count
+        if place >= groupStart + group.count {
+            groupStart = place
+            group.lookUp(min(window.count - first, MultiGet.countMax), in: engine, at: snapshot.lsn) { window[first + $0] }
+        }
+        switch group[place - groupStart] {
+        case .value(let found):
+            document = found
+            return
+        case .deleted: return
+        case .undecided: break
         }
         let key: UnsafeRawBufferPointer = window[first]
         do throws(StorageError) {

@@ -46,6 +46,9 @@ final class LookupStage: Stage {
     private let made: RowBuffer
     private var buffer: OutputBytes?
     private var queue: LookupQueue?
+    /// The foreign field is `_id`.
+    private let isByKey: Bool
+    private var keys: DocumentKeys = DocumentKeys()
     /// `Engine.blockMissCount` at the last row that was not queued behind others.
     private var missCount: UInt64
 
@@ -59,6 +62,7 @@ final class LookupStage: Stage {
         self.number = number
         self.byteCountMax = byteCountMax
         missCount = source.engine.blockMissCount
+        isByKey = options.foreignField.text.elementsEqual("_id".utf8)
         held = RowBuffer(work.context)
         made = RowBuffer(work.context)
         local = LocalValues(options.localField, work)
@@ -170,6 +174,10 @@ final class LookupStage: Stage {
         if scan == nil {
             try local.read(held.bytes)
             let values = local.values.elements
+            if isByKey, values.count == 1, let key = values[0].textBytes {
+                try fetch(key: key)
+                return true
+            }
             try made.reserve(options.foreignField.text.count + values.reduce(0) { $0 + $1.count })
             let filter = made.output
             filter.writeMapHeader(1)
@@ -186,6 +194,21 @@ final class LookupStage: Stage {
             _ = try documents.take(document)
             return true
         }
+    }
+
+    /// The usual search, for one key, without a filter and a plan.
+    private func fetch(key: UnsafeRawBufferPointer) throws(DocumentError) {
+        guard let collection = options.collection, NameRules.isValidKey(key) else { return }
+        let reader: Reader = source.engine.makeReader()
+        defer { withExtendedLifetime(reader) {} }
+        keys.removeAll()
+        keys.append(key, in: collection.id)
+        let lsn: LSN = max(source.engine.visibleLSN, source.atLeast)
+        // A numeric `_id` has the same key as its text, but does not equal it.
+        guard let document = try reader.document(keys[0], at: lsn), var fields = FieldWalk(document.bytes), fields.next(),
+            fields.value.textBytes != nil, Presence(of: collection, source.store.clock)?.includes(document.bytes) ?? true
+        else { return }
+        _ = try documents.take(document.bytes)
     }
 
     /// Collects the documents of the held row from the build side, in order and each once; false: the step's time is up.

@@ -113,6 +113,7 @@ final class RowShape {
                 }
             }
         }
+        guard isComputing else { return mark.patch(output.output, count: count) }
         for (index, field) in fields.enumerated() {
             var isPresent: Bool { present.isEmpty ? Self.has(map, field) : present[index] }
             // `has` searches the whole map.
