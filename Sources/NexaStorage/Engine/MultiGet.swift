@@ -28,6 +28,8 @@ package struct MultiGet: ~Copyable {
         var candidateCount: Int = 0
         var table: Unmanaged<TableReader>?
         var search = TableIndex.Search()
+        /// The block's key in the cache; `context` is 0 where there is none.
+        var context: UInt64 = 0
         var offset: UInt64 = 0
         var block: UnsafePointer<nexa_block>?
         var pin = BlockPin()
@@ -84,18 +86,25 @@ package struct MultiGet: ~Copyable {
             func own(_ place: Int) -> UnsafeMutablePointer<Unmanaged<TableHandle>> {
                 candidates.baseAddress! + place * Self.candidateCountMax
             }
-            for place in 0..<count {
-                probes[place].hash = filterHash(probes[place].key)
-                for table in view.tables { table._withUnsafeGuaranteedRef { $0.prefetch(hash: probes[place].hash) } }
-                Self.findCandidates(&probes[place], in: bounds, own(place))
+            for place in 0..<count { probes[place].hash = filterHash(probes[place].key) }
+            for table in view.tables {
+                table._withUnsafeGuaranteedRef { table in for place in 0..<count { table.prefetch(hash: probes[place].hash) } }
             }
+            for place in 0..<count { Self.findCandidates(&probes[place], in: bounds, own(place)) }
             for place in 0..<count where !view.prefetchEntry(hash: probes[place].hash) {
                 Self.chooseTable(&probes[place], own(place), at: lsn)
             }
         }
+        // Prefetches have loops of their own: an atomic operation, such as a pin or a reference count,
+        // waits for the address translation of every prefetch before it.
+        let cache: BlockCache = engine.tableStore.cache
+        for place in 0..<count { probes[place].search.prefetch() }
         for place in 0..<count { Self.findBlock(&probes[place], at: lsn) }
-        for place in 0..<count { Self.pinBlock(&probes[place]) }
+        for place in 0..<count { _ = cache.expect(context: probes[place].context, offset: probes[place].offset) }
+        for place in 0..<count { Self.pinBlock(&probes[place], in: cache) }
+        for place in 0..<count { probes[place].pin.prefetch() }
         for place in 0..<count { Self.search(&probes[place], view, at: lsn) }
+        for place in 0..<count { Self.prefetchValue(probes[place].result) }
     }
 
     // MARK: Stages
@@ -124,7 +133,7 @@ package struct MultiGet: ~Copyable {
         probe.candidateCount = count
     }
 
-    /// Takes the first table that may have the key, and prefetches the rows of its index.
+    /// Takes the first table that may have the key, and begins the search in its index.
     @inline(__always)
     private static func chooseTable(
         _ probe: inout Probe, _ candidates: UnsafeMutablePointer<Unmanaged<TableHandle>>, at lsn: LSN
@@ -146,32 +155,26 @@ package struct MultiGet: ~Copyable {
         }
     }
 
-    /// Finds the block's offset and prefetches its slot in the cache.
     @inline(__always)
     private static func findBlock(_ probe: inout Probe, at lsn: LSN) {
         let (key, search) = (probe.key, probe.search)
-        let offset: UInt64? = probe.table?._withUnsafeGuaranteedRef { table in
+        let block: (context: UInt64, offset: UInt64)? = probe.table?._withUnsafeGuaranteedRef { table in
             guard let index = table.index else { return nil }
             let ordinal: Int = index.ordinal(key, lsn, search)
-            guard ordinal < index.count else { return nil }
-            _ = table.cache.expect(context: table.footer.fileContext, offset: index.offset(ordinal))
-            return index.offset(ordinal)
+            return ordinal < index.count ? (table.footer.fileContext, index.offset(ordinal)) : nil
         }
-        if let offset { probe.offset = offset } else { probe.table = nil }
+        guard let block else { return }
+        probe.context = block.context
+        probe.offset = block.offset
     }
 
-    /// Pins the block if it is cached, and prefetches its keys. Large blocks are not held.
     @inline(__always)
-    private static func pinBlock(_ probe: inout Probe) {
-        guard let table = probe.table else { return }
-        let offset: UInt64 = probe.offset
-        probe.block = table._withUnsafeGuaranteedRef {
-            $0.cache.find(context: $0.footer.fileContext, offset: offset, promote: true, pin: &probe.pin)
-        }
-        probe.pin.prefetch()
+    private static func pinBlock(_ probe: inout Probe, in cache: BlockCache) {
+        let (context, offset) = (probe.context, probe.offset)
+        if context != 0 { probe.block = cache.find(context: context, offset: offset, promote: true, pin: &probe.pin) }
     }
 
-    /// Decides the result and prefetches the value.
+    /// Decides the result. A large block is not held.
     @inline(__always)
     private static func search(_ probe: inout Probe, _ view: View, at lsn: LSN) {
         switch view.find(probe.key, hash: probe.hash, at: lsn) {
@@ -185,7 +188,11 @@ package struct MultiGet: ~Copyable {
             let bytes = UnsafeRawBufferPointer(start: entry.value, count: Int(entry.value_len))
             probe.result = entry.kind == OpKind.delete.rawValue ? .deleted : .value(StoredValue(bytes: bytes, lsn: entry.lsn))
         }
-        guard case .value(let value) = probe.result, let start = value.bytes.baseAddress else { return }
+    }
+
+    @inline(__always)
+    private static func prefetchValue(_ result: Result) {
+        guard case .value(let value) = result, let start = value.bytes.baseAddress else { return }
         for offset in stride(from: 0, to: min(value.bytes.count + 63, valuePrefetchByteCountMax), by: 64) {
             nexa_block_prefetch_slot(start + offset)
         }

@@ -95,17 +95,21 @@ final class TableIndex: @unchecked Sendable {
     struct Search {
         fileprivate var prefix: UInt128 = 0
         fileprivate var firstRow: Int = 0
+        fileprivate var group: UnsafeRawPointer?
+
+        /// Prefetches the rows that the second half of the search reads.
+        @inline(__always)
+        func prefetch() {
+            guard let group else { return }
+            for line in 0...groupRowCount * MemoryLayout<Row>.stride / 64 { nexa_block_prefetch_slot(group + 64 * line) }
+        }
     }
 
-    /// The first half of `ordinal`; prefetches the rows that the second half reads. Nil: the key does
-    /// not begin as all separators do.
+    /// The first half of `ordinal`. Nil: the key does not begin as all separators do.
     @inline(__always)
     func beginSearch(_ key: UnsafeRawBufferPointer) -> Search? {
         guard nexa_common_prefix(key.bytePointer, key.count, common.bytePointer, common.count) == common.count else { return nil }
-        let search: Search = search(for: row(key).prefix)
-        let start = UnsafeRawPointer(rows + search.firstRow)
-        for line in 0...Self.groupRowCount * MemoryLayout<Row>.stride / 64 { nexa_block_prefetch_slot(start + 64 * line) }
-        return search
+        return search(for: row(key).prefix)
     }
 
     @inline(__always)
@@ -131,7 +135,8 @@ final class TableIndex: @unchecked Sendable {
             group &+= half & (groupEnds[group &+ half &- 1] < prefix ? -1 : 0)
             left &-= half
         }
-        return Search(prefix: prefix, firstRow: group &* Self.groupRowCount)
+        let firstRow: Int = group &* Self.groupRowCount
+        return Search(prefix: prefix, firstRow: firstRow, group: UnsafeRawPointer(rows + firstRow))
     }
 
     /// The number of blocks whose prefix is lower. No branch depends on a comparison.

@@ -96,7 +96,7 @@ final class TableHandle: Sendable {
     func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
         prefetchFilter(hash)
         guard let pointer = UnsafeRawPointer(bitPattern: opened.load(ordering: .acquiring)) else { return }
-        Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { _ = $0.index?.beginSearch(key) }
+        Unmanaged<TableReader>.fromOpaque(pointer)._withUnsafeGuaranteedRef { _ = $0.index?.beginSearch(key)?.prefetch() }
     }
 
     /// Prefetches the line of the filter that `filterAllows` will read.
