@@ -21,7 +21,8 @@
  * off all prefixes.
  *
  * New entries wait in a list and are put into their leaves by the thousand, sorted, which costs half of a thousand single
- * inserts. An iterator has this done before it begins (nexa_skiplist_recent.c).
+ * inserts. An iterator has this done before it begins (nexa_skiplist_recent.c). A bulk load defers all
+ * ordering to one radix sort (nexa_skiplist_deferred.c).
  *
  * Beside the leaves stands an open hash table from key to the newest entry of that key, from which older ones are linked: a point
  * look-up costs two cache misses, and one when the key is not there. When it is full, keys that it does not know are searched for
@@ -56,6 +57,21 @@ size_t nexa_skiplist_populated_ahead(const nexa_skiplist *list);
 /* Copies the entry into the arena. NEXA_FULL changes nothing. */
 nexa_status nexa_skiplist_insert(nexa_skiplist *list, const uint8_t *key, size_t key_len, uint64_t lsn, uint8_t kind,
                                  const uint8_t *value, size_t value_len);
+/* Most entries of a run. */
+#define NEXA_SKIPLIST_RUN_MAX 64
+/* Inserts the entries in their order, with one reservation and overlapping cache misses. NEXA_FULL
+ * inserts none of them. */
+nexa_status nexa_skiplist_insert_run(nexa_skiplist *list, const nexa_entry *entries, size_t count);
+
+/* Makes an empty list, which no other thread uses yet, leave its entries unordered until a call
+ * needs their order. That call sorts them, in about 60 ns each; inserts and walks wait meanwhile. */
+void nexa_skiplist_defer_order(nexa_skiplist *list);
+bool nexa_skiplist_is_deferring(const nexa_skiplist *list);
+/* Ends the deferral now. */
+void nexa_skiplist_order(nexa_skiplist *list);
+/* Most entries came in full runs, and no call needed the order while the newer half came. */
+bool nexa_skiplist_is_bulk_loaded(const nexa_skiplist *list);
+
 /* What an insert adds to `nexa_skiplist_byte_count` at most. */
 size_t nexa_skiplist_insert_max(size_t key_len, size_t value_len);
 

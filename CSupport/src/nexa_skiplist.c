@@ -6,14 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-enum { HUGE_PAGES_FROM = 4 << 20, NODE_HEADER_BYTE_COUNT = offsetof(node, bytes) };
-
-/* An entry's share of the memory of the leaves: all leaves but the last are at least half full. */
-enum { LEAF_SHARE_BYTE_COUNT = sizeof(leaf) / (LEAF_ENTRY_COUNT / 2) };
-
-static inline size_t node_byte_count(size_t key_len, size_t value_len) {
-    return (NODE_HEADER_BYTE_COUNT + key_len + value_len + 7) & ~(size_t)7;
-}
+enum { HUGE_PAGES_FROM = 4 << 20 };
 
 /* A slot for each 128 bytes of arena: enough for entries of about that size and more, and 1/16 of the arena's memory. */
 static uint64_t slot_count_for(size_t capacity) {
@@ -39,24 +32,23 @@ size_t nexa_skiplist_side_byte_count(const nexa_skiplist *list) {
 
 /* MARK: memory */
 
-/* Room for an entry, or NIL. The entry's share of the leaves is reserved with it, so that there is always room for the leaf that
- * it may need later. The entry is counted before `used` is read: when two threads do this at once, the later one counts both
- * entries. */
-static uint32_t take_node(nexa_skiplist *list, size_t byte_count) {
-    atomic_fetch_add(&list->entry_count, 1);
+/* Room for `count` entries, or NIL. Their share of the leaves is reserved with them, so that there is always room for the leaves
+ * that they may need later. They are counted before `used` is read: when two threads do this at once, the later one counts the
+ * entries of both. */
+static uint32_t take_nodes(nexa_skiplist *list, size_t count, size_t byte_count) {
+    atomic_fetch_add(&list->entry_count, count);
     uint64_t used = atomic_load(&list->used);
     do {
         size_t leaf_bytes = sizeof(leaf) + atomic_load(&list->entry_count) * LEAF_SHARE_BYTE_COUNT;
         if (nodes_end(used) + byte_count + leaf_bytes > list->capacity) {
-            atomic_fetch_sub(&list->entry_count, 1);
+            atomic_fetch_sub(&list->entry_count, count);
             return NIL;
         }
     } while (!atomic_compare_exchange_weak(&list->used, &used, used + ((uint64_t)(byte_count / 8) << 32)));
     return (uint32_t)nodes_end(used);
 }
 
-/* An empty leaf: there is room as long as all leaves but the last are half full. */
-static uint32_t take_leaf(nexa_skiplist *list) {
+uint32_t nexa_skiplist_take_leaf(nexa_skiplist *list) {
     uint64_t before = atomic_fetch_add(&list->used, 1);
     uint32_t offset = (uint32_t)(leaves_start(list, before) - sizeof(leaf));
     memset((void *)leaf_at(list, offset), 0, sizeof(leaf));
@@ -87,6 +79,7 @@ nexa_status nexa_skiplist_create(size_t capacity, nexa_skiplist **result) {
     list->leaf_capacity = leaf_capacity;
     list->seed = (uint64_t)(uintptr_t)memory;
     list->populated_start = capacity;
+    pthread_mutex_init(&list->sorting, NULL);
     nexa_skiplist_reset(list);
     *result = list;
     return NEXA_OK;
@@ -102,16 +95,20 @@ void nexa_skiplist_reset(nexa_skiplist *list) {
     list->leaf_count = 0;
     atomic_store_explicit(&list->entry_count, 0, memory_order_relaxed);
     atomic_store_explicit(&list->has_common, 0, memory_order_relaxed);
+    atomic_store_explicit(&list->deferral, 0, memory_order_relaxed);
+    atomic_store_explicit(&list->bulk_count, 0, memory_order_relaxed);
+    atomic_store_explicit(&list->count_at_walk, 0, memory_order_relaxed);
     list->stem_count = 0;
-    uint64_t first = (sizeof(nexa_skiplist) + 7) / 8;
+    uint64_t first = FIRST_NODE_OFFSET / 8;
     atomic_store_explicit(&list->used, first << 32, memory_order_relaxed);
-    list->head = take_leaf(list);
+    list->head = nexa_skiplist_take_leaf(list);
     leaf_at(list, list->head)->height = LEAF_HEIGHT_MAX;
     atomic_store_explicit(&list->height, 1, memory_order_release);
 }
 
 void nexa_skiplist_destroy(nexa_skiplist *list) {
     if (!list) return;
+    pthread_mutex_destroy(&list->sorting);
     munmap((void *)list->slots, nexa_skiplist_side_byte_count(list));
     munmap(list, list->capacity);
 }
@@ -221,17 +218,6 @@ uint32_t nexa_skiplist_search(const nexa_skiplist *list, const uint8_t *key, siz
 
 /* MARK: inserting */
 
-/* A random height: each further level has probability 1/4. It is computed from the leaf's offset, so that threads share no state
- * for it. */
-static unsigned random_height(const nexa_skiplist *list, uint64_t place) {
-    uint64_t x = (list->seed ^ place) + 0x9E3779B97F4A7C15u * (place + 1);
-    x = (x ^ x >> 30) * 0xBF58476D1CE4E5B9u;
-    x = (x ^ x >> 27) * 0x94D049BB133111EBu;
-    x ^= x >> 31;
-    unsigned height = 1 + (unsigned)__builtin_ctzll(x | (uint64_t)1 << 62) / 2;
-    return height < LEAF_HEIGHT_MAX ? height : LEAF_HEIGHT_MAX;
-}
-
 /* Locks the leaf that the target belongs to, `offset` or one to the right of it, and finds its place there; false: the target is
  * outdated, nothing is locked. */
 static bool lock_place(nexa_skiplist *list, uint32_t offset, const target *target, place *place) {
@@ -250,12 +236,6 @@ static bool lock_place(nexa_skiplist *list, uint32_t offset, const target *targe
         leaf_unlock(leaf);
         place->leaf = right;
     }
-}
-
-static inline void set_entry(leaf *leaf, uint32_t index, uint64_t prefix, uint32_t entry) {
-    atomic_store_explicit(&leaf->prefix[index], prefix, memory_order_relaxed);
-    /* Release: a thread that reads the offset also sees the entry, whichever thread wrote that. */
-    atomic_store_explicit(&leaf->entry[index], entry, memory_order_release);
 }
 
 /* The length of the longest beginning that seven of eight entries share with the one in their middle. */
@@ -328,7 +308,7 @@ void nexa_skiplist_learn_common(nexa_skiplist *list, const uint32_t *sample, uin
  * entry of the list. Afterwards `place` is the target's place in one of the two, and only that leaf is locked. Returns the new
  * leaf, which is not linked on the upper levels yet. */
 static uint32_t split(nexa_skiplist *list, place *place, target *target) {
-    uint32_t right = take_leaf(list);
+    uint32_t right = nexa_skiplist_take_leaf(list);
     leaf *old = leaf_at(list, place->leaf), *new = leaf_at(list, right);
     if (!target->has_common) {
         uint32_t sample[LEAF_ENTRY_COUNT];
@@ -400,27 +380,58 @@ uint32_t nexa_skiplist_link(nexa_skiplist *list, uint32_t start, target target) 
     return fresh;
 }
 
+/* Inlined, so that a single insert has no loops. All hash table lines are requested before the first
+ * entry is copied. */
+static inline __attribute__((always_inline)) nexa_status insert_run(nexa_skiplist *list, const nexa_entry *entries, size_t count) {
+    uint64_t hashes[NEXA_SKIPLIST_RUN_MAX];
+    size_t byte_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const nexa_entry *entry = &entries[i];
+        if (entry->key_len > NEXA_KEY_BYTE_COUNT_MAX || entry->lsn > NEXA_LSN_MAX) return NEXA_TOO_LARGE;
+        byte_count += node_byte_count(entry->key_len, entry->value_len);
+        const bool walked = is_walked(entry->key, entry->key_len);
+        hashes[i] = walked ? 0 : nexa_xxh3(entry->key, entry->key_len, 0);
+        if (!walked) __builtin_prefetch((const void *)&list->slots[hashes[i] & list->slot_mask], 1);
+    }
+    const bool defers = is_deferring(list) && nexa_skiplist_begin_deferred(list);
+    const uint32_t first = take_nodes(list, count, byte_count);
+    uint32_t offset = first;
+    for (size_t i = 0; first != NIL && i < count; i++) {
+        const nexa_entry *entry = &entries[i];
+        node *added = node_at(list, offset);
+        added->lsn = entry->lsn;
+        added->value_len = entry->value_len;
+        added->key_len = (uint16_t)entry->key_len;
+        added->kind = entry->kind;
+        added->unused = 0;
+        atomic_store_explicit(&added->older, NIL, memory_order_relaxed);
+        if (entry->key_len > 0) memcpy(added->bytes, entry->key, entry->key_len);
+        if (entry->value_len > 0) memcpy(added->bytes + entry->key_len, entry->value, entry->value_len);
+        offset += (uint32_t)node_byte_count(entry->key_len, entry->value_len);
+    }
+    offset = first;
+    for (size_t i = 0; first != NIL && i < count; i++) {
+        const nexa_entry *entry = &entries[i];
+        if (!is_walked(entry->key, entry->key_len)) nexa_skiplist_index(list, offset, entry->key, entry->key_len, hashes[i]);
+        if (!defers) nexa_skiplist_link_soon(list, offset);
+        offset += (uint32_t)node_byte_count(entry->key_len, entry->value_len);
+    }
+    if (defers) end_deferred(list);
+    return first == NIL ? NEXA_FULL : NEXA_OK;
+}
+
 nexa_status nexa_skiplist_insert(nexa_skiplist *list, const uint8_t *key, size_t key_len, uint64_t lsn, uint8_t kind,
                                  const uint8_t *value, size_t value_len) {
-    if (key_len > NEXA_KEY_BYTE_COUNT_MAX || value_len > UINT32_MAX || lsn > NEXA_LSN_MAX) return NEXA_TOO_LARGE;
-    const bool walked = is_walked(key, key_len);
-    const uint64_t hash = walked ? 0 : nexa_xxh3(key, key_len, 0);
-    if (!walked) __builtin_prefetch((const void *)&list->slots[hash & list->slot_mask], 1);
-    size_t byte_count = node_byte_count(key_len, value_len);
-    uint32_t offset = take_node(list, byte_count);
-    if (offset == NIL) return NEXA_FULL;
-    node *added = node_at(list, offset);
-    added->lsn = lsn;
-    added->value_len = (uint32_t)value_len;
-    added->key_len = (uint16_t)key_len;
-    added->kind = kind;
-    added->unused = 0;
-    atomic_store_explicit(&added->older, NIL, memory_order_relaxed);
-    if (key_len > 0) memcpy(added->bytes, key, key_len);
-    if (value_len > 0) memcpy(added->bytes + key_len, value, value_len);
-    if (!walked) nexa_skiplist_index(list, offset, key, key_len, hash);
-    nexa_skiplist_link_soon(list, offset);
-    return NEXA_OK;
+    if (key_len > NEXA_KEY_BYTE_COUNT_MAX || value_len > UINT32_MAX) return NEXA_TOO_LARGE;
+    const nexa_entry entry = {
+        .key = key, .value = value, .key_len = (uint32_t)key_len, .value_len = (uint32_t)value_len, .lsn = lsn, .kind = kind};
+    return insert_run(list, &entry, 1);
+}
+
+nexa_status nexa_skiplist_insert_run(nexa_skiplist *list, const nexa_entry *entries, size_t count) {
+    if (count > NEXA_SKIPLIST_RUN_MAX) return NEXA_TOO_LARGE;
+    if (count == NEXA_SKIPLIST_RUN_MAX) atomic_fetch_add_explicit(&list->bulk_count, count, memory_order_relaxed);
+    return insert_run(list, entries, count);
 }
 
 /* MARK: walking */
@@ -477,6 +488,28 @@ void nexa_skiplist_cursor_seek(nexa_skiplist_cursor *cursor, const uint8_t *key,
     stand_on(cursor, &place);
 }
 
+/* Entries lie in the order of their inserts, not in that of their keys: prefetches one that the walk
+ * will reach soon, on the assumption that it is as large as the current one. */
+static inline void prefetch_ahead(const nexa_skiplist_cursor *cursor, const leaf *at, uint32_t count, uint32_t right) {
+    enum { DISTANCE = 6, LEAF_DISTANCE = 16, BYTE_COUNT_MAX = 512 };
+    uint32_t index = cursor->index + DISTANCE;
+    if (right != NIL && cursor->index + LEAF_DISTANCE == count) {
+        __builtin_prefetch(leaf_at(cursor->list, right));
+        for (unsigned i = 0; i < LEAF_ENTRY_COUNT; i += 16) __builtin_prefetch((const void *)&leaf_at(cursor->list, right)->entry[i]);
+    }
+    if (index >= count) {
+        if (right == NIL) return;
+        at = leaf_at(cursor->list, right);
+        index = (index - count) % LEAF_ENTRY_COUNT;
+    }
+    /* A stale offset is harmless: it is not followed. */
+    const char *bytes = (const char *)node_at(cursor->list, atomic_load_explicit(&at->entry[index], memory_order_relaxed));
+    size_t byte_count = node_byte_count(cursor->entry.key_len, cursor->entry.value_len);
+    if (byte_count > BYTE_COUNT_MAX) byte_count = BYTE_COUNT_MAX;
+    for (size_t done = 0; done < byte_count; done += 64) __builtin_prefetch(bytes + done);
+    __builtin_prefetch(bytes + byte_count - 1);
+}
+
 void nexa_skiplist_cursor_next(nexa_skiplist_cursor *cursor) {
     for (;;) {
         const leaf *leaf = leaf_at(cursor->list, cursor->leaf);
@@ -488,9 +521,7 @@ void nexa_skiplist_cursor_next(nexa_skiplist_cursor *cursor) {
         uint32_t count = atomic_load_explicit(&leaf->count, memory_order_relaxed);
         uint32_t right = next_leaf(leaf, 0);
         if (place.index < count) place.entry = atomic_load_explicit(&leaf->entry[place.index], memory_order_acquire);
-        /* Entries lie in the order of their inserts, not in that of their keys: prefetch one that the walk will reach soon. */
-        if (place.index + 3 < LEAF_ENTRY_COUNT)
-            __builtin_prefetch(node_at(cursor->list, atomic_load_explicit(&leaf->entry[place.index + 3], memory_order_relaxed)));
+        prefetch_ahead(cursor, leaf, count, right);
         if (!leaf_end_read(leaf, cursor->version)) continue;
         if (place.entry != NIL) {
             stand_on(cursor, &place);

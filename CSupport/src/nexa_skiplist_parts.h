@@ -5,6 +5,7 @@
 
 #include "nexa_skiplist.h"
 
+#include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 
@@ -45,6 +46,15 @@ typedef struct leaf {
 _Static_assert(offsetof(leaf, prefix) == 64, "a search reads one cache line of a leaf");
 _Static_assert(sizeof(leaf) == 832 && sizeof(leaf) % 64 == 0, "leaves lie on cache lines");
 
+enum { NODE_HEADER_BYTE_COUNT = offsetof(node, bytes) };
+
+/* An entry's share of the memory of the leaves: all leaves but the last are at least half full. */
+enum { LEAF_SHARE_BYTE_COUNT = sizeof(leaf) / (LEAF_ENTRY_COUNT / 2) };
+
+static inline size_t node_byte_count(size_t key_len, size_t value_len) {
+    return (NODE_HEADER_BYTE_COUNT + key_len + value_len + 7) & ~(size_t)7;
+}
+
 /* An element of a list that is sorted by prefix: an entry that waits for its leaf, or a leaf with the prefix of its `low`. */
 typedef struct item {
     uint64_t prefix;
@@ -68,6 +78,8 @@ struct nexa_skiplist {
     _Atomic uint32_t height;
     /* 1 once the stems are known, which do not change from then on. They are sorted, and none is the beginning of another. */
     _Atomic uint32_t has_common;
+    /* DEFERS, SORTS, and below them the number of deferred inserts in progress. */
+    _Atomic uint32_t deferral;
     uint32_t stem_count;
     stem stems[STEM_COUNT_MAX];
     /* Written by every insert: on a line of their own, away from what readers load.
@@ -75,6 +87,9 @@ struct nexa_skiplist {
     _Alignas(64) _Atomic uint64_t used;
     _Atomic uint64_t entry_count;
     _Atomic uint64_t slots_taken;
+    /* Entries that came in full runs, and about what `entry_count` was when the order was last needed. */
+    _Atomic uint64_t bulk_count;
+    _Atomic uint64_t count_at_walk;
     /* At least one key was left out of the hash table. */
     _Atomic bool has_unindexed;
     /* Entries that are in the hash table and not in the leaves yet; behind the hash table's memory. */
@@ -92,7 +107,14 @@ struct nexa_skiplist {
      * up to its end. */
     _Atomic size_t populated_end;
     size_t populated_start;
+    /* Held while deferred entries are sorted. That takes milliseconds, so other threads sleep. */
+    pthread_mutex_t sorting;
 };
+
+enum { FIRST_NODE_OFFSET = (sizeof(struct nexa_skiplist) + 7) / 8 * 8 };
+
+/* See nexa_skiplist_deferred.c. */
+enum { DEFERS = 1 << 30, SORTS = 1 << 29 };
 
 /* An entry to search for. Its prefix is valid as long as the list's `has_common` is the one noted here. */
 typedef struct target {
@@ -188,6 +210,23 @@ static inline uint32_t next_leaf(const leaf *leaf, unsigned level) {
     return atomic_load_explicit(&leaf->next[level], memory_order_acquire);
 }
 
+static inline void set_entry(leaf *leaf, uint32_t index, uint64_t prefix, uint32_t entry) {
+    atomic_store_explicit(&leaf->prefix[index], prefix, memory_order_relaxed);
+    /* Release: a thread that reads the offset also sees the entry, whichever thread wrote that. */
+    atomic_store_explicit(&leaf->entry[index], entry, memory_order_release);
+}
+
+/* A random height: each further level has probability 1/4. It is computed from the leaf's offset, so that threads share no state
+ * for it. */
+static inline unsigned random_height(const nexa_skiplist *list, uint64_t place) {
+    uint64_t x = (list->seed ^ place) + 0x9E3779B97F4A7C15u * (place + 1);
+    x = (x ^ x >> 30) * 0xBF58476D1CE4E5B9u;
+    x = (x ^ x >> 27) * 0x94D049BB133111EBu;
+    x ^= x >> 31;
+    unsigned height = 1 + (unsigned)__builtin_ctzll(x | (uint64_t)1 << 62) / 2;
+    return height < LEAF_HEIGHT_MAX ? height : LEAF_HEIGHT_MAX;
+}
+
 /* MARK: a leaf's sequence lock */
 
 static inline void pause_briefly(unsigned *spins) {
@@ -252,6 +291,8 @@ static inline size_t leaves_start(const nexa_skiplist *list, uint64_t used) {
 /* Bytes of the memory behind `slots`: the hash table, the list of recent entries, the list of leaves. */
 size_t nexa_skiplist_side_byte_count(const nexa_skiplist *list);
 
+/* An empty leaf: there is room as long as all leaves but the last are half full. */
+uint32_t nexa_skiplist_take_leaf(nexa_skiplist *list);
 /* The last leaf that begins before the target. Another thread may split it meanwhile: the target may then belong to a new leaf to
  * its right. */
 uint32_t nexa_skiplist_find_leaf(const nexa_skiplist *list, const target *target);
@@ -271,5 +312,19 @@ void nexa_skiplist_settle(const nexa_skiplist *list);
 uint32_t nexa_skiplist_search(const nexa_skiplist *list, const uint8_t *key, size_t key_len, uint64_t lsn);
 /* Makes the entry reachable from the hash table: directly, or behind a newer entry of the same key. */
 void nexa_skiplist_index(nexa_skiplist *list, uint32_t offset, const uint8_t *key, size_t key_len, uint64_t hash);
+/* For an insert that has found the list deferring. True: it leaves its entries out of the leaves and
+ * then calls `end_deferred`. False: the list has been ordered meanwhile. */
+bool nexa_skiplist_begin_deferred(nexa_skiplist *list);
+
+static inline void end_deferred(nexa_skiplist *list) { atomic_fetch_sub_explicit(&list->deferral, 1, memory_order_release); }
+
+static inline bool is_deferring(const nexa_skiplist *list) {
+    return atomic_load_explicit(&list->deferral, memory_order_acquire) & DEFERS;
+}
+
+static inline void link_now(nexa_skiplist *list, uint32_t offset) {
+    target target = target_of(list, offset);
+    nexa_skiplist_link(list, nexa_skiplist_find_leaf(list, &target), target);
+}
 
 #endif

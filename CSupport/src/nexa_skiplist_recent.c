@@ -50,11 +50,6 @@ static void learn_common(nexa_skiplist *list, const uint32_t *entries, uint32_t 
     leaf_unlock(head);
 }
 
-static void link_now(nexa_skiplist *list, uint32_t offset) {
-    target target = target_of(list, offset);
-    nexa_skiplist_link(list, nexa_skiplist_find_leaf(list, &target), target);
-}
-
 /* Lists the leaves that are there, for the first time. */
 static void list_leaves(nexa_skiplist *list) {
     uint32_t count = 0;
@@ -134,8 +129,7 @@ static void settle(nexa_skiplist *list) {
     atomic_store_explicit(&list->recent_count, 0, memory_order_release);
 }
 
-void nexa_skiplist_settle(const nexa_skiplist *constant) {
-    nexa_skiplist *list = (nexa_skiplist *)(uintptr_t)constant;
+static void settle_recent(nexa_skiplist *list) {
     unsigned spins = 0;
     while (atomic_load_explicit(&list->recent_count, memory_order_acquire) > 0) {
         if (!atomic_exchange_explicit(&list->is_settling, true, memory_order_acquire)) {
@@ -147,13 +141,23 @@ void nexa_skiplist_settle(const nexa_skiplist *constant) {
     }
 }
 
+void nexa_skiplist_settle(const nexa_skiplist *constant) {
+    nexa_skiplist *list = (nexa_skiplist *)(uintptr_t)constant;
+    if (is_deferring(list)) nexa_skiplist_order(list);
+    /* Stored rarely, so that readers of a list at rest share the line. */
+    const uint64_t count = atomic_load_explicit(&list->entry_count, memory_order_relaxed);
+    if (count > atomic_load_explicit(&list->count_at_walk, memory_order_relaxed) + LEAF_ENTRY_COUNT)
+        atomic_store_explicit(&list->count_at_walk, count, memory_order_relaxed);
+    settle_recent(list);
+}
+
 void nexa_skiplist_link_soon(nexa_skiplist *list, uint32_t offset) {
     /* Once keys were left out of the hash table, look-ups of these search the leaves: entries then go there at once. */
     if (!atomic_load_explicit(&list->has_unindexed, memory_order_relaxed)) {
         uint32_t place = atomic_fetch_add_explicit(&list->recent_count, 1, memory_order_acq_rel);
         if (place < RECENT_COUNT_MAX) {
             atomic_store_explicit(&list->recent[place], offset, memory_order_release);
-            if (place == RECENT_COUNT_MAX - 1) nexa_skiplist_settle(list);
+            if (place == RECENT_COUNT_MAX - 1) settle_recent(list);
             return;
         }
     }

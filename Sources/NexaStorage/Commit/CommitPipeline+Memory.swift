@@ -5,6 +5,9 @@
 //
 // This stays within the memory plan: an arena is made ahead only where one more memtable may exist, and its pages are those that
 // writes would take.
+//
+// The same thread sorts the memtables of a bulk load (`MemTable.deferOrder`) when they are closed or
+// the load pauses, so that readers seldom have to.
 
 extension CommitPipeline {
     /// How much is kept ready behind the newest entry: writers need about 40 ms to fill it, and the log thread checks every 5 ms.
@@ -15,6 +18,9 @@ extension CommitPipeline {
     /// The same for one that grows by less than this between two checks.
     private static let writtenByteCountMin = 64 << 10
 
+    /// A bulk load has paused after this time. It is shorter than the time after which the log thread sleeps.
+    private static let pauseNanoseconds: UInt64 = 30_000_000
+
     /// `populateAhead` has something to do. `seen` is the size of the active memtable at the caller's last call.
     func needsMemory(since seen: inout Int) -> Bool {
         gate.withLock {
@@ -22,6 +28,8 @@ extension CommitPipeline {
             let byteCount = table.byteCount
             let written = byteCount - seen
             seen = byteCount
+            if table.defersOrder, abs(written) >= Self.writtenByteCountMin { state.pointee.grewAt = MonotonicClock.nanoseconds() }
+            if !state.pointee.unordered.isEmpty || hasPaused { return true }
             return byteCount >= Self.usedByteCountMin && written >= Self.writtenByteCountMin
                 && (table.populatedByteCount < Self.aheadByteCount(byteCount) / 2 || needsNextArena(table))
         }
@@ -34,6 +42,12 @@ extension CommitPipeline {
         }
         table.populate(ahead: Self.aheadByteCount(table.byteCount))
         if needsNext { memTablePool.prepare(populating: Self.aheadByteCountMax) }
+        gate.withLock { state.pointee.unordered.popLast() ?? (hasPaused ? state.pointee.active.table : nil) }?.order()
+    }
+
+    /// The active memtable defers its order for a load that has paused. Under the gate.
+    private var hasPaused: Bool {
+        state.pointee.active.table.defersOrder && MonotonicClock.nanoseconds() - state.pointee.grewAt >= Self.pauseNanoseconds
     }
 
     /// Never more than the memtable has in use.
@@ -44,4 +58,9 @@ extension CommitPipeline {
         table.byteCount > table.capacity / 2 && memTablePool.spareCount == 0
             && state.pointee.memTableCount < plan.memTableCountMax && memTablePool.hasRoom(for: plan.memTableByteCount)
     }
+}
+
+extension Engine {
+    /// Memtables whose first walk will have to sort them.
+    package var unorderedMemTableCount: Int { views.load().view.memTables.count(where: \.table.defersOrder) }
 }

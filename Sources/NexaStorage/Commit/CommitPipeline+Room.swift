@@ -88,12 +88,17 @@ extension CommitPipeline {
             capacity: capacity, id: state.pointee.nextMemTableID, pool: memTablePool, counting: options.counting)
         state.pointee.nextMemTableID += 1
         let closed = state.pointee.active
+        if closed.table.isBulkLoaded {
+            table.deferOrder()
+            state.pointee.grewAt = MonotonicClock.nanoseconds()
+        }
         let slot = MemTableSlot(table: table, firstLSN: state.pointee.nextLSN)
         state.pointee.active = slot
         state.pointee.activeRangeDeletes = 0
         if closed.firstLSN < state.pointee.nextLSN {
             closed.lastLSN.store(state.pointee.nextLSN - 1, ordering: .releasing)
             state.pointee.memTableCount += 1
+            if closed.table.defersOrder, options.backgroundWork == .threads { state.pointee.unordered.append(closed.table) }
         }
         hooks.didRotate(closed, slot)
     }
@@ -120,6 +125,7 @@ extension CommitPipeline {
     func releaseMemTables(_ count: Int) {
         gate.withLock {
             state.pointee.memTableCount -= count
+            state.pointee.unordered.removeAll { !$0.defersOrder }
             needsFlush.store(false, ordering: .relaxed)
             if state.pointee.waiterCount > 0 { gate.broadcast() }
         }

@@ -9,6 +9,7 @@
 // a batch lies in exactly one memtable; a memtable is closed before a higher LSN goes to the next one. A batch that has an
 // LSN never fails: everything that can refuse it comes before.
 
+import CSupport
 import Synchronization
 
 /// The pipeline of one engine.
@@ -25,6 +26,8 @@ final class CommitPipeline: Sendable {
     let memTablePool: MemTablePool
     /// A large batch waits for the closed memtables to be flushed, however few they are.
     let needsFlush = Atomic<Bool>(false)
+    /// See `LogSpeed.rawUntil`. Written by the log role.
+    let rawUntil: Atomic<UInt64> = Atomic(0)
     /// Are given the payload of each batch while there is a `KeyWatch`.
     let watches = LogObservers<UnsafeRawBufferPointer>()
 
@@ -54,6 +57,10 @@ final class CommitPipeline: Sendable {
         /// See `awaitsReaders`.
         var readerWaitStart: UInt64?
         var toleratedByteCount: Int = 0
+        /// Closed memtables that the memory thread is to order.
+        var unordered: [MemTable] = []
+        /// When the log thread last saw the active memtable grow quickly, while that defers its order.
+        var grewAt: UInt64 = 0
     }
 
     /// The functions of the engine that the pipeline calls.
@@ -118,7 +125,7 @@ final class CommitPipeline: Sendable {
                 what: "number of range deletes in a batch", byteCount: batch.rangeDeleteCount,
                 limit: CommitPipeline.rangeDeleteCountMax)
         }
-        let record = RecordPayload(batch, compresses: options.compressesLog)
+        let record = payload(of: batch)
         let recordByteCount = RecordHeader.recordByteCount(storedByteCount: record.stored.count)
         let tableByteCount = Self.arenaByteCountMax(payloadByteCount: batch.byteCount, operationCount: batch.count)
 
@@ -163,6 +170,7 @@ final class CommitPipeline: Sendable {
 
     /// Inserts every operation; the space was reserved, so it is there.
     static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
+        if payload.count >= runPayloadByteCountMin { return applyInRuns(payload, to: table, lsn: lsn) }
         let tally = table.tally
         var counter = BatchCounter()
         var cursor = BatchCursor(payload)
@@ -175,6 +183,38 @@ final class CommitPipeline: Sendable {
             if let tally { counter.take(operation, tally) }
         }
         if let tally { counter.finish(lsn, tally) }
+    }
+
+    /// A smaller payload has few operations.
+    private static let runPayloadByteCountMin: Int = 2 << 10
+
+    @inline(never)
+    private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
+        withUnsafeTemporaryAllocation(of: nexa_entry.self, capacity: MemTable.runCountMax) { run in
+            let tally: EntryTally? = table.tally
+            var counter: BatchCounter = BatchCounter()
+            var cursor: BatchCursor = BatchCursor(payload)
+            var count: Int = 0
+            while let operation: BatchOperation = try! cursor.next() {
+                var inserted: Bool = true
+                if operation.kind == .rangeDelete {
+                    inserted = table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
+                } else {
+                    let entry: nexa_entry = nexa_entry(
+                        key: operation.key.bytePointer, value: operation.value.bytePointer, key_len: UInt32(operation.key.count),
+                        value_len: UInt32(operation.value.count), lsn: lsn, kind: operation.kind.rawValue, valid: true)
+                    run.initializeElement(at: count, to: entry)
+                    count += 1
+                }
+                if inserted, count == MemTable.runCountMax || (count > 0 && cursor.isAtEnd) {
+                    inserted = table.insert(run: UnsafeBufferPointer(rebasing: run[..<count]))
+                    count = 0
+                }
+                precondition(inserted, "a memtable refused an entry whose space was reserved")
+                if let tally { counter.take(operation, tally) }
+            }
+            if let tally { counter.finish(lsn, tally) }
+        }
     }
 
     /// Range deletes of one memtable, at most: after each new one a reader cuts all of them into fragments.

@@ -42,6 +42,7 @@ final class LogRole: Sendable {
         var unsyncedSince: UInt64?
         /// A sync has happened since the last MARK.
         var needsMark = false
+        var speed: LogSpeed = LogSpeed()
     }
 
     /// Counters, written by the holder.
@@ -212,10 +213,12 @@ final class LogRole: Sendable {
         let positions = pipeline.positions
         var last = positions.written
         var needsSync = synced
+        var groupByteCount: Int = 0
         writer.witnessMax = positions.shown
         for buffer in confined.pointee.taken where !buffer.isEmpty {
             try writer.append(buffer.records, durable: positions.durable)
             byteCount.add(UInt64(buffer.records.count), ordering: .relaxed)
+            groupByteCount += buffer.records.count
             last = buffer.lastLSN
             needsSync = needsSync || buffer.needsSync
         }
@@ -231,6 +234,10 @@ final class LogRole: Sendable {
             confined.pointee.durableEnd = writer.end
             confined.pointee.unsyncedSince = nil
             confined.pointee.needsMark = true
+            if groupByteCount >= LogSpeed.largeByteCount, pipeline.options.backgroundWork == .threads {
+                confined.pointee.speed.note(byteCount: groupByteCount, from: now, to: MonotonicClock.nanoseconds())
+                pipeline.rawUntil.store(confined.pointee.speed.rawUntil, ordering: .relaxed)
+            }
         } else if confined.pointee.unsyncedSince == nil {
             confined.pointee.unsyncedSince = now
         }

@@ -1,8 +1,9 @@
 // The payload of a log record as it is stored, made outside every lock.
 
 import CSupport
+import Synchronization
 
-/// What a record of a batch will contain.
+/// What a record of a batch will contain. Valid as long as the batch is not changed.
 struct RecordPayload {
     /// Smaller payloads are not compressed.
     static let compressionByteCountMin = 512
@@ -11,10 +12,14 @@ struct RecordPayload {
     let codec: RecordCodec
     let hash: UInt64
 
-    /// Compresses where that saves an eighth or more (see `CompressionTrials`), into memory of the batch: valid as long as the
-    /// batch is not changed.
+    /// Takes what `Engine.prepare` has left in the batch, or else compresses where that saves an
+    /// eighth or more (see `CompressionTrials`), into memory of the batch.
     init(_ batch: WriteBatch, compresses: Bool) {
         let bytes = batch.bytes
+        if let prepared = batch.prepared, prepared.rawByteCount == bytes.count {
+            (stored, codec, hash) = (prepared.compressed ?? bytes, prepared.compressed == nil ? .raw : .lz4, prepared.hash)
+            return
+        }
         if compresses, bytes.count >= Self.compressionByteCountMin,
             batch.compressionTrials.shouldTry(byteCount: bytes.count)
         {
@@ -31,5 +36,24 @@ struct RecordPayload {
         stored = bytes
         codec = .raw
         hash = RecordHeader.payloadHash(bytes)
+    }
+}
+
+extension CommitPipeline {
+    /// The record of a batch: compressed, unless it is part of a bulk load on a fast disk.
+    @inline(__always)
+    func payload(of batch: WriteBatch) -> RecordPayload {
+        let isBulk: Bool =
+            batch.byteCount >= LogSpeed.largeByteCount && MonotonicClock.nanoseconds() < rawUntil.load(ordering: .relaxed)
+        return RecordPayload(batch, compresses: options.compressesLog && !isBulk)
+    }
+}
+
+extension Engine {
+    /// Compresses and hashes a batch ahead of its commit, so that the caller need not hold latches
+    /// meanwhile. If the batch changes afterwards, the commit does it again.
+    package func prepare(_ batch: WriteBatch) {
+        let record: RecordPayload = pipeline.payload(of: batch)
+        batch.prepared = (batch.byteCount, record.codec == .lz4 ? record.stored : nil, record.hash)
     }
 }

@@ -27,6 +27,9 @@ package final class WriteBatch {
     package var compressedByteCountMax: Int = .max
     /// The committer holds no view, so the next commit may wait for readers to release flushed memtables.
     package var waitsForReaders: Bool = false
+    /// The result of `Engine.prepare`, valid while the payload has `rawByteCount` bytes. Whatever
+    /// shrinks the payload or reuses the scratch memory clears it.
+    var prepared: (rawByteCount: Int, compressed: UnsafeRawBufferPointer?, hash: UInt64)?
     private var storage: UnsafeMutableRawPointer
     private var capacity: Int
     private var scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
@@ -52,6 +55,7 @@ package final class WriteBatch {
         rangeDeleteCount = 0
         compressedByteCountMax = .max
         waitsForReaders = false
+        prepared = nil
         if capacity > Self.keptByteCountMax {
             free(storage)
             capacity = 4096
@@ -65,6 +69,7 @@ package final class WriteBatch {
     /// Frees the compressed form of a large payload after its commit.
     package func trimScratch() {
         guard scratch.count > Self.keptByteCountMax else { return }
+        prepared = nil
         scratch.deallocate()
         scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     }
@@ -80,6 +85,7 @@ package final class WriteBatch {
 
     /// Takes back what was added since `mark`.
     package func truncate(to mark: Mark) {
+        prepared = nil
         count = mark.count
         byteCount = mark.byteCount
         rangeDeleteCount = mark.rangeDeleteCount
@@ -87,6 +93,7 @@ package final class WriteBatch {
 
     /// Memory for the compressed form of the payload, kept between commits.
     func compressionScratch(byteCount: Int) -> UnsafeMutableRawBufferPointer {
+        prepared = nil
         let byteCount: Int = min(byteCount, max(compressedByteCountMax, 4096))
         if scratch.count < byteCount {
             scratch.deallocate()
@@ -119,6 +126,23 @@ package final class WriteBatch {
         byteCount += Varint.encode(UInt64(valueByteCount), to: storage + byteCount)
         fill(UnsafeMutableRawBufferPointer(start: storage + byteCount, count: valueByteCount))
         byteCount += valueByteCount
+    }
+
+    /// Adds a put whose key and value the caller writes completely, before the batch changes again.
+    package func appendPut(
+        keyByteCount: Int, valueByteCount: Int
+    ) -> (key: UnsafeMutableRawPointer, value: UnsafeMutableRawPointer) {
+        precondition(keyByteCount <= Self.keyByteCountMax, "key too long")
+        let needed: Int = byteCount + 1 + 2 * Varint.byteCountMax + keyByteCount + valueByteCount
+        if needed > capacity { grow(to: needed) }
+        let start: UnsafeMutableRawPointer = storage + byteCount
+        start.storeBytes(of: OpKind.put.rawValue, as: UInt8.self)
+        let key: UnsafeMutableRawPointer = start + 1 + Varint.encode(UInt64(keyByteCount), to: start + 1)
+        let keyEnd: UnsafeMutableRawPointer = key + keyByteCount
+        let value: UnsafeMutableRawPointer = keyEnd + Varint.encode(UInt64(valueByteCount), to: keyEnd)
+        byteCount = storage.distance(to: value) + valueByteCount
+        count += 1
+        return (key, value)
     }
 
     /// Removes `key`.

@@ -35,12 +35,14 @@ struct CountChange: Equatable, Sendable {
     }
 }
 
-/// Counts the operations of one batch on their way into a memtable. Each run of operations on one prefix is noted as one change,
-/// so that no reader counts half of a batch that fills one collection.
+/// Counts the operations of one batch on their way into a memtable. Runs of operations on one prefix are summed up before they
+/// are noted, so that no reader counts half of a batch that fills one collection.
 struct BatchCounter {
     private var prefix: UInt32 = 0
     private var change = CountChange()
     private var isOneChange = true
+    /// The sums of earlier runs. Documents alternate with their index entries.
+    private var earlier: InlineArray<8, (prefix: UInt32, change: CountChange)> = .init(repeating: (0, CountChange()))
 
     /// The tally is passed with each call, because a property would count a reference for each batch.
     @inline(__always)
@@ -48,7 +50,7 @@ struct BatchCounter {
         guard let prefix = EntryCounting.prefix(of: operation.key), prefix != 0 else { return }
         if prefix != self.prefix {
             if self.prefix != 0 {
-                tally.note(change, under: self.prefix)
+                endRun(tally)
                 isOneChange = false
             }
             self.prefix = prefix
@@ -61,8 +63,21 @@ struct BatchCounter {
         }
     }
 
+    private mutating func endRun(_ tally: EntryTally) {
+        for index: Int in earlier.indices where earlier[index].prefix == prefix || earlier[index].prefix == 0 {
+            earlier[index] = (prefix, earlier[index].change.followed(by: change))
+            return
+        }
+        tally.note(change, under: prefix)
+    }
+
     /// After the last operation of the batch with this LSN.
     func finish(_ lsn: LSN, _ tally: EntryTally) {
+        if !isOneChange {
+            for index: Int in earlier.indices where earlier[index].prefix != 0 {
+                tally.note(earlier[index].change, under: earlier[index].prefix)
+            }
+        }
         if change != CountChange() { tally.note(change, under: prefix) }
         tally.recent.note(isOneChange && !change.replaces ? (prefix, change.count) : nil, at: lsn)
     }

@@ -64,6 +64,22 @@ package final class MemTable: @unchecked Sendable {
             list, key.bytePointer, key.count, lsn, kind.rawValue, value.bytePointer, value.count) == NEXA_OK
     }
 
+    /// Most entries of a run.
+    package static var runCountMax: Int { Int(NEXA_SKIPLIST_RUN_MAX) }
+
+    /// Inserts puts and deletes in their order, faster than one by one. False: none was inserted.
+    func insert(run: UnsafeBufferPointer<nexa_entry>) -> Bool {
+        nexa_skiplist_insert_run(list, run.baseAddress, run.count) == NEXA_OK
+    }
+
+    /// Leaves the entries of a new table unordered until `order` or the first walk sorts them all,
+    /// which is five times cheaper. Point look-ups work meanwhile; inserts and walks wait for the sort.
+    package func deferOrder() { nexa_skiplist_defer_order(list) }
+    package var defersOrder: Bool { nexa_skiplist_is_deferring(list) }
+    package func order() { nexa_skiplist_order(list) }
+    /// Large batches filled the table, and no walk came in their second half.
+    var isBulkLoaded: Bool { nexa_skiplist_is_bulk_loaded(list) }
+
     /// Hides every entry in `[start, end)` with a lower LSN. False: no room for another one.
     package func insertRangeTombstone(start: UnsafeRawBufferPointer, end: UnsafeRawBufferPointer, lsn: LSN) -> Bool {
         tombstones.insert(RangeTombstone(start: Array(start), end: Array(end), lsn: lsn))
