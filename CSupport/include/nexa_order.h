@@ -54,4 +54,27 @@ size_t nexa_order_encode(const void *value, size_t len, bool descending, uint8_t
 bool nexa_index_values(
     const void *doc, size_t len, const void *path, const nexa_segment *segments, size_t count, nexa_value_visit visit, void *context);
 
+/* A field of an index. */
+typedef struct nexa_index_field {
+    const uint8_t *path;
+    const nexa_segment *segments;
+    size_t segment_count;
+    bool descending;
+} nexa_index_field;
+
+typedef struct nexa_index_keys_result {
+    /* Bytes written. 0: the document is unusual, and the other members mean nothing. */
+    size_t len;
+    /* nexa_index_values has returned true for a field. */
+    bool has_arrays;
+    /* At least one field has a value. */
+    bool is_present;
+} nexa_index_keys_result;
+
+/* Writes the distinct keys of a document in an index, in no particular order: for each a native u16
+ * with its length, then the encodings of the fields. A document is unusual if a value is cut, a field
+ * has more than 32 values, two fields have several, the encodings exceed 3 KiB or `out` is full. */
+nexa_index_keys_result nexa_index_keys(
+    const void *doc, size_t len, const nexa_index_field *fields, size_t field_count, uint8_t *out, size_t capacity);
+
 #endif

@@ -176,7 +176,9 @@ final class IndexChanges {
         if tracks { try budget.reserve(.uniqueValues, unique.byteCount + UniqueValues.overheadByteCount + byteCount) }
     }
 
-    private func note(_ note: IndexNote, of index: Index, to batch: WriteBatch) {
+    /// Adds a note to `batch`, unless it is known to be stored.
+    func note(_ note: IndexNote, of index: Index, to batch: WriteBatch) {
+        isEmpty = false
         guard !index.hasNoted(note, in: engine.epoch), !notes.contains(where: { $0.index === index && $0.note == note }) else {
             return
         }

@@ -38,14 +38,23 @@ enum IndexEntry {
     static func put(
         _ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, in index: Index, to batch: WriteBatch
     ) {
-        let isUnique = index.definition.isUnique
-        withKey(values, isUnique ? .none : documentKey, index.id) { key in
-            batch.put(key: key, valueByteCount: valueByteCount + (isUnique ? documentKey.count : 0)) { target in
-                target[0] = 0
-                target.storeBytes(of: (isUnique ? 0 : UInt16(documentKey.count)).bigEndian, toByteOffset: 1, as: UInt16.self)
-                if isUnique { UnsafeMutableRawBufferPointer(rebasing: target[valueByteCount...]).copyMemory(from: documentKey) }
-            }
-        }
+        put(values, of: documentKey, inIndex: index.id, isUnique: index.definition.isUnique, to: batch)
+    }
+
+    @inline(__always)
+    static func put(
+        _ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, inIndex id: UInt32, isUnique: Bool,
+        to batch: WriteBatch
+    ) {
+        let inKey: Int = isUnique ? 0 : documentKey.count
+        let (key, value) = batch.appendPut(
+            keyByteCount: prefixByteCount + values.count + inKey, valueByteCount: valueByteCount + documentKey.count - inKey)
+        key.storeBytes(of: id.bigEndian, as: UInt32.self)
+        UnsafeMutableRawBufferPointer(start: key + prefixByteCount, count: values.count).copyMemory(from: values)
+        value.storeBytes(of: 0, as: UInt8.self)
+        value.storeBytes(of: UInt16(inKey).bigEndian, toByteOffset: 1, as: UInt16.self)
+        let owner: UnsafeMutableRawPointer = isUnique ? value + valueByteCount : key + prefixByteCount + values.count
+        UnsafeMutableRawBufferPointer(start: owner, count: documentKey.count).copyMemory(from: documentKey)
     }
 
     static func delete(

@@ -56,7 +56,13 @@ struct BatchPlan: ~Copyable {
     /// Whether each key lies above the one before it.
     private(set) var isAscending = true
     /// Whether two items may have one key.
-    var itemsMayMeet: Bool { hasGivenKeys && !isAscending }
+    var itemsMayMeet: Bool { hasGivenKeys && !isAscending && !hasDistinctKeys }
+    /// Set by a caller that has checked it.
+    var hasDistinctKeys: Bool = false
+    /// Each item stores its document if the key is new, and all go to one collection.
+    private(set) var hasPlainDocumentsOnly: Bool = true
+    /// See `DocumentWorker.distrustedBatchCount`. Kept from batch to batch.
+    var distrustedBatchCount: Int = 0
     /// Nothing is stored under any of the keys. Set by a caller that has checked this, or does so before the commit.
     var hasNewKeysOnly = false
     /// Whether an item may be the first of its collection with a vector.
@@ -65,6 +71,8 @@ struct BatchPlan: ~Copyable {
     private(set) var firstVectors: [(collection: Int, dimensions: Int)] = []
     /// The collection that the batch creates: it is not in the catalog yet.
     private(set) var newCollection: Collection?
+    /// The newest result of `place(of:)`.
+    private var last: (identifier: ObjectIdentifier, place: Int)?
     private var stripeBits = InlineArray<16, UInt64>(repeating: 0)
 
     init() {
@@ -75,11 +83,14 @@ struct BatchPlan: ~Copyable {
         self.newCollection = newCollection
         items.removeAll(keepingCapacity: items.capacity <= 4096)
         collections.removeAll(keepingCapacity: true)
+        last = nil
         keys.removeAll()
         runs.removeAll(keepingCapacity: runs.capacity <= 4096)
         if !guards.isEmpty { guards = [] }
         hasGivenKeys = false
         isAscending = true
+        hasDistinctKeys = false
+        hasPlainDocumentsOnly = true
         hasNewKeysOnly = false
         hasUndeclaredVectors = false
         firstVectors.removeAll()
@@ -108,10 +119,12 @@ struct BatchPlan: ~Copyable {
 
     /// The place of a collection in `collections`, to which it is added if it is missing.
     mutating func place(of collection: Collection) -> Int {
-        if let last = collections.last, last === collection { return collections.count - 1 }
-        if let known = collections.firstIndex(where: { $0 === collection }) { return known }
-        collections.append(collection)
-        return collections.count - 1
+        // Compared by identifier: a reference count on an object that other threads use costs a cache miss.
+        if let last, last.identifier == ObjectIdentifier(collection) { return last.place }
+        let place: Int = collections.firstIndex { $0 === collection } ?? collections.count
+        if place == collections.count { collections.append(collection) }
+        last = (ObjectIdentifier(collection), place)
+        return place
     }
 
     /// Adds an item and its key in the engine.
@@ -128,6 +141,9 @@ struct BatchPlan: ~Copyable {
         }
         if !isGenerated { hasGivenKeys = true }
         if item.undeclaredDimensions != nil { hasUndeclaredVectors = true }
+        let isPlain: Bool =
+            item.operation == .create || (item.operation == .put && item.options.upserts && item.options.ifMatch == nil)
+        if !isPlain || item.collection != 0 { hasPlainDocumentsOnly = false }
         items.append(item)
     }
 
@@ -135,6 +151,7 @@ struct BatchPlan: ~Copyable {
     mutating func guardLastItem(with filter: UnsafeRawBufferPointer) {
         items[items.count - 1].guardIndex = Int32(guards.count)
         guards.append(filter)
+        hasPlainDocumentsOnly = false
     }
 
     /// Notes the parts of a document that are stored.

@@ -18,7 +18,8 @@ struct BatchStates {
     }
 
     /// The memory of one key at most: its state and four slots.
-    static let keyByteCount: Int = MemoryLayout<State>.stride + 16
+    static let keyByteCount: Int = MemoryLayout<State>.stride + slotsByteCount
+    static let slotsByteCount: Int = 16
 
     /// The size of the versions that the batch has written and a later item has read.
     var rereadByteCount: Int = 0
@@ -28,11 +29,33 @@ struct BatchStates {
 
     /// Prepares for at most `count` distinct keys.
     mutating func begin(count: Int) {
-        var capacity = 16
-        while capacity < count * 2 { capacity *= 2 }
         states.removeAll(keepingCapacity: states.capacity <= 4096)
         states.reserveCapacity(count)
         rereadByteCount = 0
+        clearSlots(count: count)
+    }
+
+    /// Whether all keys of the plan have different hashes, so that no states are needed. Call `begin`
+    /// before any other use.
+    mutating func hashesDiffer(in plan: borrowing BatchPlan) -> Bool {
+        rereadByteCount = 0
+        clearSlots(count: plan.items.count)
+        let mask: Int = slots.count - 1
+        for place: Int in 0..<plan.items.count {
+            let hash: UInt64 = plan.items[place].hash
+            var slot: Int = Int(truncatingIfNeeded: hash >> 10) & mask
+            while slots[slot] != 0 {
+                if plan.items[Int(slots[slot]) - 1].hash == hash { return false }
+                slot = (slot + 1) & mask
+            }
+            slots[slot] = Int32(place + 1)
+        }
+        return true
+    }
+
+    private mutating func clearSlots(count: Int) {
+        var capacity = 16
+        while capacity < count * 2 { capacity *= 2 }
         slots.removeAll(keepingCapacity: slots.capacity <= 4 * 4096)
         slots.append(contentsOf: repeatElement(0, count: capacity))
     }

@@ -41,11 +41,12 @@ struct ChangeSet: ~Copyable {
     }
 
     /// Stores the spliced document and answers its place. `old` is the document that is stored under the key when the batch
-    /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text.
+    /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text. Without `addsEntries` the
+    /// caller adds the index entries.
     @inline(__always)
     func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
-        at now: UnsafeRawPointer, note: ContiguousArray<UInt8> = []
+        at now: UnsafeRawPointer, note: ContiguousArray<UInt8> = [], addsEntries: Bool = true
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
@@ -72,7 +73,7 @@ struct ChangeSet: ~Copyable {
             splice.write(to: target, flags: flags, key: key, createdAt: createdAt, updatedAt: updatedAt)
         }
         let place = batch.byteCount - byteCount..<batch.byteCount
-        if collection.hasEntries {
+        if addsEntries, collection.hasEntries {
             do throws(DocumentError) { try indexes.put(value(at: place), key, replacing: old, in: collection, to: batch) } catch {
                 batch.truncate(to: before)
                 throw error

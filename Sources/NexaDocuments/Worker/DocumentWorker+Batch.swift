@@ -2,8 +2,8 @@ import NexaStorage
 import NexaWire
 
 /// BATCH_WRITE: one walk that finds every key, then all latches in ascending order, then each item against the newest state and
-/// the earlier items of the batch, then one commit. Many new documents in ascending order are put together before the latches are
-/// taken (`+NewDocuments`).
+/// the earlier items of the batch, then one commit. Many new documents are put together before the latches are taken
+/// (`+NewDocuments`).
 ///
 /// Not atomic means that items fail one by one; what remains is still one record of the log, so a crash never splits it.
 extension DocumentWorker {
@@ -49,8 +49,9 @@ extension DocumentWorker {
         let indexVersion = store.catalog.indexVersion
         let isPrepared = try prepareNewDocuments(request.options)
         if isPrepared, let note, !changes.isEmpty { remember(note, result(lsn: 0, failures), request.options) }
+        if isPrepared, !changes.isEmpty { try sealNewDocuments() }
         let lsn = try withLatches(stripes, request.options) { () throws(DocumentError) -> LSN in
-            if isPrepared, !changes.isEmpty, indexVersion == store.catalog.indexVersion, try keysAreFree() {
+            if isPrepared, !changes.isEmpty, indexVersion == store.catalog.indexVersion, try preparedKeysAreFree() {
                 return try commitWrites(request.options)
             }
             plan.hasNewKeysOnly = false
@@ -230,6 +231,7 @@ extension DocumentWorker {
             let item: BatchItem = plan.items[place]
             try budget.spend(2)
             loadItems(from: place, &loading)
+            if !plan.hasNewKeysOnly { prefetchItem(at: place + Self.prefetchDistance) }
             do throws(DocumentError) {
                 try apply(item, &guards)
             } catch {
@@ -301,7 +303,7 @@ extension DocumentWorker {
         // A new collection has the id of the one that it replaces. Documents that are stored under its keys are removed by the
         // same record.
         if plan.collections[item.collection] === plan.newCollection { return false }
-        return try exists(engineKey, in: plan.collections[item.collection], mayBlock: item.options.mayBlock)
+        return try exists(engineKey, hash: item.hash, in: plan.collections[item.collection], mayBlock: item.options.mayBlock)
     }
 
     /// The newest document of an item's key, checked against the item's guard.
@@ -336,7 +338,8 @@ extension DocumentWorker {
             return DocumentView(key: Self.documentKey(engineKey), value: value, lsn: .max)
         }
         return try present(
-            stored(engineKey, at: .max, mayBlock: item.options.mayBlock), engineKey, in: plan.collections[item.collection],
+            stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock), engineKey,
+            in: plan.collections[item.collection],
             mayBlock: item.options.mayBlock)
     }
 

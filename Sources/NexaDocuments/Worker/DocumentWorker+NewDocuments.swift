@@ -1,38 +1,121 @@
 import NexaStorage
+import NexaWire
 
-/// Batches of new documents, as imports send them: many keys in ascending order, in a range where nothing is stored yet. They are
-/// put together before any latch is taken, so that other batches wait only for the commit. One check of the whole range of keys
-/// replaces a look-up of each key.
+/// Batches of new documents, as bulk loads send them. The log record is built and compressed before
+/// any latch is taken, on the assumption that no key exists. Under the latches that assumption is
+/// checked and the record committed, so batches run in parallel and other writers wait briefly. If a
+/// key exists, the record is discarded and the items are applied under the latches.
 extension DocumentWorker {
-    /// With fewer items, a look-up of each key costs no more.
-    private static let itemCountMin = 64
+    /// A smaller batch holds few latches, and not for long.
+    private static let itemCountMin: Int = 64
+    /// Keys that are looked up to predict whether a batch is new.
+    private static let sampleCount: Int = 8
+    /// After a wrong prediction, this many batches have all their keys looked up in advance.
+    private static let distrustedBatchCount: Int = 16
+    /// How many keys ahead of a look-up its memory is prefetched.
+    static let prefetchDistance: Int = 6
 
-    /// Puts the planned batch together in `changes` if nothing is stored in the range of its keys. The caller has to check
-    /// `keysAreFree` again under the latches. False: the items have to be applied under the latches.
+    /// Builds the record of the planned batch in `changes` if its keys are probably new. The caller
+    /// has to check `preparedKeysAreFree` under the latches. False: the items have to be applied
+    /// under the latches.
     func prepareNewDocuments(_ options: WriteOptions) throws(DocumentError) -> Bool {
-        guard options.mayBlock, plan.items.count >= Self.itemCountMin, plan.isAscending, !plan.hasUndeclaredVectors,
-            !plan.collections.contains(where: \.hasUniqueIndex), try keysAreFree()
-        else { return false }
+        let count: Int = plan.items.count
+        guard options.mayBlock, count >= Self.itemCountMin else { return false }
+        if plan.itemsMayMeet {
+            try budget.reserve(.states, count * BatchStates.slotsByteCount)
+            plan.hasDistinctKeys = batchStates.hashesDiffer(in: plan)
+        }
+        guard !plan.itemsMayMeet, !plan.hasUndeclaredVectors, !plan.collections.contains(where: \.hasUniqueIndex) else {
+            return false
+        }
+        let step: Int = plan.distrustedBatchCount > 0 ? 1 : count / Self.sampleCount
+        guard try keysAreFree(step: step) else { return false }
+        if step == 1 { plan.distrustedBatchCount -= 1 }
         plan.hasNewKeysOnly = true
         changes.removeAll()
         // Errors are not reported here: the items are applied again under the latches, which finds them again.
         var failures = BatchFailures(isAtomic: true, isOrdered: true)
         do throws(DocumentError) {
-            try applyItems(&failures)
+            if plan.hasPlainDocumentsOnly, !plan.collections[0].hasVectorIndexes {
+                try putNewDocuments(in: plan.collections[0])
+            } else {
+                try applyItems(&failures)
+            }
             return true
         } catch {
-            if budget.hasFailed { throw error }
+            guard budget.hasFailed else { return false }
+            // A document that replaces another one may need fewer index entries than a new one.
+            guard error.code == .tooLarge, try !keysAreFree(step: 1) else { throw error }
+            budget.hasFailed = false
             return false
         }
     }
 
-    /// Whether no collection was dropped, and nothing is stored from the first key of the plan to its last one.
-    func keysAreFree() throws(DocumentError) -> Bool {
-        guard let first = plan.items.first, let last = plan.items.last, !plan.collections.contains(where: \.isDropped) else {
-            return false
+    /// Compresses and hashes the prepared record.
+    func sealNewDocuments() throws(DocumentError) {
+        if changes.batch.byteCount > 64 << 10 { try reserveCommit(changes.batch.byteCount) }
+        engine.prepare(changes.batch)
+    }
+
+    /// Whether the prepared record is valid as far as its keys are concerned. Under the latches.
+    func preparedKeysAreFree() throws(DocumentError) -> Bool {
+        if try keysAreFree(step: 1) { return true }
+        plan.distrustedBatchCount = Self.distrustedBatchCount
+        return false
+    }
+
+    /// What `applyItems` does for plain documents with new keys, without its decisions for each item.
+    private func putNewDocuments(in collection: Collection) throws(DocumentError) {
+        writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
+        writtenKeys.reserveCapacity(plan.items.count)
+        let indexes: [Index] = collection.keptIndexes
+        // If a unique index was created meanwhile, the record is discarded under the latches.
+        let entries: NewEntries = NewEntries(indexes)
+        let (batch, budget): (WriteBatch, WriteBudget) = (changes.batch, budget)
+        for number: Int in 0..<plan.items.count {
+            let item: BatchItem = plan.items[number]
+            let engineKey: UnsafeRawBufferPointer = plan.engineKey(item)
+            try budget.spend(2)
+            plan.collectRuns(item.kept, into: &changes.splice)
+            let place: Range<Int> = try changes.put(
+                engineKey, in: collection, replacing: nil, flags: item.kept.flags, at: now, addsEntries: false)
+            let key: UnsafeRawBufferPointer = Self.documentKey(engineKey)
+            if !indexes.isEmpty, try !entries.put(place, key, to: batch, budget) {
+                try changes.indexes.put(changes.value(at: place), key, replacing: nil, in: collection, to: batch)
+            }
+            writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
         }
+        for index: Index in entries.multikeyIndexes { changes.indexes.note(.hasArrays, of: index, to: batch) }
+    }
+
+    /// Whether no collection was dropped, and nothing is stored under every `step`th key.
+    private func keysAreFree(step: Int) throws(DocumentError) -> Bool {
+        if plan.collections.contains(where: \.isDropped) { return false }
+        if try rangeIsFree() { return true }
+        let count: Int = plan.items.count
+        for place: Int in stride(from: 0, to: count, by: step) {
+            prefetchItem(at: place + Self.prefetchDistance * step)
+            try budget.spend()
+            let engineKey: UnsafeRawBufferPointer = plan.engineKey(plan.items[place])
+            if try stored(engineKey, hash: plan.items[place].hash, at: .max, mayBlock: true) != nil { return false }
+        }
+        return true
+    }
+
+    /// One check of the range of ascending keys replaces a look-up of each. It needs ordered
+    /// memtables, which costs more than it saves where there are index entries.
+    private func rangeIsFree() throws(DocumentError) -> Bool {
+        guard plan.isAscending, !plan.collections.contains(where: \.hasEntries), let first = plan.items.first,
+            let last = plan.items.last
+        else { return false }
         do { return try engine.isEmpty(from: plan.engineKey(first), through: plan.engineKey(last)) } catch {
             throw DocumentError(error)
         }
+    }
+
+    /// Prefetches what the look-up of an item's key reads first, if there is such an item.
+    @inline(__always)
+    func prefetchItem(at place: Int) {
+        if place < plan.items.count { reader.prefetch(plan.engineKey(plan.items[place]), hash: plan.items[place].hash) }
     }
 }
