@@ -25,6 +25,8 @@ struct MergePlan {
     var tableByteCount: UInt64
     var splitPoints: SplitPoints = SplitPoints()
     var effort: CompressionEffort = .fast
+    /// New blocks go into the cache while it has room.
+    var fillsCache: Bool = true
 }
 
 /// Runs one merge. Confined to its thread.
@@ -198,7 +200,7 @@ struct MergeJob {
         let writer = try TableWriter(
             file: file, path: path, fileNumber: number, fileContext: .random(in: .min ... .max),
             options: store.options.forLevel(plan.outputLevel, memoryIsScarce: store.cache.isScarce, effort: plan.effort),
-            cache: store.cache)
+            cache: plan.fillsCache ? store.cache : nil)
         open = (writer, file, number)
         self.writer = .passUnretained(writer)
     }

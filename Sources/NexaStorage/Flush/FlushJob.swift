@@ -101,15 +101,19 @@ extension Engine {
     ) throws(StorageError) -> [TableHandle] {
         // These are the oldest memtables, so all that their deletions can hide is in this version.
         let version: Version = views.load().view.version
+        // The flush limits the rate of a bulk load: it then neither rests nor fills the cache, which
+        // takes a third of its time.
+        let isBulkLoad: Bool = slots.count > 1 && background.isBusy && unorderedMemTableCount > 0
         let plan = MergePlan(
             outputLevel: 0, boundaries: boundaries,
             tombstones: slots.flatMap { $0.table.rangeTombstones.tombstones },
             below: version.levels[0].map { [$0] } + version.levels.dropFirst(), alignment: [], tableByteCount: .max / 64,
-            splitPoints: SplitPoints(version, memTables: slots.map(\.table), tableByteCount: UInt64(options.tableByteCount)))
+            splitPoints: SplitPoints(version, memTables: slots.map(\.table), tableByteCount: UInt64(options.tableByteCount)),
+            fillsCache: !isBulkLoad)
         let children = slots.map { $0.table.makeIterator() }
         let source = children.count == 1 ? children[0] : MergingIterator(children)
         var pacer = Pacer()
-        let files = try MergeJob.run(source, store: tableStore, plan: plan) { pacer.rest(self) }
+        let files = try MergeJob.run(source, store: tableStore, plan: plan) { if !isBulkLoad { pacer.rest(self) } }
         return files.map { TableHandle($0, store: tableStore) }
     }
 
