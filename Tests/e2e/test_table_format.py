@@ -4,10 +4,11 @@ import json
 import random
 import struct
 
-from rig import wire
-from rig.node import tool
 from test_backup import backup, content, made, restored
 from test_repair import EAGER, SMALL, assert_whole, overwrite, repairs, tables, until
+
+from rig import wire
+from rig.node import tool
 
 ORDERS = 24_000
 
@@ -40,44 +41,42 @@ def with_dictionary(node) -> dict:
     return found[0]
 
 
-def test_an_idle_node_converts_its_tables_and_a_restored_one_converts_them_back(make_node, tmp_path):
-    with make_node("a", *SMALL) as node:
-        fill(node)
-        expected = content(node, "orders")
-        with_dictionary(node)
-        name = made(tmp_path / "backups", node)["name"]
-        assert node.stop() == 0
-    assert len(expected) == ORDERS
-    assert tool("check", str(node.data)).returncode == 0
-    assert backup("verify", tmp_path / "backups").returncode == 0
-
-    copy = make_node("b", *SMALL, "--table-format", "1")
-    restored(tmp_path / "backups", name, copy)
-    with copy:
-        assert content(copy, "orders") == expected
-        until(lambda: {table["format"] for table in properties(copy)} == {1}, "conversion to format 1", copy)
-        assert content(copy, "orders") == expected
-
-
-def test_the_scrub_finds_a_damaged_dictionary_and_a_peer_repairs_it(cluster):
-    c = cluster(3, *EAGER)
-    fill(c[0])
-    for node in c.nodes:
-        with_dictionary(node)
+def damage_a_dictionary(node) -> None:
+    """Returns when the scrub has found the damage."""
     victim = None
 
     def is_found() -> bool:
         nonlocal victim
-        if "the dictionary block does not match its checksum" in c[2].output():
+        if "the dictionary block does not match its checksum" in node.output():
             return True
         # A compaction may replace the table before the scrub reads it.
         if not victim or not victim.exists():
-            victim = c[2].data / "sst" / with_dictionary(c[2])["file"]
+            victim = node.data / "sst" / with_dictionary(node)["file"]
             with contextlib.suppress(FileNotFoundError):
                 # The first dictionary follows the data blocks, whose end is at offset 80 of the footer.
                 overwrite(victim, struct.unpack("<Q", victim.read_bytes()[-48:-40])[0] + 100)
         return False
-    until(is_found, "report of the damage", c[2])
-    c.wait(lambda: repairs(c[2]) >= 1, "the repair", within=60)
-    assert_whole(c)
-    assert content(c[2], "orders") == content(c[0], "orders")
+    until(is_found, "report of the damage", node)
+
+
+def test_format_2_is_backed_up_repaired_and_converted_back(cluster, make_node, tmp_path):
+    """One test, so that the waits for an idle node overlap."""
+    c = cluster(3, *EAGER)
+    fill(c[0])
+    expected = content(c[0], "orders")
+    assert len(expected) == ORDERS
+    for node in c.nodes:
+        with_dictionary(node)
+    copy = make_node("copy", *SMALL, "--table-format", "1")
+    restored(tmp_path / "backups", made(tmp_path / "backups", c[0])["name"], copy)
+    assert backup("verify", tmp_path / "backups").returncode == 0
+    assert tool("check", str(copy.data)).returncode == 0
+    with_dictionary(copy)
+    with copy:
+        assert content(copy, "orders") == expected
+        damage_a_dictionary(c[2])
+        c.wait(lambda: repairs(c[2]) >= 1, "the repair", within=60)
+        assert_whole(c)
+        assert content(c[2], "orders") == expected
+        until(lambda: {table["format"] for table in properties(copy)} == {1}, "conversion to format 1", copy)
+        assert content(copy, "orders") == expected
