@@ -18,7 +18,7 @@ final class TestStore {
 
     init(
         fileSystem: CrashFileSystem = CrashFileSystem(), options: EngineOptions? = nil, operations: OperationOptions? = nil,
-        vectors: VectorIndexOptions = VectorIndexOptions(), firstID: UInt32 = 1
+        vectors: VectorIndexOptions = VectorIndexOptions(), firstID: UInt32 = 1, through wrapper: (any FileSystem)? = nil
     ) throws {
         self.vectors = vectors
         self.fileSystem = fileSystem
@@ -26,7 +26,7 @@ final class TestStore {
         self.clock = clock
         var defaults = EngineOptions.documents(memoryByteCount: 64 << 20)
         defaults.segmentByteCount = 1 << 20
-        engine = try Engine.open(directory: "/data", fileSystem: fileSystem, options: options ?? defaults)
+        engine = try Engine.open(directory: "/data", fileSystem: wrapper ?? fileSystem, options: options ?? defaults)
         store = try DocumentStore(
             engine: engine, clock: WallClock { clock.microseconds }, age: { clock.age },
             operations: operations ?? OperationOptions(), vectors: vectors, firstID: firstID)
