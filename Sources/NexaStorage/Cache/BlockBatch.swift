@@ -55,6 +55,13 @@ package struct BlockBatch: ~Copyable {
         }
     }
 
+    /// Prefetches the filters and index rows that `add` reads for a key.
+    fileprivate func prefetch(_ key: UnsafeRawBufferPointer) {
+        let hash: UInt64 = filterHash(key)
+        view.prefetch(hash: hash)
+        view.version.prefetch(key, hash: hash)
+    }
+
     /// Adds the blocks that a seek to `key` would miss, one in each sorted run.
     package mutating func add(seeking key: UnsafeRawBufferPointer) {
         var pin: BlockPin = BlockPin()
@@ -160,7 +167,11 @@ extension Engine {
     package func loadBlocks(_ count: Int, at lsn: LSN, key: (Int) -> UnsafeRawBufferPointer) {
         guard count > 1 else { return }
         loadBlocks(at: lsn) { batch in
-            for place: Int in 0..<min(count, BlockBatch.countMax) where !batch.isFull { batch.add(key(place)) }
+            let end: Int = min(count, BlockBatch.countMax)
+            for place: Int in 0..<end where !batch.isFull {
+                if place + 4 < end { batch.prefetch(key(place + 4)) }
+                batch.add(key(place))
+            }
         }
     }
 

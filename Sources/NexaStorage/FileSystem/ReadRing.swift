@@ -7,9 +7,9 @@ import Glibc
 /// Invariant: no read is in flight between two calls, whatever failed, so the kernel never writes to
 /// a buffer that its caller has freed.
 final class ReadRing: @unchecked Sendable {
-    /// The device starts on the first reads while the next ones are prepared. Submitting 64 at once
-    /// takes a fifth longer.
-    private static let submittedCountMax: Int = 8
+    /// The device starts on so many reads while the next ones are prepared. Later submissions grow,
+    /// because each notifies the device, which is costly in a virtual machine.
+    private static let submittedCountMin: Int = 8
     /// Completions for which a waiting thread is woken.
     private static let awaitedCountMax: Int = 8
 
@@ -51,7 +51,7 @@ final class ReadRing: @unchecked Sendable {
         precondition(!isBroken && reads.count <= FileRead.batchCountMax)
         var submittedCount: Int = 0
         while submittedCount < reads.count, !isBroken {
-            let end: Int = min(reads.count, submittedCount + Self.submittedCountMax)
+            let end: Int = min(reads.count, 2 * submittedCount + Self.submittedCountMin)
             for place: Int in submittedCount..<end { prepare(reads[place], place: place) }
             submittedCount += submit(end - submittedCount)
         }
