@@ -11,11 +11,6 @@ final class CollectionScan: DocumentSource {
     private let reader: Reader
     private var lower: [UInt8]
     private var upper: [UInt8]
-    /// The keys that the filter names, in order: the scan seeks from one to the next. Nil: the filter names none, and all
-    /// documents within the bounds are read.
-    private let targets: [[UInt8]]?
-    private var nextTarget = 0
-    private var targetKey: [UInt8] = []
     private var iterator: EngineIterator?
     /// Where to go on after `park`: the engine's key of the next document.
     private var resumeKey: [UInt8]?
@@ -26,14 +21,13 @@ final class CollectionScan: DocumentSource {
         self.init(engine.makeSnapshot(atLeast: atLeast), engine.makeReader(), collection, range: range)
     }
 
-    /// A scan of the keys in `range`. From here on only the scan uses the reader.
+    /// A scan between the bounds of `range`; exact keys are for `KeyScan`. From here on only the scan uses the reader.
     init(_ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, range: KeyRange) {
         self.snapshot = snapshot
         self.reader = reader
         let space = collection.keySpace
         lower = range.lower.map { space.lower + $0 } ?? space.lower
         upper = range.upper.map { space.lower + $0 } ?? space.upper
-        targets = range.exactKeys
         isAtEnd = range.isEmpty
     }
 
@@ -41,7 +35,6 @@ final class CollectionScan: DocumentSource {
         self.snapshot = snapshot
         self.reader = reader
         (lower, upper, isAtEnd) = ([], [], true)
-        targets = nil
     }
 
     /// A scan of the same snapshot for another thread. It has no documents until it is moved.
@@ -51,10 +44,10 @@ final class CollectionScan: DocumentSource {
     var isExhausted: Bool { isAtEnd || iterator?.isValid == false }
 
     /// Parks the scan, and returns the keys of the engine that it has yet to read. Nil: there are
-    /// none, or they are not a range.
+    /// none.
     func remainingRange() -> (lower: [UInt8], upper: [UInt8])? {
         park()
-        return !isAtEnd && targets == nil && lower.lexicographicallyPrecedes(upper) ? (resumeKey ?? lower, upper) : nil
+        return !isAtEnd && lower.lexicographicallyPrecedes(upper) ? (resumeKey ?? lower, upper) : nil
     }
 
     /// Replaces the range by one of keys of the engine.
@@ -69,7 +62,7 @@ final class CollectionScan: DocumentSource {
         if isAtEnd || !lower.lexicographicallyPrecedes(upper) { return nil }
         let fresh = reader.makeIterator(lowerBound: resumeKey ?? lower, upperBound: upper, at: lsn)
         reader.release()
-        if targets == nil { fresh.releaseUnneededMemTables() }
+        fresh.releaseUnneededMemTables()
         do { try fresh.seekToFirst() } catch { throw DocumentError(error) }
         iterator = fresh
         return fresh
@@ -77,28 +70,7 @@ final class CollectionScan: DocumentSource {
 
     @inline(__always)
     func advance(_ documents: EngineIterator) throws(DocumentError) {
-        do {
-            try documents.next()
-            if let targets { try jump(documents, to: targets) }
-        } catch {
-            throw DocumentError(error)
-        }
-    }
-
-    /// Seeks to the first target at or behind the current document, or, if that is missing, to the document behind it. At most
-    /// one seek for each call, so that the budget of a step also holds for missing targets.
-    private func jump(_ documents: EngineIterator, to targets: [[UInt8]]) throws(StorageError) {
-        guard documents.isValid else { return }
-        let key = DocumentWorker.documentKey(documents.key)
-        while nextTarget < targets.count, targets[nextTarget].lexicographicallyPrecedes(key) { nextTarget += 1 }
-        guard nextTarget < targets.count, !targets[nextTarget].elementsEqual(key) else { return }
-        targetKey.removeAll(keepingCapacity: true)
-        targetKey += lower[..<Collection.prefixByteCount]
-        targetKey += targets[nextTarget]
-        let outcome: Result<Void, StorageError> = targetKey.withUnsafeBytes { bytes in
-            Result { () throws(StorageError) in try documents.seek(to: bytes) }
-        }
-        try outcome.get()
+        do { try documents.next() } catch { throw DocumentError(error) }
     }
 
     func park() {
