@@ -5,6 +5,9 @@ package struct CollectionStatistics: Sendable, Equatable {
     package var documentCount = 0
     /// Bytes of keys and documents as stored, before compression.
     package var byteCount = 0
+    /// Bytes in table files: see `TableSizes`.
+    package var diskByteCount: UInt64 = 0
+    package var indexDiskByteCount: UInt64 = 0
 
     package init() {}
 }
@@ -16,10 +19,12 @@ package final class StatisticsScan {
     package var lsn: LSN { snapshot.lsn }
     /// One entry for each collection of the request, complete once a step answered `done`.
     package private(set) var statistics: [CollectionStatistics]
+    package let collections: [Collection]
+    /// False: only the bytes on disk are determined. To be set before the first step.
+    package var readsDocuments: Bool = true
 
     private let engine: Engine
     private let snapshot: Snapshot
-    private let collections: [Collection]
     private let deadline: UInt64?
     private var memory: MemoryReservation
     private var current = 0
@@ -42,10 +47,10 @@ package final class StatisticsScan {
         _ = try clock.look(context)
         try memory.grow(to: collections.count * (MemoryLayout<CollectionStatistics>.stride + 8))
         while current < collections.count {
-            let scan: CollectionScan =
-                self.scan ?? CollectionScan(snapshot, engine.makeReader(), collections[current], range: KeyRange())
-            self.scan = scan
-            if let documents = try scan.stand() {
+            if readsDocuments, scan == nil {
+                scan = CollectionScan(snapshot, engine.makeReader(), collections[current], range: KeyRange())
+            }
+            if let scan, let documents = try scan.stand() {
                 while documents.isValid {
                     let byteCount = documents.value.count
                     if try clock.isTimeUp(after: byteCount, context) { return .paused }
@@ -54,7 +59,12 @@ package final class StatisticsScan {
                     try scan.advance(documents)
                 }
             }
-            self.scan = nil
+            scan = nil
+            try DocumentError.mapping { () throws(StorageError) in
+                let sizes: TableSizes = engine.tableSizes
+                statistics[current].diskByteCount = try sizes.byteCount(under: collections[current].id)
+                statistics[current].indexDiskByteCount = try sizes.byteCount(ofIndexesOf: collections[current])
+            }
             current += 1
             if current < collections.count, try clock.look(context) { return .paused }
         }

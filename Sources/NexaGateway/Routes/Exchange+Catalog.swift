@@ -75,9 +75,13 @@ extension Exchange {
         return answer
     }
 
+    /// GET /databases/{d}/stats, with `?collection=` for one collection.
     func databaseStatistics(_ name: String) async throws(Problem) -> Answer {
-        var ask = NodeRequest(.getDatabaseStats)
+        let collection: String? = parameters.text("collection")
+        var ask = NodeRequest(collection == nil ? .getDatabaseStats : .collectionStats)
         ask.add("database", name)
+        ask.add("collection", optional: collection)
+        if let scans = try parameters.flag("scan") { ask.add("scan", scans) }
         return try await success(try await self.ask(ask.frame()))
     }
 }

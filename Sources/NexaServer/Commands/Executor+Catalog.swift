@@ -1,4 +1,4 @@
-/// Databases and collections: list, create, drop, count. Changes run in the work pool; answers wait until the catalog's newest
+/// Databases and collections: list, create, drop. Changes run in the work pool; answers wait until the catalog's newest
 /// change is durable, so a name that was seen does not vanish in a crash.
 
 import NexaDocuments
@@ -165,32 +165,6 @@ extension Executor {
         end(mark, session, output)
     }
 
-    // MARK: Counts
-
-    func collectionStatistics(_ call: Call, _ session: Session) throws(DocumentError) -> Outcome {
-        if fields.has(.getDatabaseStats), try fields.flag(.getDatabaseStats) == true {
-            return try databaseStatistics(call, session)
-        }
-        let (database, name) = try requiredCollection(session)
-        let position = try readPosition(call)
-        guard let collection = node.store.catalog.view.collection(database: database, name: name) else {
-            throw Catalog.noSuchCollection(name, database: database)
-        }
-        let scan = worker.makeStatistics([collection], atLeast: position, deadline: try deadline(call))
-        return .work(LongWork(.statistics(scan, database: database, collection: collection)))
-    }
-
-    func databaseStatistics(_ call: Call, _ session: Session) throws(DocumentError) -> Outcome {
-        _ = try fields.text(.database)
-        let database = requestedDatabase(session)
-        let position = try readPosition(call)
-        guard let collections = node.store.catalog.view.unsortedCollections(of: database) else {
-            throw Catalog.noSuchDatabase(database)
-        }
-        let scan = worker.makeStatistics(collections, atLeast: position, deadline: try deadline(call))
-        return .work(LongWork(.statistics(scan, database: database, collection: nil)))
-    }
-
     // MARK: Names
 
     /// When the request has to be given up. The time that it has waited counts.
@@ -205,7 +179,7 @@ extension Executor {
         return String(decoding: name, as: UTF8.self)
     }
 
-    private func requiredCollection(_ session: Session) throws(DocumentError) -> (database: String, name: String) {
+    func requiredCollection(_ session: Session) throws(DocumentError) -> (database: String, name: String) {
         guard let name = try fields.text(fields.has(.collection) ? .collection : .name), !name.isEmpty else {
             throw DocumentError(.badRequest, "Missing 'collection' field", details: [.init("field", "collection")])
         }

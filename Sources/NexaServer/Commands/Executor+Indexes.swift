@@ -181,6 +181,9 @@ extension Executor {
             entries.append(.init("entries", .int(Int64(count))))
             newest = max(newest, lsn)
         }
+        if let byteCount = try? engine.tableSizes.byteCount(under: index.id) {
+            entries.append(.init("disk_bytes", .uint(byteCount)))
+        }
         return entries + Self.entries(ofUses: index.uses)
     }
 

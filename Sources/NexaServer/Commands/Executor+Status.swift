@@ -16,6 +16,15 @@ extension Executor {
     }
 }
 
+extension DiskUsage {
+    var value: MessagePackValue {
+        .map([
+            .init("table_bytes", .uint(tableByteCount)), .init("obsolete_table_bytes", .uint(obsoleteTableByteCount)),
+            .init("log_bytes", .uint(logByteCount)), .init("spare_log_bytes", .uint(spareLogByteCount)),
+        ])
+    }
+}
+
 /// The figures of STATUS as a tree; built a few times a minute.
 struct StatusReport {
     let node: NodeContext
@@ -47,6 +56,7 @@ struct StatusReport {
                 .init("operations", .int(Int64(node.running.all.count))),
                 .init("work_memory", workMemoryValue),
                 .init("engine", engineValue),
+                .init("disk", engine.disk.value),
                 .init("integrity", node.integrityStatus),
             ] + (replication.map { [.init("replication", $0.value)] } ?? []))
     }

@@ -79,6 +79,7 @@ extension Executor {
         entries.append(.init("clusters", .int(Int64(current?.clusterCount ?? 0))))
         if let current { entries.append(.init("vectors", .int(Int64(current.vectorCount)))) }
         if let count: Int = index.invalidCount, count > 0 { entries.append(.init("invalid_vectors", .int(Int64(count)))) }
+        if let byteCount = try? engine.tableSizes.byteCount(of: index) { entries.append(.init("disk_bytes", .uint(byteCount))) }
         return entries + Self.entries(ofUses: index.uses)
     }
 }

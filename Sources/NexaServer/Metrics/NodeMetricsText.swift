@@ -15,6 +15,7 @@ extension NodeContext {
         writeSecurity(&text)
         writeChanges(&text)
         writeEngine(engine.metrics(), &text)
+        space.sizes().write(&text)
         writeIntegrity(&text)
         writeOperations(&text)
         writeWork(&text)
@@ -146,6 +147,7 @@ extension NodeContext {
         for (level, count) in metrics.levelByteCounts.enumerated() {
             text.sample("nexadb_engine_level_bytes", "level=\"\(level)\"", count)
         }
+        metrics.disk.write(&text)
         text.counter("nexadb_engine_cache_hits_total", "Blocks found in the cache.", metrics.cacheHitCount)
         text.counter("nexadb_engine_cache_misses_total", "Blocks read from disk.", metrics.cacheMissCount)
         text.addReads(of: engine)

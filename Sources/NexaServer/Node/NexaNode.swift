@@ -117,6 +117,7 @@ package final class NexaNode: Sendable {
             }
             context.tidyCheckpoints(on: group.next(), pools.work)
             context.indexes.start()
+            context.space.start()
             return NexaNode(
                 context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
                 observer: observer)
@@ -244,6 +245,7 @@ package final class NexaNode: Sendable {
         await admin?.close()
         await context.replication?.stop()
         context.indexes.stop()
+        context.space.stop()
         pools.stop()
         context.checkpoints.removeAll()
         context.authenticator.stop()

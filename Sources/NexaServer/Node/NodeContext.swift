@@ -27,6 +27,7 @@ package final class NodeContext: Sendable {
     /// Checkpoints that followers and backups fetch from this node.
     let checkpoints: HeldCheckpoints
     let scrubber: Scrubber
+    let space: SpaceKeeper
     package let indexes: IndexKeeper
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
@@ -67,6 +68,7 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
+        space = SpaceKeeper(store, logger: logger)
         indexes = IndexKeeper(store, gate: gate, logger: logger, running: running, workerCount: configuration.workerCount)
         indexAdvisor = IndexAdvisor(logger: logger)
         limits = ConnectionLimits(configuration)

@@ -36,6 +36,7 @@ extension Engine {
         metrics.compactionWrittenByteCount = counters.compactionWrittenByteCount.load(ordering: .relaxed)
         metrics.backgroundFailure = background.lastFailure.map { "\($0)" }
         addTables(of: view.version, to: &metrics)
+        metrics.disk = diskUsage
         let cache = tableStore.cache.statistics
         metrics.cacheHitCount = cache.hits
         metrics.cacheMissCount = cache.misses

@@ -64,6 +64,9 @@ package struct EngineMetrics: Sendable {
     /// Entries in all tables, versions and tombstones included (gauge).
     package var tableEntryCount: UInt64 = 0
 
+    /// Bytes on disk (gauges).
+    package var disk: DiskUsage = DiskUsage()
+
     /// Blocks found in the cache.
     package var cacheHitCount: UInt64 = 0
     /// Blocks read from disk.

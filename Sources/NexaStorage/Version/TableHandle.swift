@@ -28,7 +28,7 @@ final class TableHandle: Sendable {
             reader = Unmanaged<TableReader>.fromOpaque(pointer).takeRetainedValue()
         }
         if let reader { store.cache.discharge(reader.residentByteCount) }
-        if isObsolete.load(ordering: .acquiring) { store.discard(file.number, reader) }
+        if isObsolete.load(ordering: .acquiring) { store.discard(file, reader) }
     }
 
     /// The file as the manifest names it in a level; `file.level` is where it was written.
@@ -39,7 +39,9 @@ final class TableHandle: Sendable {
     }
 
     /// No version of the manifest names this table any more: remove its file when its last reader has ended.
-    func markObsolete() { isObsolete.store(true, ordering: .releasing) }
+    func markObsolete() {
+        if !isObsolete.exchange(true, ordering: .releasing) { store.obsoleteByteCount.add(file.byteCount, ordering: .relaxed) }
+    }
 
     /// The open table. With `mayBlock` false an unopened one throws `wouldBlock`.
     @inline(__always)
@@ -114,9 +116,11 @@ final class TableStore: Sendable {
     let cache: BlockCache
     let options: TableOptions
     let damaged = DamagedTables()
+    /// Bytes of the tables that the manifest no longer names and that are still on disk.
+    let obsoleteByteCount = Atomic<UInt64>(0)
     private let nextNumber: Atomic<UInt64>
     private let lock = NexaLock()
-    nonisolated(unsafe) private var discarded: [(number: UInt64, reader: TableReader?)] = []
+    nonisolated(unsafe) private var discarded: [(file: TableFile, reader: TableReader?)] = []
     nonisolated(unsafe) private var discardHook: (@Sendable () -> Void)?
 
     init(layout: StoreLayout, fileSystem: any FileSystem, cache: BlockCache, options: TableOptions, nextNumber: UInt64) {
@@ -145,9 +149,9 @@ final class TableStore: Sendable {
 
     /// Remembers a file to remove, and its reader if it was open; called wherever the last reference to its handle is released,
     /// so it does no I/O.
-    func discard(_ number: UInt64, _ reader: TableReader?) {
+    func discard(_ file: TableFile, _ reader: TableReader?) {
         let hook = lock.withLock { () -> (@Sendable () -> Void)? in
-            discarded.append((number, reader))
+            discarded.append((file, reader))
             return discardHook
         }
         hook?()
@@ -159,13 +163,14 @@ final class TableStore: Sendable {
     /// Removes what was discarded, and its blocks from the cache: new blocks reuse their memory, which the system has provided
     /// already. A file that cannot be removed now is an orphan that the next open removes.
     func removeDiscarded() {
-        let tables = lock.withLock { () -> [(number: UInt64, reader: TableReader?)] in
+        let tables = lock.withLock { () -> [(file: TableFile, reader: TableReader?)] in
             defer { discarded.removeAll() }
             return discarded
         }
         for table in tables {
             table.reader?.dropCachedBlocks()
-            try? fileSystem.removeLarge(layout.tablePath(table.number))
+            try? fileSystem.removeLarge(layout.tablePath(table.file.number))
+            obsoleteByteCount.subtract(table.file.byteCount, ordering: .relaxed)
         }
     }
 }

@@ -50,6 +50,7 @@ package enum LogInspector {
         let scanner = LogScanner(
             file: file, fileID: fileID, from: UInt64(LogFileHeader.blockByteCount), limit: try file.byteCount())
         try inspection.run(scanner)
+        if let truncation = inspection.truncation { inspection.report(truncation) }
         return inspection.summary
     }
 
@@ -58,6 +59,8 @@ package enum LogInspector {
         var summary = Summary()
         var chain: UInt64?
         var epoch: Epoch = 0
+        /// The file is shorter than it was. That is no damage behind an END that announces another segment.
+        var truncation: LogFinding?
         let expander = PayloadExpander()
 
         init(visit: @escaping (LogFinding) -> Void) { self.visit = visit }
@@ -73,7 +76,7 @@ package enum LogInspector {
             summary.lastLSN = header.firstLSN > 0 ? header.firstLSN - 1 : nil
             epoch = header.epoch
             if byteCount < header.fileByteCount {
-                report(.contradiction(offset: byteCount, reason: "the file was cut: it had \(header.fileByteCount) bytes"))
+                truncation = .contradiction(offset: byteCount, reason: "the file was cut: it had \(header.fileByteCount) bytes")
             }
         }
 
@@ -108,6 +111,7 @@ package enum LogInspector {
                 // A whole header says how long its damaged record is.
                 let byteCount = min(UInt64(header.recordByteCount), scanner.limit - offset)
                 report(.damage(offset: offset, byteCount: byteCount, fault: fault))
+                guard offset + byteCount < scanner.limit else { return false }
                 scanner.move(to: offset + byteCount)
                 return true
             }
@@ -133,6 +137,7 @@ package enum LogInspector {
                 visit(.note(record, chainMatches: matches))
                 if matches == false { report(.contradiction(offset: record.offset, reason: "the chain differs")) }
                 summary.hasEnd = type == .end
+                if summary.hasEnd, let note = LogNote(record.stored), note.nextFileByteCount > 0 { truncation = nil }
                 return
             }
             if let last = summary.lastLSN, header.lsn != last + 1 {

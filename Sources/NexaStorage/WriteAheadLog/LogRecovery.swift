@@ -249,7 +249,8 @@ extension LogRecovery {
         }
         if makesDurable { try makeEndDurable() }
         segments.append(
-            LogSegments.Segment(id: segment.id, firstLSN: header.firstLSN, startChain: startChain, end: end))
+            LogSegments.Segment(
+                id: segment.id, firstLSN: header.firstLSN, startChain: startChain, end: end, byteCount: segment.byteCount))
         return (decision, decision == .tornTail ? dropped : 0)
     }
 

@@ -10,6 +10,8 @@ package final class LogSegments: @unchecked Sendable {
         package var startChain: UInt64
         /// Where its records end; nil while it is written.
         package var end: LogEnd?
+        /// The length of its file.
+        package var byteCount: UInt64
     }
 
     package let directory: String
@@ -19,6 +21,7 @@ package final class LogSegments: @unchecked Sendable {
     private var marks = LogMarks()
     private var durable = LogEnd.empty
     private var written = LogEnd.empty
+    private let segmentByteCountMax: UInt64
     let preparer: LogSegmentPreparer
 
     package init(
@@ -27,6 +30,7 @@ package final class LogSegments: @unchecked Sendable {
         self.directory = directory
         self.fileSystem = fileSystem
         self.segments = segments
+        segmentByteCountMax = UInt64(options.segmentByteCount)
         for mark in marks { self.marks.append(mark) }
         preparer = LogSegmentPreparer(directory: directory, fileSystem: fileSystem, options: options)
     }
@@ -63,14 +67,55 @@ package final class LogSegments: @unchecked Sendable {
         for id in ids { try preparer.offer(path(of: id)) }
     }
 
-    /// The segment from which on everything at or above `lsn` can be read, or else the oldest one; `count` segments further down
-    /// when they are there. Nil when the log holds no segment.
+    /// The segment from which on everything at or above `lsn` can be read, or else the oldest one; further down by the
+    /// bytes of `count` segments of the full size, when they are there. Nil when the log holds no segment.
     package func lowID(needed lsn: LSN, keepingBefore count: Int = 0) -> UInt64? {
         lock.withLock {
             guard !segments.isEmpty else { return nil }
-            let index = segments.lastIndex { $0.firstLSN <= lsn } ?? 0
-            return segments[max(index - count, 0)].id
+            var index: Int = segments.lastIndex { $0.firstLSN <= lsn } ?? 0
+            var keptByteCount: UInt64 = 0
+            while index > 0, keptByteCount / segmentByteCountMax < UInt64(count) {
+                index -= 1
+                keptByteCount += retentionCost(of: segments[index])
+            }
+            return segments[index].id
         }
+    }
+
+    /// A segment that a restart left mostly empty counts as one of the full size, so that restarts
+    /// do not fill the disk with them. The minimum bounds the number of files.
+    private func retentionCost(of segment: Segment) -> UInt64 {
+        let isMostlyEmpty: Bool = (segment.end?.offset ?? 0) < segment.byteCount / 2
+        return max(segment.byteCount, isMostlyEmpty ? segmentByteCountMax : segmentByteCountMax / 16)
+    }
+
+    /// Bytes of the files of the segments below this one.
+    func fileByteCount(below id: UInt64 = .max) -> UInt64 {
+        lock.withLock { segments.reduce(0) { $0 + ($1.id < id ? $1.byteCount : 0) } }
+    }
+
+    /// Preallocated bytes behind the last record.
+    var unusedByteCount: UInt64 {
+        lock.withLock {
+            guard let last = segments.last, last.end == nil else { return 0 }
+            return last.byteCount - (written.segmentID == last.id ? written.offset : 0)
+        }
+    }
+
+    /// Truncates a segment behind its END, a mebibyte at a time as in `removeLarge`. The header of the
+    /// next segment must be durable, and no thread may retire segments meanwhile. Need not be
+    /// durable: recovery reads no further than that header says.
+    func truncateBehindEnd(_ id: UInt64) throws(StorageError) {
+        guard let segment = segment(id: id), let end = segment.end?.offset else { return }
+        let file: any File = try fileSystem.open(path(of: id), .readWrite)
+        defer { file.close() }
+        var byteCount: UInt64 = segment.byteCount
+        while byteCount > end {
+            byteCount -= min(byteCount - end, 1 << 20)
+            try file.truncate(to: byteCount)
+        }
+        byteCount = try file.byteCount()
+        lock.withLock { if let index = segments.firstIndex(where: { $0.id == id }) { segments[index].byteCount = byteCount } }
     }
 
     /// Bytes of log from the segment that holds `lsn`, or else the oldest one, up to what is durable.

@@ -100,10 +100,29 @@ package final class LogWriter: @unchecked Sendable {
         }
         try write(UnsafeRawBufferPointer(rebasing: records[runStart..<position]))
         lastIsMark = false
-        if end.offset >= preparationOffset {
-            preparationOffset = .max
-            segments.preparer.request(end.segmentID + 1)
-        }
+        segments.preparer.noteWritten(total: writtenByteCount)
+        if end.offset >= preparationOffset { requestNextSegment() }
+    }
+
+    /// Has the next segment prepared. False: that was requested before.
+    @discardableResult
+    func requestNextSegment() -> Bool {
+        guard preparationOffset != .max else { return false }
+        preparationOffset = .max
+        segments.preparer.request(end.segmentID + 1)
+        return true
+    }
+
+    /// Ends this segment before it is full and returns its id. Nil: no file for the next one could be
+    /// made, and the log continues as it was. Everything appended must be synced.
+    func rotateEarly() throws(StorageError) -> UInt64? {
+        try checkUsable()
+        precondition(syncedLSN == end.lsn, "the log is synced")
+        let id: UInt64 = end.segmentID
+        guard let next = try? segments.preparer.take(id + 1) else { return nil }
+        try rotate(for: 0, prepared: next)
+        segments.noteDurable(end)
+        return id
     }
 
     /// Lets readers of the log have what was appended, on disk or not: it will not change any more.
@@ -162,7 +181,8 @@ extension LogWriter {
         end.segmentID = segmentID
         end.offset = UInt64(LogFileHeader.blockByteCount)
         lastIsMark = true
-        segments.begin(LogSegments.Segment(id: segmentID, firstLSN: end.lsn + 1, startChain: end.chain, end: nil))
+        segments.begin(
+            LogSegments.Segment(id: segmentID, firstLSN: end.lsn + 1, startChain: end.chain, end: nil, byteCount: capacity))
         preparationOffset = segments.preparer.requestOffset
     }
 
@@ -177,9 +197,9 @@ extension LogWriter {
     }
 
     /// Ends this segment and begins the next one, large enough for a record of that size.
-    private func rotate(for recordByteCount: Int) throws(StorageError) {
+    private func rotate(for recordByteCount: Int, prepared: (any File)? = nil) throws(StorageError) {
         try poisoning { () throws(StorageError) in
-            let next = try segments.preparer.take(end.segmentID + 1)
+            let next: any File = if let prepared { prepared } else { try segments.preparer.take(end.segmentID + 1) }
             do throws(StorageError) {
                 let needed = UInt64(LogFileHeader.blockByteCount + recordByteCount) + LogWriter.tailRoom
                 if try next.byteCount() < needed {

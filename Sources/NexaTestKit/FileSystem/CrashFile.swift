@@ -46,6 +46,13 @@ final class CrashFile: File, @unchecked Sendable {
         }
     }
 
+    func truncate(to byteCount: UInt64) throws(StorageError) {
+        try locked { () throws(StorageError) in
+            guard isWritable else { throw .io(operation: "ftruncate", path: path, errno: EBADF) }
+            node.truncate(to: Int(byteCount))
+        }
+    }
+
     func byteCount() throws(StorageError) -> UInt64 {
         try locked { () throws(StorageError) in UInt64(node.byteCount) }
     }

@@ -84,6 +84,9 @@ final class CrashNode {
         byteCount = 0
     }
 
+    /// After a crash the file has the old or the new length.
+    func truncate(to end: Int) { if end < byteCount { setByteCount(end) } }
+
     func sync() {
         syncedSectors.removeAll()
         syncedByteCount = byteCount

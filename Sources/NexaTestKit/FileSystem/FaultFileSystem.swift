@@ -156,6 +156,10 @@ private final class FaultFile: File {
         if try !isDropped(.preallocate, "fallocate") { try base.preallocate(byteCount) }
     }
 
+    func truncate(to byteCount: UInt64) throws(StorageError) {
+        if try !isDropped(.write, "ftruncate") { try base.truncate(to: byteCount) }
+    }
+
     /// Writes zeros on a disk in memory too, so that a test fails if the engine overwrites data that it still needs.
     func writeZeros(_ range: Range<UInt64>) throws(StorageError) {
         let zeros = [UInt8](repeating: 0, count: range.count)

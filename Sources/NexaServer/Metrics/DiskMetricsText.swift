@@ -1,0 +1,59 @@
+import NexaDocuments
+import NexaStorage
+
+/// The bytes on disk of the largest collections and indexes, as `/metrics` shows them.
+struct CatalogSizes: Sendable {
+    /// Series of each of the two families, at most.
+    private static let labelledCountMax: Int = 200
+
+    private var collections: [(element: MetricLabels, byteCount: UInt64)] = []
+    private var indexes: [(element: MetricLabels, byteCount: UInt64)] = []
+
+    init() {}
+
+    /// Takes time in proportion to the size of the catalog. Omits what lies in a table that cannot be
+    /// opened, or, with `mayBlock` false, that is not open.
+    init(_ catalog: CatalogView, _ sizes: TableSizes, mayBlock: Bool) {
+        var collections: Largest<MetricLabels> = Largest(countMax: Self.labelledCountMax)
+        var indexes: Largest<MetricLabels> = Largest(countMax: Self.labelledCountMax)
+        for database in catalog.databaseNames {
+            for collection in catalog.unsortedCollections(of: database) ?? [] {
+                func add(_ name: String, _ byteCount: UInt64?) {
+                    guard let byteCount else { return }
+                    indexes.add(
+                        "database=\"\(database)\",collection=\"\(collection.name)\",index=\"\(name)\"", byteCount: byteCount)
+                }
+                if let byteCount = try? sizes.byteCount(under: collection.id, mayBlock: mayBlock) {
+                    collections.add("database=\"\(database)\",collection=\"\(collection.name)\"", byteCount: byteCount)
+                }
+                for index in collection.indexes {
+                    add(index.definition.name, try? sizes.byteCount(under: index.id, mayBlock: mayBlock))
+                }
+                for index in collection.vectorIndexes {
+                    add(index.definition.name, try? sizes.byteCount(of: index, mayBlock: mayBlock))
+                }
+            }
+        }
+        self.collections = collections.sorted
+        self.indexes = indexes.sorted
+    }
+
+    func write(_ text: inout PrometheusText) {
+        for (name, subject, samples) in [
+            ("nexadb_collection_disk_bytes", "the documents of a collection", collections),
+            ("nexadb_index_disk_bytes", "an index or vector index", indexes),
+        ] where !samples.isEmpty {
+            text.family(name, "gauge", "Table bytes of \(subject) (the \(Self.labelledCountMax) largest).")
+            for (labels, byteCount) in samples { text.sample(name, labels, byteCount) }
+        }
+    }
+}
+
+extension DiskUsage {
+    func write(_ text: inout PrometheusText) {
+        text.gauge("nexadb_engine_table_bytes", "Tables in use.", Int(tableByteCount))
+        text.gauge("nexadb_engine_obsolete_table_bytes", "Replaced tables that are still on disk.", Int(obsoleteTableByteCount))
+        text.gauge("nexadb_engine_log_file_bytes", "Log segments in use, retained ones included.", Int(logByteCount))
+        text.gauge("nexadb_engine_spare_log_bytes", "Log segments that are prepared or kept for reuse.", Int(spareLogByteCount))
+    }
+}
