@@ -229,28 +229,4 @@ extension Executor {
         try checkSize(mark, output)
         end(mark, session, output)
     }
-
-    func answerStatistics(
-        _ scan: StatisticsScan, _ database: String, _ collection: Collection?, _ call: Call, _ session: Session,
-        _ output: OutputBytes
-    ) {
-        let documentCount = scan.statistics.reduce(0) { $0 + $1.documentCount }
-        let byteCount = scan.statistics.reduce(0) { $0 + $1.byteCount }
-        let mark = begin(.success, call, lsn: scan.lsn, output)
-        output.writeMapHeader(4)
-        output.writeString("database")
-        output.writeString(database)
-        if let collection {
-            output.writeString("collection")
-            output.writeString(collection.name)
-        } else {
-            output.writeString("collections_count")
-            output.writeInt(scan.statistics.count)
-        }
-        output.writeString("documents_count")
-        output.writeInt(documentCount)
-        output.writeString("storage_bytes")
-        output.writeInt(byteCount)
-        end(mark, session, output)
-    }
 }
