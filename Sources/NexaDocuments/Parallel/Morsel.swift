@@ -42,6 +42,7 @@ final class Morsel {
         rest = lower
     }
 
+    var isOpen: Bool { if case .open = state { true } else { false } }
     var byteCount: Int { records.byteCount }
     var isFull: Bool { records.byteCount >= Self.byteCountMax / 2 }
 

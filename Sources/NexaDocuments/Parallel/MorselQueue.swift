@@ -13,6 +13,8 @@ final class MorselQueue: @unchecked Sendable {
         var idleCount: Int
         var busyCount: Int
         var failureCount: Int
+        /// Some morsel is claimed or finished.
+        var isInUse: Bool
     }
 
     private let lock: NexaLock = NexaLock()
@@ -24,7 +26,9 @@ final class MorselQueue: @unchecked Sendable {
 
     var status: Status {
         lock.withLock {
-            Status(morselCount: morsels.count, idleCount: idle.count, busyCount: busyCount, failureCount: failureCount)
+            Status(
+                morselCount: morsels.count, idleCount: idle.count, busyCount: busyCount, failureCount: failureCount,
+                isInUse: !morsels.allSatisfy(\.isOpen))
         }
     }
 
@@ -73,7 +77,7 @@ final class MorselQueue: @unchecked Sendable {
     private func claim() -> (Morsel, MorselWorker)? {
         let deadline: UInt64 = MonotonicClock.nanoseconds() + MorselWorker.timeoutNanoseconds
         return lock.withLock { () -> (Morsel, MorselWorker)? in
-            guard let morsel = morsels.last(where: { if case .open = $0.state { true } else { false } }),
+            guard let morsel = morsels.last(where: \.isOpen),
                 let worker = idle.popLast()
             else { return nil }
             morsel.state = .claimed(worker)

@@ -122,7 +122,10 @@ final class ParallelScan {
         let (status, context) = (queue.status, memory.context)
         let byteCount: Int =
             helperCount * Self.byteCount(perHelper: filterByteCount) + Self.morselsPerThread * Morsel.byteCountMax
-        guard isCompilable, status.failureCount < Self.failureCountMax, !context.accountant.isContended,
+        // On a busy node a scan holds no memory for helpers that it does not get.
+        let isAvailable: Bool = parallelism.threads.isAvailable
+        guard isAvailable || status.isInUse, isCompilable, status.failureCount < Self.failureCountMax,
+            !context.accountant.isContended,
             memory.tryGrow(to: byteCount)
         else { return park() }
         for _ in status.morselCount..<Self.morselsPerThread * (helperCount + 1) - 1 where queuedEnd != end {
@@ -130,7 +133,7 @@ final class ParallelScan {
             morsel.cutoff = cutoff()
             queue.add(morsel)
         }
-        guard position != end, status.busyCount < helperCount, parallelism.threads.isAvailable else { return }
+        guard position != end, status.busyCount < helperCount, isAvailable else { return }
         if status.idleCount == 0 {
             let own: WorkContext = WorkContext(
                 context.accountant, .inline, allowanceByteCount: MorselWorker.allowanceByteCount + filterByteCount)

@@ -1,0 +1,44 @@
+"""A node that scans with helper threads returns what a node without them does."""
+import os
+from pathlib import Path
+
+from test_write_limits import ask
+
+from rig import wire
+
+COUNT = 60_000
+GROUP = {"$group": {"_id": "$items.k", "sum": {"$sum": "$f"}, "first": {"$first": "$n"}, "last": {"$last": "$n"}}}
+
+
+def has_helpers(node) -> bool:
+    return any(name.read_text() == "nexa-scan\n" for name in Path(f"/proc/{node.pid}/task").glob("*/comm"))
+
+
+def has_spare_core() -> bool:
+    quotas = [path.read_text().split()[0] for pattern in ("cpu.max", "cpu.cfs_quota_us") for path in Path("/sys/fs/cgroup").rglob(pattern)]
+    return len(os.sched_getaffinity(0)) > 1 and all(quota in ("max", "-1") for quota in quotas)
+
+
+def test_results_do_not_depend_on_helpers(make_node, rng):
+    documents = [
+        {"_id": f"{n:06}", "n": n, "f": rng.uniform(-1, 1) * 10.0 ** rng.randrange(-9, 12), "items": [{"k": rng.randrange(50)} for _ in range(3)]}
+        for n in range(COUNT)]
+    results = []
+    for workers in ("1", "0"):
+        node = make_node(f"node{workers}", "--workers", workers).start()
+        with node.wire(timeout=120) as link:
+            link.connect(dialect="plain")
+            for start in range(0, COUNT, 10_000):
+                ask(link, wire.BATCH_WRITE, documents=documents[start:start + 10_000])
+            results.append([
+                ask(link, wire.COUNT, filters={"items.k": 7})["count"],
+                ask(link, wire.QUERY, sort={"items.k": -1}, limit=20, projection=["n"]),
+                ask(link, wire.AGGREGATE, pipeline=[{"$unwind": "$items"}, GROUP])])
+            ask(link, wire.CREATE_INDEX, keys={"items.k": 1}, name="k")
+            results[-1].append(ask(link, wire.COUNT, filters={"items.k": 7}, hint="k")["count"])
+        if workers == "1":
+            assert not has_helpers(node)
+        elif has_spare_core():
+            assert has_helpers(node)
+    assert results[0] == results[1]
+    assert results[0][0] == results[0][3] == sum({"k": 7} in document["items"] for document in documents)
