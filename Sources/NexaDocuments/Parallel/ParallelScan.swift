@@ -105,9 +105,10 @@ final class ParallelScan {
             morsel.blockCount, isCutShort ? 2 : Double(morsel.byteCount) / Double(Morsel.byteCountMax * 3 / 8), scannedCount
         )
         scan.move(from: morsel.rest, below: morsel.upper)
+        // Contention has to be reported before the next helper is asked for.
+        pause()
         hasStartedHelper = false
         refill()
-        pause()
         resume()
         return true
     }
@@ -123,7 +124,7 @@ final class ParallelScan {
         let byteCount: Int =
             helperCount * Self.byteCount(perHelper: filterByteCount) + Self.morselsPerThread * Morsel.byteCountMax
         // On a busy node a scan holds no memory for helpers that it does not get.
-        let isAvailable: Bool = parallelism.threads.isAvailable
+        let isAvailable: Bool = context.mayStartHelper
         guard isAvailable || status.isInUse, isCompilable, status.failureCount < Self.failureCountMax,
             !context.accountant.isContended,
             memory.tryGrow(to: byteCount)

@@ -105,7 +105,7 @@ struct MatchScan {
     func isDivisible(_ context: WorkContext) -> Bool {
         guard parallel == nil, case .collection = source, let parallelism = context.parallelism else { return false }
         if case .keys = plan.access { return false }
-        return scannedCount >= parallelism.serialDocumentCount && parallelism.threads.isAvailable
+        return scannedCount >= parallelism.serialDocumentCount && context.mayStartHelper
     }
 
     /// Lets helpers scan ahead. From now on the matches have to be read by `each(_:_:replaying:_:)`.

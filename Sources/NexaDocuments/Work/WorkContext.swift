@@ -34,6 +34,9 @@ package final class WorkContext: @unchecked Sendable {
     /// When `check` offers the core to other threads next; `.max`: never.
     private var yieldAt: UInt64 = .max
     private var endsWhenPreempted: Bool = false
+    /// Until then it neither yields nor starts helpers. A yield can take any time, and this limits
+    /// the share that the work loses to them.
+    private var serialUntil: UInt64 = 0
     /// The grant that the work has to wait for; 0: none.
     package private(set) var wantedByteCount: Int = 0
     /// It has to wait for its turn to spill, or has that turn: see `GrantPolicy.spillerCountMax`.
@@ -97,16 +100,19 @@ package final class WorkContext: @unchecked Sendable {
     /// Makes `check` offer the core to other threads, which would otherwise wait for the end of the
     /// kernel's time slice. It stops once one of them has kept the core for long; with
     /// `endsWhenPreempted` the work then times out.
-    func beginYielding(endsWhenPreempted: Bool) { (yieldAt, self.endsWhenPreempted) = (0, endsWhenPreempted) }
+    func beginYielding(endsWhenPreempted: Bool) { (yieldAt, self.endsWhenPreempted) = (serialUntil, endsWhenPreempted) }
 
     func endYielding() { yieldAt = .max }
+
+    var mayStartHelper: Bool { MonotonicClock.nanoseconds() >= serialUntil && parallelism?.threads.isAvailable == true }
 
     private func yield(at start: UInt64) {
         sched_yield()
         let now: UInt64 = MonotonicClock.nanoseconds()
         let isPreempted: Bool = now - start > Self.preemptionNanoseconds
         yieldAt = isPreempted ? .max : now + Self.yieldIntervalNanoseconds
-        if isPreempted, endsWhenPreempted { deadline = 0 }
+        guard isPreempted else { return }
+        if endsWhenPreempted { deadline = 0 } else { serialUntil = now + 8 * (now - start) }
     }
 
     // MARK: Memory

@@ -83,6 +83,8 @@ struct ParallelScanTests {
         _ request: Request, _ things: Collection, _ test: TestStore, _ helpers: TestHelpers?,
         between: () throws -> Bool = { false }
     ) throws -> Outcome {
+        // As in a node, a request has its own context, which no earlier one has made back off.
+        test.worker.context = WorkContext(test.store.memory, .committed)
         test.worker.context.parallelism = helpers?.parallelism
         defer { helpers?.join() }
         let (output, budget) = (OutputBytes(), StepBudget(documentCountMax: 7, nanoseconds: 0))
