@@ -270,9 +270,10 @@ final class BackgroundWorkers: Sendable {
         _ = setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
         let maintenance = Maintenance(engine, now: MonotonicClock.nanoseconds())
         run(compactionBell, compactionFailure, every: Maintenance.tickNanoseconds) { () throws(StorageError) in
-            let didCompact: Bool = try engine.compactOnce()
-            if try maintenance.step(now: MonotonicClock.nanoseconds()) || didCompact { return true }
-            return try engine.countTables()
+            // First, because it pauses after a failure: the others may fail each time.
+            let didMaintain: Bool = try maintenance.step(now: MonotonicClock.nanoseconds())
+            if try engine.compactOnce() { return true }
+            return try engine.countTables() || didMaintain
         }
     }
 

@@ -62,7 +62,8 @@ package struct BatchGenerator: Sendable {
 
     package init() {}
 
-    package func key(_ number: Int) -> [UInt8] { Array("key\(number + 100)".utf8) }
+    /// Ten keys share their first four bytes, like those of one collection.
+    package func key(_ number: Int) -> [UInt8] { Array("ke\(number + 100)y".utf8) }
 
     package func batch(_ generator: inout SeededGenerator) -> [ModelOperation] {
         (0...generator.below(operationCountMax)).map { _ in

@@ -123,6 +123,20 @@ final class MaintainedEngine {
         try test.engine.close()
     }
 
+    @Test func aTableOfTheLastLevelGetsTheStrongCompressionOnce() throws {
+        var options = smallOptions()
+        (options.memTableByteCount, options.tableByteCount) = (2 << 20, 4 << 20)
+        let test = try MaintainedEngine(options: options)
+        try test.engine.fill("docs", 0..<110, valueByteCount: 10_000)
+        try test.engine.flush()
+        try test.engine.compactAll()
+        #expect(test.engine.metrics().trivialMoveCount == 1 && test.engine.metrics().compactionCount == 0)
+        try test.pass(seconds: 20)
+        #expect(test.engine.metrics().compactionCount == 1 && test.engine.metrics().levelTableCounts[6] == 1)
+        #expect(try test.engine.contents().count == 110)
+        try test.engine.close()
+    }
+
     @Test func readsThatSkipOldVersionsHaveThemFlushed() throws {
         var options = smallOptions()
         options.memTableByteCount = 1 << 20

@@ -35,8 +35,8 @@ import Testing
             }
             let lsn = leader.visibleLSN
             #expect(try hash(leader, at: lsn) == hash(follower, at: lsn), "seed \(seed)")
-            var parts = try hash(follower, at: lsn, to: "key120")
-            parts += try hash(follower, at: lsn, from: "key120")
+            var parts = try hash(follower, at: lsn, to: "ke120y")
+            parts += try hash(follower, at: lsn, from: "ke120y")
             #expect(try parts == hash(leader, at: lsn))
         }
         try leader.close()
