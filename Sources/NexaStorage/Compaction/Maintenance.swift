@@ -14,7 +14,7 @@ package final class Maintenance {
     private enum Reason {
         case skippedEntries
         case garbage(share: Double)
-        case settling
+        case settling(CompressionEffort)
     }
 
     private struct Job {
@@ -112,7 +112,7 @@ package final class Maintenance {
             job?.needsFlush = false
             return true
         }
-        if case .settling = current.reason { return try settle(current.range) }
+        if case .settling(let effort) = current.reason { return try settle(current.range, effort: effort) }
         if try engine.compactStep(current.range, effort: .fast, check: { _ in }) { return true }
         job = nil
         guard case .garbage(let share) = current.reason else { return true }
@@ -121,14 +121,14 @@ package final class Maintenance {
         return true
     }
 
-    private func settle(_ range: RangeCompaction) throws(StorageError) -> Bool {
+    private func settle(_ range: RangeCompaction, effort: CompressionEffort) throws(StorageError) -> Bool {
         guard isIdle else {
             job = nil
             return false
         }
         let (start, byteCount): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), engine.batchByteCount)
         do throws(StorageError) {
-            let continues: Bool = try engine.compactStep(range, effort: .strong) { (_: UInt64) throws(StorageError) in
+            let continues: Bool = try engine.compactStep(range, effort: effort) { (_: UInt64) throws(StorageError) in
                 let allowed: UInt64 = Self.idleByteCount(MonotonicClock.nanoseconds() - start + 4 * Self.tickNanoseconds)
                 if engine.batchByteCount - byteCount > allowed { throw .wouldBlock }
                 try engine.checkRoomForLog()
@@ -252,7 +252,7 @@ package final class Maintenance {
         if memTableByteCount >= policy.smallTableByteCount, unsettled.byteCount >= 2 * engine.plan.memTableByteCount,
             view.memTables[view.memTables.count - 1].firstLSN <= horizon
         {
-            return Job(reason: .settling, range: .flushOnly(through: horizon), needsFlush: true, start: now)
+            return Job(reason: .settling(.fast), range: .flushOnly(through: horizon), needsFlush: true, start: now)
         }
         for table in unsettled {
             var range: RangeCompaction = makeRange(from: table.smallestKey, through: table.largestKey)
@@ -266,7 +266,10 @@ package final class Maintenance {
             guard let tables = rewritten(by: range, in: levels) else { continue }
             let gain: UInt64 = tables.filter(isUnsettled).byteCount
             if gain * 4 >= tables.byteCount, gain >= policy.tableByteCount / 128 || table.level == levels.count - 1 {
-                return Job(reason: .settling, range: range, needsFlush: false, start: now)
+                // A large merge is done fast, and its outputs are then compressed one by one: writes
+                // interrupt at most one table's work, and each table frees its space at once.
+                let isLarge: Bool = table.level < levels.count - 1 && tables.byteCount > policy.tableByteCount
+                return Job(reason: .settling(isLarge ? .fast : .strong), range: range, needsFlush: false, start: now)
             }
         }
         if levels.joined().allSatisfy({ $0.largestLSN <= horizon }) { settledGeneration = generation }
