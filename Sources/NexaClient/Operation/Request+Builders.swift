@@ -199,13 +199,63 @@ extension Request {
         return request
     }
 
+    /// Returns the documents that best match a text query, ranked by BM25.
+    static func textSearch(
+        database: String? = nil, collection: String, text: String, limit: Int? = nil, skip: Int? = nil,
+        filters: Document = [:], match: String? = nil, minScore: Double? = nil, highlight: Bool? = nil,
+        projection: DocumentValue? = nil, rev: Bool? = nil, includeVector: Bool? = nil
+    ) -> Request {
+        var request = Request(.textSearch, database: database, collection: collection)
+        request.add("text", scalar: text)
+        request.add("limit", scalar: limit)
+        request.add("skip", scalar: skip)
+        request.add(filter: filters)
+        request.add("match", scalar: match)
+        request.add("min_score", scalar: minScore)
+        request.add("highlight", scalar: highlight)
+        request.add("projection", projection)
+        request.add("rev", scalar: rev)
+        request.add("include_vector", scalar: includeVector)
+        return request
+    }
+
+    /// Runs a text search and a vector search at one snapshot and fuses their rankings.
+    static func hybridSearch(
+        database: String? = nil, collection: String, text: String, vector: DocumentValue, limit: Int? = nil,
+        skip: Int? = nil, filters: Document = [:], match: String? = nil, field: String? = nil, metric: String? = nil,
+        effort: DocumentValue? = nil, exact: Bool? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
+        rankConstant: Int? = nil, highlight: Bool? = nil, projection: DocumentValue? = nil, rev: Bool? = nil,
+        includeVector: Bool? = nil
+    ) -> Request {
+        var request = Request(.hybridSearch, database: database, collection: collection)
+        request.add("text", scalar: text)
+        request.add("vector", vector)
+        request.add("limit", scalar: limit)
+        request.add("skip", scalar: skip)
+        request.add(filter: filters)
+        request.add("match", scalar: match)
+        request.add("field", scalar: field)
+        request.add("metric", scalar: metric)
+        request.add("effort", effort)
+        request.add("exact", scalar: exact)
+        request.add("weights", weights)
+        request.add("candidates", scalar: candidates)
+        request.add("rank_constant", scalar: rankConstant)
+        request.add("highlight", scalar: highlight)
+        request.add("projection", projection)
+        request.add("rev", scalar: rev)
+        request.add("include_vector", scalar: includeVector)
+        return request
+    }
+
     /// Runs a query and returns its plan and execution statistics.
     static func explain(
         database: String? = nil, collection: String, filters: Document = [:], sort: DocumentValue? = nil,
         limit: Int? = nil, skip: Int? = nil, projection: DocumentValue? = nil, hint: String? = nil,
         page: DocumentValue? = nil, vector: DocumentValue? = nil, like: String? = nil, field: String? = nil,
         metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil, exact: Bool? = nil,
-        check: Bool? = nil
+        text: String? = nil, match: String? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
+        rankConstant: Int? = nil, check: Bool? = nil
     ) -> Request {
         var request = Request(.explain, database: database, collection: collection)
         request.add(filter: filters)
@@ -222,6 +272,11 @@ extension Request {
         request.add("min_score", scalar: minScore)
         request.add("effort", effort)
         request.add("exact", scalar: exact)
+        request.add("text", scalar: text)
+        request.add("match", scalar: match)
+        request.add("weights", weights)
+        request.add("candidates", scalar: candidates)
+        request.add("rank_constant", scalar: rankConstant)
         request.add("check", scalar: check)
         return request
     }
@@ -276,7 +331,7 @@ extension Request {
     static func createIndex(
         database: String? = nil, collection: String, keys: DocumentValue, name: String? = nil, unique: Bool? = nil,
         sparse: Bool? = nil, filters: Document = [:], expireAfter: Int? = nil, vector: DocumentValue? = nil,
-        wait: Bool? = nil
+        text: DocumentValue? = nil, wait: Bool? = nil
     ) -> Request {
         var request = Request(.createIndex, isWrite: true, database: database, collection: collection)
         request.add("keys", keys)
@@ -286,6 +341,7 @@ extension Request {
         request.add(filter: filters)
         request.add("expire_after", scalar: expireAfter)
         request.add("vector", vector)
+        request.add("text", text)
         request.add("wait", scalar: wait)
         return request
     }

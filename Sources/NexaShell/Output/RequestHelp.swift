@@ -102,6 +102,19 @@ enum RequestHelp {
             Runs an aggregation pipeline.
         """#
 
+    static let text =
+        #"""
+        db.c.textSearch("red mugs", {limit: 5, highlight: true})
+            Returns the best matches; takes the options of the request.
+        db.c.hybridSearch("red mugs", [0.1, 0.2], {weights: {text: 2}})
+            Fuses a text search and a vector search; takes the options of the request.
+        db.c.textSearch("red mugs").explain()
+            Shows what the search reads; also after hybridSearch.
+        db.c.createIndex({title: "text", body: "text"}, {weights: {title: 3},
+        default_language: "english"})
+            Creates a text index.
+        """#
+
     static let vectors =
         #"""
         db.c.vectorSearch([0.1, 0.2], {limit: 5, effort: "fast"})
@@ -423,11 +436,89 @@ enum RequestHelp {
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
+        case "TEXT_SEARCH":
+            #"""
+            TEXT_SEARCH {"collection": "articles", "text": "red mugs", "limit": 1}
+                Returns the documents that best match a text query, ranked by BM25. It
+                needs a text index. Equal scores are in key order. Unknown fields are
+                BAD_REQUEST. See text search.
+            collection: string
+                The collection.
+            text: string
+                The query text.
+            limit?: uint
+                The number of results. Default: 10.
+            skip?: uint
+                The number of results to skip.
+            filters?: filter
+                A filter.
+            match?: TextMatch
+                Whether a document must contain any (default) or all of the words.
+            min_score?: float
+                Omits results with a lower score.
+            highlight?: bool
+                Adds highlights to each result.
+            projection?: Projection
+                The fields to include or exclude.
+            rev?: bool
+                Adds the revision _rev to returned documents.
+            include_vector?: bool
+                Whether returned documents include the field vector.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
+            """#
+        case "HYBRID_SEARCH":
+            #"""
+            HYBRID_SEARCH {"collection": "articles", "text": "red mugs", "vector": [1, 0],
+            "limit": 1}
+                Runs a text search and a vector search at one snapshot and fuses their
+                rankings. Unknown fields are BAD_REQUEST. See hybrid search.
+            collection: string
+                The collection.
+            text: string
+                The query text.
+            vector: Vector
+                The query vector.
+            limit?: uint
+                The number of results. Default: 10.
+            skip?: uint
+                The number of results to skip.
+            filters?: filter
+                A filter.
+            match?: TextMatch
+                Whether a document must contain any (default) or all of the words.
+            field?: string
+                The field that holds the vectors. Default: vector.
+            metric?: Metric
+                The similarity metric.
+            effort?: Effort | float
+                How much of a vector index is read: a level or a percentage.
+            exact?: bool
+                Compares all documents instead of using a vector index.
+            weights?: FusionWeights
+                The weight of each ranking.
+            candidates?: uint
+                How many results of each ranking are fused. Default: 100, or limit if that
+                is larger.
+            rank_constant?: uint
+                The constant added to each rank. Default: 60.
+            highlight?: bool
+                Adds highlights to each result.
+            projection?: Projection
+                The fields to include or exclude.
+            rev?: bool
+                Adds the revision _rev to returned documents.
+            include_vector?: bool
+                Whether returned documents include the field vector.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
+            """#
         case "EXPLAIN":
             #"""
             EXPLAIN {"collection": "users", "filters": {"age": 31}}
                 Runs a query and returns its plan and execution statistics. It takes the
-                fields of QUERY or of VECTOR_SEARCH, and discards the documents.
+                fields of QUERY, VECTOR_SEARCH, TEXT_SEARCH or HYBRID_SEARCH, and discards
+                the documents.
             collection: string
                 The collection.
             filters?: filter
@@ -459,6 +550,17 @@ enum RequestHelp {
                 How much of a vector index is read: a level or a percentage.
             exact?: bool
                 Compares all documents instead of using a vector index.
+            text?: string
+                The query text.
+            match?: TextMatch
+                Whether a document must contain any (default) or all of the words.
+            weights?: FusionWeights
+                The weight of each ranking.
+            candidates?: uint
+                How many results of each ranking are fused. Default: 100, or limit if that
+                is larger.
+            rank_constant?: uint
+                The constant added to each rank. Default: 60.
             check?: bool
                 Also runs the exact vector search, to measure recall.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
@@ -552,7 +654,7 @@ enum RequestHelp {
                 ends the wait, not the build.
             collection: string
                 The collection.
-            keys: Sort
+            keys: Sort | array<string>
                 The indexed paths.
             name?: string
                 The name of the index.
@@ -566,6 +668,8 @@ enum RequestHelp {
                 A TTL: deletes documents this many seconds after the indexed timestamp.
             vector?: VectorIndex
                 Makes it a vector index.
+            text?: TextIndex
+                Makes it a text index.
             wait?: bool
                 false returns at once.
             op_id?: bytes

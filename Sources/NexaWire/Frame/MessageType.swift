@@ -44,6 +44,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case listOperations = 0x34
     case killOperation = 0x35
     case compact = 0x36
+    case textSearch = 0x37
+    case hybridSearch = 0x38
     case listDatabases = 0x40
     case createDatabase = 0x41
     case dropDatabase = 0x42

@@ -70,6 +70,16 @@ extension MessageType {
                 .skip, .filters, .field, .metric, .rev, .includeVector, .database, .after, .waitMilliseconds,
                 .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ])
+        case .textSearch:
+            MessageRow("TEXT_SEARCH", .read, .loop, fields: [
+                .collection, .limit, .skip, .filters, .projection, .rev, .includeVector, .database, .after,
+                .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+            ])
+        case .hybridSearch:
+            MessageRow("HYBRID_SEARCH", .read, .pool, fields: [
+                .collection, .vector, .limit, .skip, .filters, .field, .metric, .projection, .rev, .includeVector,
+                .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+            ])
         case .explain:
             MessageRow("EXPLAIN", .read, .pool, fields: [
                 .collection, .filters, .sort, .limit, .skip, .projection, .hint, .page, .vector, .field, .metric,

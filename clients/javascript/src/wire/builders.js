@@ -142,6 +142,41 @@ class VectorSearchBuilder extends Builder {
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }
 
+/** Returns the documents that best match a text query, ranked by BM25. */
+class TextSearchBuilder extends Builder {
+  text(value) { this.writer.text('text', value); return this; }
+  limit(value) { this.writer.value('limit', value); return this; }
+  skip(value) { this.writer.value('skip', value); return this; }
+  filters(value) { this.writer.filter(value); return this; }
+  match(value) { this.writer.value('match', value); return this; }
+  minScore(value) { this.writer.value('min_score', value); return this; }
+  highlight(value) { this.writer.value('highlight', value); return this; }
+  projection(value) { this.writer.value('projection', value); return this; }
+  rev(value) { this.writer.value('rev', value); return this; }
+  includeVector(value) { this.writer.value('include_vector', value); return this; }
+}
+
+/** Runs a text search and a vector search at one snapshot and fuses their rankings. */
+class HybridSearchBuilder extends Builder {
+  text(value) { this.writer.text('text', value); return this; }
+  vector(value) { this.writer.value('vector', value); return this; }
+  limit(value) { this.writer.value('limit', value); return this; }
+  skip(value) { this.writer.value('skip', value); return this; }
+  filters(value) { this.writer.filter(value); return this; }
+  match(value) { this.writer.value('match', value); return this; }
+  field(value) { this.writer.value('field', value); return this; }
+  metric(value) { this.writer.value('metric', value); return this; }
+  effort(value) { this.writer.value('effort', value); return this; }
+  exact(value) { this.writer.value('exact', value); return this; }
+  weights(value) { this.writer.value('weights', value); return this; }
+  candidates(value) { this.writer.value('candidates', value); return this; }
+  rankConstant(value) { this.writer.value('rank_constant', value); return this; }
+  highlight(value) { this.writer.value('highlight', value); return this; }
+  projection(value) { this.writer.value('projection', value); return this; }
+  rev(value) { this.writer.value('rev', value); return this; }
+  includeVector(value) { this.writer.value('include_vector', value); return this; }
+}
+
 /** Runs a query and returns its plan and execution statistics. */
 class ExplainBuilder extends Builder {
   filters(value) { this.writer.filter(value); return this; }
@@ -158,6 +193,11 @@ class ExplainBuilder extends Builder {
   minScore(value) { this.writer.value('min_score', value); return this; }
   effort(value) { this.writer.value('effort', value); return this; }
   exact(value) { this.writer.value('exact', value); return this; }
+  text(value) { this.writer.value('text', value); return this; }
+  match(value) { this.writer.value('match', value); return this; }
+  weights(value) { this.writer.value('weights', value); return this; }
+  candidates(value) { this.writer.value('candidates', value); return this; }
+  rankConstant(value) { this.writer.value('rank_constant', value); return this; }
   check(value) { this.writer.value('check', value); return this; }
 }
 
@@ -185,6 +225,7 @@ class CreateIndexBuilder extends Builder {
   filters(value) { this.writer.filter(value); return this; }
   expireAfter(value) { this.writer.value('expire_after', value); return this; }
   vector(value) { this.writer.value('vector', value); return this; }
+  text(value) { this.writer.value('text', value); return this; }
   wait(value) { this.writer.value('wait', value); return this; }
 }
 
@@ -283,6 +324,8 @@ const BUILDERS = {
   [Type.DISTINCT]: DistinctBuilder,
   [Type.AGGREGATE]: AggregateBuilder,
   [Type.VECTOR_SEARCH]: VectorSearchBuilder,
+  [Type.TEXT_SEARCH]: TextSearchBuilder,
+  [Type.HYBRID_SEARCH]: HybridSearchBuilder,
   [Type.EXPLAIN]: ExplainBuilder,
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,

@@ -43,6 +43,8 @@ class Request(IntEnum):
     LIST_OPERATIONS = 0x34
     KILL_OPERATION = 0x35
     COMPACT = 0x36
+    TEXT_SEARCH = 0x37
+    HYBRID_SEARCH = 0x38
     LIST_DATABASES = 0x40
     CREATE_DATABASE = 0x41
     DROP_DATABASE = 0x42
@@ -67,7 +69,7 @@ RESPONSES = frozenset({
 READS = frozenset({
     Request.READ, Request.QUERY, Request.VECTOR_SEARCH, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS,
     Request.LIST_INDEXES, Request.COUNT, Request.AGGREGATE, Request.EXPLAIN, Request.MULTI_READ, Request.DISTINCT,
-    Request.LIST_DATABASES, Request.GET_DATABASE_STATS
+    Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.LIST_DATABASES, Request.GET_DATABASE_STATS
 })
 #: Writes that take an `op_id`.
 WRITES = frozenset({

@@ -167,6 +167,47 @@ if TYPE_CHECKING:
         "read_concern": str | None,
     }, total=False)
 
+    TextSearchOptions = TypedDict("TextSearchOptions", {
+        "text": Required[str],
+        "limit": int | None,
+        "skip": int | None,
+        "filters": Mapping[str, Any] | None,
+        "match": str | None,
+        "min_score": float | None,
+        "highlight": bool | None,
+        "projection": Mapping[str, int] | Sequence[str] | None,
+        "rev": bool | None,
+        "include_vector": bool | None,
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
+    }, total=False)
+
+    HybridSearchOptions = TypedDict("HybridSearchOptions", {
+        "text": Required[str],
+        "vector": Required[bytes | Sequence[float]],
+        "limit": int | None,
+        "skip": int | None,
+        "filters": Mapping[str, Any] | None,
+        "match": str | None,
+        "field": str | None,
+        "metric": str | None,
+        "effort": str | float | None,
+        "exact": bool | None,
+        "weights": Mapping[str, Any] | None,
+        "candidates": int | None,
+        "rank_constant": int | None,
+        "highlight": bool | None,
+        "projection": Mapping[str, int] | Sequence[str] | None,
+        "rev": bool | None,
+        "include_vector": bool | None,
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
+    }, total=False)
+
     ExplainOptions = TypedDict("ExplainOptions", {
         "filters": Mapping[str, Any] | None,
         "sort": str | Mapping[str, int] | Sequence[Sequence[str | int]] | None,
@@ -182,6 +223,11 @@ if TYPE_CHECKING:
         "min_score": float | None,
         "effort": str | float | None,
         "exact": bool | None,
+        "text": str | None,
+        "match": str | None,
+        "weights": Mapping[str, Any] | None,
+        "candidates": int | None,
+        "rank_constant": int | None,
         "check": bool | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,
@@ -245,13 +291,14 @@ if TYPE_CHECKING:
     }, total=False)
 
     CreateIndexOptions = TypedDict("CreateIndexOptions", {
-        "keys": Required[str | Mapping[str, int] | Sequence[Sequence[str | int]]],
+        "keys": Required[str | Mapping[str, int] | Sequence[Sequence[str | int]] | Sequence[str]],
         "name": str | None,
         "unique": bool | None,
         "sparse": bool | None,
         "filters": Mapping[str, Any] | None,
         "expire_after": int | None,
         "vector": Mapping[str, Any] | None,
+        "text": Mapping[str, Any] | None,
         "wait": bool | None,
         "durability": str | None,
         "w": int | str | None,
@@ -436,6 +483,16 @@ def vector_search_like(limit: bytes, options: VectorSearchOptions | None = None)
 def vector_search_many(vectors: bytes, limit: bytes, options: VectorSearchOptions | None = None) -> Message:
     """Returns the nearest neighbors of a vector."""
     return Request.VECTOR_SEARCH, (vectors, limit), options, ("vectors", "limit")
+
+
+def text_search(options: TextSearchOptions) -> Message:
+    """Returns the documents that best match a text query, ranked by BM25."""
+    return Request.TEXT_SEARCH, (), options, ()
+
+
+def hybrid_search(options: HybridSearchOptions) -> Message:
+    """Runs a text search and a vector search at one snapshot and fuses their rankings."""
+    return Request.HYBRID_SEARCH, (), options, ()
 
 
 def explain(options: ExplainOptions | None = None) -> Message:
