@@ -7,6 +7,8 @@ import NexaWire
 package struct AggregateSpec {
     /// The list of stages.
     package var pipeline: UnsafeRawBufferPointer
+    /// The search of the first stage, if that is a `SearchStage`.
+    package var input: (any PipelineInput)?
     /// Where `$lookup` finds its collection, if the pipeline's own does not exist.
     package var database = "default"
     /// The name of the index to use, or "none"; nil: whatever costs least.

@@ -13,6 +13,9 @@ import NexaWire
 /// short. One thread at a time runs a step.
 package final class Aggregation {
     private var matches: MatchScan?
+    /// Replaces `matches` if the pipeline begins with a search.
+    private let input: (any PipelineInput)?
+    private var isSearched: Bool = false
     private var isInputOver: Bool
     private var chain: StageChain
     private let output: OutputStage
@@ -31,7 +34,7 @@ package final class Aggregation {
     /// Rows appended so far.
     package var returnedCount: Int { output.count }
     /// Documents read so far.
-    package var scannedCount: Int { matches?.scannedCount ?? 0 }
+    package var scannedCount: Int { matches?.scannedCount ?? input?.examinedCount ?? 0 }
     /// How it finds its documents; nil without a collection.
     package var searchPlan: QueryPlan? { matches?.plan }
 
@@ -50,7 +53,8 @@ package final class Aggregation {
         ordered = compiler.stages.first { !$0.isStateless } ?? output
         let isCopied: Bool = worker.context.parallelism != nil && spec.pipeline.count <= ParallelScan.requestByteCountMax
         pipeline = isCopied ? Array(spec.pipeline) : nil
-        if let collection {
+        input = spec.input
+        if let collection, input == nil {
             let sort = compiler.firstSort
             let (scan, isSorted) = try source.matches(
                 collection, compiler.filter, sort: sort?.sort, count: sort?.neededCount, hint: spec.hint)
@@ -59,13 +63,17 @@ package final class Aggregation {
         } else {
             matches = nil
         }
-        isInputOver = matches == nil
-        lsn = matches?.lsn ?? spec.atLeast
+        isInputOver = matches == nil && input == nil
+        lsn = matches?.lsn ?? input?.lsn ?? spec.atLeast
     }
 
     /// Appends whole rows to `output`, without a list header, until the budget or the rows are used up: as `QueryCursor.next`.
     package func next(into target: OutputBytes, budget: StepBudget) throws(DocumentError) -> (count: Int, outcome: StepOutcome) {
         try work.begin(budget)
+        if let input, !isSearched {
+            isSearched = try input.step(budget: budget) == .done
+            guard isSearched else { return (0, .paused) }
+        }
         let before = output.count
         output.begin(target, budget)
         defer { output.end() }
@@ -83,6 +91,7 @@ package final class Aggregation {
     }
 
     private func read() throws(DocumentError) -> StepOutcome {
+        if let input { return try read(input) }
         var clock = work.restOfStep
         let (first, ordered, work) = (chain.first, ordered, work)
         considerHelpers()
@@ -98,6 +107,15 @@ package final class Aggregation {
             matches!.park()
         }
         return outcome
+    }
+
+    private func read(_ input: any PipelineInput) throws(DocumentError) -> StepOutcome {
+        while let row: DocumentView = try input.nextRow() {
+            if try chain.first.take(computed.added(to: row, in: &buffer)) == .stop { return .full }
+            if try work.isTimeUp(after: row.bytes.count) { return .paused }
+        }
+        isInputOver = true
+        return .done
     }
 
     private func considerHelpers() {

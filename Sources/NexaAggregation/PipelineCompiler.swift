@@ -3,7 +3,8 @@ import NexaWire
 
 /// The stages of a pipeline, checked and compiled once.
 ///
-/// A `$match` that is the first stage is not among them: it becomes the filter with which the documents are read.
+/// A `$match` that is the first stage is not among them: it becomes the filter with which the documents are read. Nor is
+/// a `SearchStage`.
 struct PipelineCompiler {
     static let stageCountMax = 1000
 
@@ -66,6 +67,9 @@ struct PipelineCompiler {
             if index == 0, takesFilter, name == "$match" {
                 _ = try self.filter(value)
                 filter = value
+            } else if SearchStage(rawValue: name) != nil {
+                guard index == 0, takesFilter else { throw refuse(name, "must be the first stage, outside $facet") }
+                continue
             } else if name == "$sort" {
                 stages.append(try sort(value, capacity: Self.needed(parts[(index + 1)...])))
             } else {

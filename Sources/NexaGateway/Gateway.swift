@@ -170,6 +170,8 @@ extension Exchange {
         case (.action(let target, .update), _): try await change(target, .updateByFilter)
         case (.action(let target, .delete), _): try await change(target, .deleteByFilter)
         case (.action(let target, .vectorSearch), _): try await vectorSearch(target)
+        case (.action(let target, .textSearch), _): try await textSearch(target, .textSearch)
+        case (.action(let target, .hybridSearch), _): try await textSearch(target, .hybridSearch)
         case (.action(let target, .aggregate), _): try await aggregate(target)
         case (.action(let target, .indexes), .post): try await createIndex(target)
         case (.action(let target, .indexes), _): try await listIndexes(target)

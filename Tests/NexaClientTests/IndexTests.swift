@@ -46,6 +46,27 @@ struct IndexTests {
         }
     }
 
+    @Test func aTextIndexIsMadeAndSearched() async throws {
+        try await ClientNode.run { client, _ in
+            let wares = client.collection("wares")
+            try await wares.createMany([
+                ["_id": "a", "title": "🍵 Red mug", "at": .vector([0, 1])], ["_id": "b", "title": "Cup", "at": .vector([1, 0])],
+            ])
+            let options = IndexOptions(text: TextIndexOptions(weights: ["title": 2]))
+            #expect(try await wares.createIndex([.ascending("title")], options).name == "title_text")
+            let found = try await wares.textSearch("mugs", TextSearchOptions(highlights: HighlightOptions()))
+            #expect(found.map(\.id) == ["a"])
+            let passage = try #require(found.first?.highlights?.first)
+            #expect(passage.matches.map { passage.text[$0] } == ["mug"])
+            let fused = try await wares.hybridSearch("mugs", [1, 0], HybridSearchOptions(field: "at"))
+            #expect(fused.map(\.id) == ["a", "b"])
+            #expect(fused.map(\.text?.rank) == [1, nil] && fused.map(\.vector?.rank) == [2, 1])
+            #expect(try await wares.explainTextSearch("mugs")["documents_returned"]?.intValue == 1)
+            let explained = try await wares.explainHybridSearch("mugs", [1, 0], HybridSearchOptions(field: "at"))
+            #expect(explained["documents_returned"]?.intValue == 2)
+        }
+    }
+
     @Test func aPipelineGivesItsRowsOneByOne() async throws {
         try await ClientNode.run { client, _ in
             let users = client.collection("users")

@@ -147,7 +147,7 @@ def test_a_document_whose_length_looks_like_gzip_is_read(node, name, tmp_path, l
 def indexes(node, collection):
     with PlainClient(node.port) as client:
         found = client.call(wire.LIST_INDEXES, {"collection": collection})["indexes"]
-    return {index["name"]: {key: index[key] for key in ("keys", "unique", "sparse", "filters", "expire_after") if key in index}
+    return {index["name"]: {key: index[key] for key in ("keys", "unique", "sparse", "filters", "expire_after", "text") if key in index}
             for index in found if index["state"] == "ready"}
 
 
@@ -159,6 +159,8 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
         {"v": 2, "key": {"z": one, "a": down}, "name": "adults", "partialFilterExpression": {"age": {"$gte": {"$numberInt": "18"}}}},
         {"v": 2, "key": {"at": one}, "name": "ttl", "expireAfterSeconds": {"$numberLong": "60"}},
         {"v": 2, "key": {"_fts": "text", "_ftsx": one}, "name": "words"}, {"v": 2, "key": {"$**": one}, "name": "all"},
+        {"v": 2, "key": {"_fts": "text", "_ftsx": one}, "name": "prose", "weights": {"body": one, "title": {"$numberInt": "3"}},
+         "default_language": "german", "language_override": "language", "textIndexVersion": {"$numberInt": "3"}},
         {"v": 2, "key": {"city": one}, "name": "german", "collation": {"locale": "de"}},
         {"v": 2, "key": {f"f{n}": one for n in range(9)}, "name": "wide"}]}
     written(tmp_path / "c.metadata.json.gz", gzip.compress(json.dumps(metadata).encode()))
@@ -166,6 +168,7 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
     ran = load(node, name, file, "--json")
     assert indexes(node, name) == {
         "mail": {"keys": [["mail", 1]], "unique": True, "sparse": True}, "ttl": {"keys": [["at", 1]], "expire_after": 60},
+        "prose": {"keys": [["body", 1], ["title", 1]], "text": {"language": "german", "weights": {"body": 1, "title": 3}}},
         "adults": {"keys": [["z", 1], ["a", -1]], "filters": {"age": {"$gte": 18}}}}
     omitted = json.loads(ran.stdout)["not_restored"]
     assert [line.split("'")[1] for line in omitted] == ["capped", "words", "all", "german", "wide"]
@@ -174,11 +177,11 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
     # A unique index that cannot be built does not keep the others from being built.
     written(file, bson(mail=(2, string("a"))) * 2)
     assert "index 'mail'" in load(node, name, file, "--drop-collection", code=4).stderr
-    assert set(indexes(node, name)) == {"adults", "ttl"}
+    assert set(indexes(node, name)) == {"adults", "prose", "ttl"}
 
     written(tmp_path / "c.metadata.json.gz", b'{"indexes": [')
     assert "--no-index-restore" in load(node, name, file, "--drop-collection", code=2).stderr
-    assert len(indexes(node, name)) == 2
+    assert len(indexes(node, name)) == 3
     load(node, name, file, "--drop-collection", "--no-index-restore")
     assert indexes(node, name) == {}
 

@@ -14,10 +14,12 @@ public struct IndexOptions: Sendable {
     public var expireAfterSeconds: Int?
     /// Makes it an approximate index for vector searches, over one field.
     public var vector: VectorIndexOptions?
+    /// Makes it a full-text index of the fields.
+    public var text: TextIndexOptions?
 
     public init(
         name: String? = nil, isUnique: Bool = false, isSparse: Bool = false, filter: Document = [:],
-        expireAfterSeconds: Int? = nil, vector: VectorIndexOptions? = nil
+        expireAfterSeconds: Int? = nil, vector: VectorIndexOptions? = nil, text: TextIndexOptions? = nil
     ) {
         self.name = name
         self.isUnique = isUnique
@@ -25,6 +27,7 @@ public struct IndexOptions: Sendable {
         self.filter = filter
         self.expireAfterSeconds = expireAfterSeconds
         self.vector = vector
+        self.text = text
     }
 }
 

@@ -7,11 +7,17 @@ extension NexaCollection {
     public func createIndex(
         _ keys: [QueryOptions.Order], _ options: IndexOptions = IndexOptions(), waits: Bool = true
     ) async throws(NexaError) -> IndexDescription {
-        guard let keys = keys.value else { throw NexaError(.validation, "An index has at least one field") }
+        guard var keys = keys.value else { throw NexaError(.validation, "An index has at least one field") }
+        if options.text != nil {
+            // A node without text indexes ignores the option `text`, but refuses `{title: "text"}`.
+            let paths: [String] = (keys.arrayValue ?? []).compactMap { $0.arrayValue?.first?.stringValue }
+            keys = .document(Document(paths.map { ($0, "text") }))
+        }
         var request = Request.createIndex(
             database: database, collection: name, keys: keys, name: options.name, unique: options.isUnique.trueOrNil,
             sparse: options.isSparse.trueOrNil, filters: options.filter, expireAfter: options.expireAfterSeconds,
-            vector: options.vector.map { .document($0.document) }, wait: waits ? nil : false)
+            vector: options.vector.map { .document($0.document) }, text: options.text.map { .document($0.document) },
+            wait: waits ? nil : false)
         // The node gets less time than the client waits, so that its answer about the progress arrives in time.
         request.answerMilliseconds = Int(min((client.timeoutNanoseconds ?? 0) / 4_000_000, 1_000))
         while true {

@@ -202,7 +202,7 @@ extension Request {
     /// Returns the documents that best match a text query, ranked by BM25.
     static func textSearch(
         database: String? = nil, collection: String, text: String, limit: Int? = nil, skip: Int? = nil,
-        filters: Document = [:], match: String? = nil, minScore: Double? = nil, highlight: Bool? = nil,
+        filters: Document = [:], match: String? = nil, minScore: Double? = nil, highlight: DocumentValue? = nil,
         projection: DocumentValue? = nil, rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.textSearch, database: database, collection: collection)
@@ -212,7 +212,7 @@ extension Request {
         request.add(filter: filters)
         request.add("match", scalar: match)
         request.add("min_score", scalar: minScore)
-        request.add("highlight", scalar: highlight)
+        request.add("highlight", highlight)
         request.add("projection", projection)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
@@ -224,7 +224,7 @@ extension Request {
         database: String? = nil, collection: String, text: String, vector: DocumentValue, limit: Int? = nil,
         skip: Int? = nil, filters: Document = [:], match: String? = nil, field: String? = nil, metric: String? = nil,
         effort: DocumentValue? = nil, exact: Bool? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
-        rankConstant: Int? = nil, highlight: Bool? = nil, projection: DocumentValue? = nil, rev: Bool? = nil,
+        rankConstant: Int? = nil, highlight: DocumentValue? = nil, projection: DocumentValue? = nil, rev: Bool? = nil,
         includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.hybridSearch, database: database, collection: collection)
@@ -241,7 +241,7 @@ extension Request {
         request.add("weights", weights)
         request.add("candidates", scalar: candidates)
         request.add("rank_constant", scalar: rankConstant)
-        request.add("highlight", scalar: highlight)
+        request.add("highlight", highlight)
         request.add("projection", projection)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)

@@ -68,7 +68,7 @@ package struct Request: Sendable {
         fieldCount += 1
     }
 
-    /// EXPLAIN with the fields of this QUERY or VECTOR_SEARCH.
+    /// EXPLAIN with the fields of this query or search.
     func explained(check: Bool = false) -> Request {
         var request = self
         request.type = .explain

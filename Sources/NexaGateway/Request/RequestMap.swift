@@ -49,7 +49,9 @@ struct RequestMap {
     }
 
     /// Refuses a field with another name: in these requests the effect of a misspelt name could go unnoticed for long.
-    func check(onlyHas names: StaticString...) throws(Problem) {
+    func check(onlyHas names: StaticString...) throws(Problem) { try check(onlyHas: names) }
+
+    func check(onlyHas names: [StaticString]) throws(Problem) {
         let other = bytes.withUnsafeBytes { bytes in
             fields.lazy.map { UnsafeRawBufferPointer(rebasing: bytes[$0.name]) }
                 .first { field in !names.contains { field.equals($0) } }.map { String(decoding: $0, as: UTF8.self) }

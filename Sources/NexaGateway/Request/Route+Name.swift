@@ -17,6 +17,8 @@ extension Route {
         case .action(_, .update): "/collections/{collection}/update"
         case .action(_, .delete): "/collections/{collection}/delete"
         case .action(_, .vectorSearch): "/collections/{collection}/vector_search"
+        case .action(_, .textSearch): "/collections/{collection}/text_search"
+        case .action(_, .hybridSearch): "/collections/{collection}/hybrid_search"
         case .action(_, .distinct): "/collections/{collection}/distinct"
         case .action(_, .aggregate): "/collections/{collection}/aggregate"
         case .action(_, .indexes), .index: "/collections/{collection}/indexes"

@@ -28,6 +28,8 @@ package enum Route: Equatable, Sendable {
     package enum Action: String, CaseIterable, Sendable {
         case query, count, bulk, update, delete
         case vectorSearch = "vector_search"
+        case textSearch = "text_search"
+        case hybridSearch = "hybrid_search"
         case distinct, explain, aggregate, indexes
     }
 

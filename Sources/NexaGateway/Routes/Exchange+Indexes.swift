@@ -17,7 +17,8 @@ extension Exchange {
     func createIndex(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try map.check(
-            onlyHas: "keys", "key", "fields", "name", "unique", "sparse", "filter", "filters", "expire_after", "vector", "wait")
+            onlyHas: "keys", "key", "fields", "name", "unique", "sparse", "filter", "filters", "expire_after", "vector", "text",
+            "wait")
         try map.check(hasOneOf: "filter", "filters")
         var create = NodeRequest(.createIndex)
         create.add(target, self)
@@ -28,6 +29,7 @@ extension Exchange {
         create.add("filters", from: map, "filter", "filters")
         create.add("expire_after", from: map, "expire_after")
         create.add("vector", from: map, "vector")
+        create.add("text", from: map, "text")
         create.add("wait", from: map, "wait")
         try create.addWriteOptions(self)
         try create.addTimeout(self)

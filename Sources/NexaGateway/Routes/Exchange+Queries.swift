@@ -14,9 +14,10 @@ extension Exchange {
     /// POST /collections/{c}/query
     func query(_ target: Target) async throws(Problem) -> Answer { try await answer(try await description(), target) }
 
-    /// POST /collections/{c}/explain: the costs of the first page of a query, or of a vector search.
+    /// POST /collections/{c}/explain: the costs of the first page of a query, or of a search.
     func explain(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
+        if map.value("text") != nil { return try await textSearch(target, map, .explain, isHybrid: Self.isVectorSearch(map)) }
         if Self.isVectorSearch(map) { return try await explainVectorSearch(target, map) }
         let query = try QueryDescription(map, parameters)
         var explain = NodeRequest(.explain)

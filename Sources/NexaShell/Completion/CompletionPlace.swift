@@ -28,9 +28,9 @@ package struct CompletionPlace: Equatable {
         /// An operator for one field of a filter, such as `$gt`.
         case condition
         case indexOption
-        /// An option of `vectorSearch`.
-        case searchOption
-        /// After `vectorSearch(...).`
+        /// An option of a search.
+        case searchOption(method: String)
+        /// After a search, as in `vectorSearch(...).`
         case searchChain
         /// Between the quotes of `db["`
         case collectionInQuotes
@@ -166,7 +166,7 @@ private struct Walk {
         guard let call = steps.firstIndex(of: .call) else { return .collectionMember(names(steps).joined(separator: ".")) }
         switch steps[call - 1] {
         case .name("find"): return .chain
-        case .name("vectorSearch"): return .searchChain
+        case .name(let method) where ShellWords.searchMethods.contains(method): return .searchChain
         default: return .nothing
         }
     }
@@ -200,10 +200,11 @@ private struct Walk {
             return CompletionPlace(frames.count == 4 ? .field(collection: collection, isFilter: true) : .condition, typed)
         }
         if method == "createIndex", frames[0].argument == 1 { return CompletionPlace(.indexOption, typed) }
-        if method == "vectorSearch", frames.count == 2 { return CompletionPlace(.searchOption, typed) }
+        let isSearch: Bool = ShellWords.searchMethods.contains(method)
+        if isSearch, frames.count == 2 { return CompletionPlace(.searchOption(method: method), typed) }
         let isFilter =
             switch method {
-            case "vectorSearch": frames[1].key.hasPrefix("filter")
+            case _ where isSearch: frames[1].key.hasPrefix("filter")
             case "distinct": frames[0].argument == 1
             default: Self.filterMethods.contains(method) && frames[0].argument == 0
             }
@@ -215,7 +216,7 @@ private struct Walk {
                 frames.count == 2 || isBelowOperator ? .field(collection: collection, isFilter: false) : .nothing, typed)
         }
         // The enclosing key decides: below a field there are operators, otherwise this map is a filter.
-        let outer = frames.dropFirst(method == "vectorSearch" ? 2 : 0).dropLast().last { $0.bracket == UInt8(ascii: "{") }
+        let outer = frames.dropFirst(isSearch ? 2 : 0).dropLast().last { $0.bracket == UInt8(ascii: "{") }
         if let outer, !ShellWords.connectives.contains(outer.key) { return CompletionPlace(.condition, typed) }
         return CompletionPlace(.field(collection: collection, isFilter: true), typed)
     }

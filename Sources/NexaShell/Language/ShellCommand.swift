@@ -48,6 +48,8 @@ package enum ShellCommand: Equatable {
     /// The vector is a list of numbers, or of vectors; nil: the options name a document.
     case vectorSearch(collection: String, vector: MessagePackValue?, options: MessagePackValue?)
     case explainVectorSearch(collection: String, vector: MessagePackValue?, options: MessagePackValue?)
+    /// TEXT_SEARCH, HYBRID_SEARCH or EXPLAIN of either, with the other fields of the request.
+    case textSearch(MessageType, collection: String, fields: MessagePackValue)
 
     /// The collection of a query that has an empty result, and no error, if the collection does not exist.
     package var queriedCollection: String? {

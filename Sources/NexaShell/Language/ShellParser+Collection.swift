@@ -8,7 +8,7 @@ extension ShellParser {
         guard let method = scanner.name() else { throw scanner.problem("expected a method, such as find") }
         let arguments = try arguments()
         if let change = try changeByFilter(method, collection, arguments) { return change }
-        if let command = try indexCall(method, collection, arguments) { return try explained(command) }
+        if let command = try indexCall(method, collection, arguments) { return try explained(command, method) }
         if let read = try readCall(method, collection, arguments) { return read }
         switch method {
         case "insert", "insertOne", "insertMany":
@@ -109,15 +109,20 @@ extension ShellParser {
         return .find(find)
     }
 
-    /// `vectorSearch(...)` may be followed by `.explain()`.
-    private mutating func explained(_ command: ShellCommand) throws(TextProblem) -> ShellCommand {
-        guard case .vectorSearch(let collection, let vector, let options) = command, let (method, start) = try link() else {
-            return command
+    /// A search may be followed by `.explain()`.
+    private mutating func explained(_ command: ShellCommand, _ search: String) throws(TextProblem) -> ShellCommand {
+        let explained: ShellCommand
+        switch command {
+        case .vectorSearch(let collection, let vector, let options):
+            explained = .explainVectorSearch(collection: collection, vector: vector, options: options)
+        case .textSearch(_, let collection, let fields): explained = .textSearch(.explain, collection: collection, fields: fields)
+        default: return command
         }
+        guard let (method, start) = try link() else { return command }
         let arguments = try arguments()
-        guard method == "explain" else { throw unknown("method of a vectorSearch", method, among: ["explain"], at: start) }
+        guard method == "explain" else { throw unknown("method of a \(search)", method, among: ["explain"], at: start) }
         try checkLink(method, arguments)
-        return .explainVectorSearch(collection: collection, vector: vector, options: options)
+        return explained
     }
 
     /// Checks the number of arguments of a chained method. `explain` accepts MongoDB's verbosity modes, and always shows both the

@@ -14,9 +14,11 @@ extension ShellParser {
         case "createIndex", "ensureIndex":
             let given = try value(arguments, 0, "the fields, as in {email: 1}")
             let known: [String] =
-                ShellWords.indexOptions + ShellWords.vectorIndexOptions + Self.indexOptions.keys.sorted() + Self.writeOptions
+                ShellWords.indexOptions + ShellWords.vectorIndexOptions + ShellWords.textIndexOptions
+                + Self.indexOptions.keys.sorted() + Self.writeOptions
             let entries: [MessagePackValue.Entry] = try options(arguments, 1, of: method, known)?.mapValue ?? []
-            let (keys, options) = try vectorIndex(given, entries, at: arguments.offset)
+            let (keys, options) = try vectorIndex(
+                given, try textIndexOptions(given, entries, at: arguments.offset), at: arguments.offset)
             return .createIndex(
                 collection: collection, keys: keys,
                 options: .map(
@@ -25,6 +27,7 @@ extension ShellParser {
                         return known.map { MessagePackValue.Entry(key: .string($0), value: option.value) }
                     }))
         case "vectorSearch": return try vectorSearch(collection, arguments)
+        case "textSearch", "hybridSearch": return try textSearch(method, collection, arguments)
         case "dropIndex":
             try expectAtMost(1, arguments, of: method)
             return .dropIndex(collection: collection, name: try index(arguments))

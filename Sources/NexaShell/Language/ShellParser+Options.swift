@@ -72,7 +72,8 @@ extension ShellParser {
 
     /// Checks the field names of a message on documents, and those of the operations of a batch.
     func checkFields(_ payload: MessagePackValue, of type: MessageType, at offset: Int) throws(TextProblem) {
-        guard Self.documentMessages.contains(type) else { return }
+        // The node checks the fields of a text or hybrid search itself.
+        guard Self.documentMessages.contains(type), type != .explain || payload["text"] == nil else { return }
         var known: [String] = type.takes(.vector) ? ShellWords.searchOptions : []
         for field in RequestField.allCases where type.takes(field) {
             let names: [String] = ["\(field.name)"] + (Self.synonyms[field] ?? [])

@@ -13,8 +13,8 @@ package enum ShellWords {
     package static let collectionMethods = [
         "aggregate", "compact", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne", "distinct", "drop",
         "dropIndex", "find", "findOne", "findOneAndDelete", "findOneAndReplace", "findOneAndUpdate", "get", "getIndexes",
-        "insert", "insertMany", "insertOne", "put", "remove", "replaceOne", "stats", "update", "updateMany", "updateOne",
-        "vectorSearch",
+        "hybridSearch", "insert", "insertMany", "insertOne", "put", "remove", "replaceOne", "stats", "textSearch", "update",
+        "updateMany", "updateOne", "vectorSearch",
     ]
     /// The options of `put` that belong to its operation, not to the request.
     package static let putConditions = ["filters", "if_match", "upsert"]
@@ -27,19 +27,32 @@ package enum ShellWords {
         "$addToSet", "$currentDate", "$inc", "$max", "$min", "$mul", "$pop", "$pull", "$pullAll", "$push", "$rename", "$set",
         "$setOnInsert", "$unset",
     ]
-    static let indexOptions = ["expire_after", "filters", "name", "sparse", "unique", "vector", "wait"]
+    static let indexOptions = ["expire_after", "filters", "name", "sparse", "text", "unique", "vector", "wait"]
     /// Options of an index on `{field: "vector"}`, beside those above.
     static let vectorIndexOptions = ["dimensions", "metric", "precision"]
     static let searchOptions = [
         "effort", "exact", "field", "filters", "include_vector", "like", "limit", "metric", "min_score", "skip",
     ]
+    /// Options of an index on `{field: "text"}`.
+    static let textIndexOptions = ["default_language", "language", "weights"]
+    static let searchMethods = ["hybridSearch", "textSearch", "vectorSearch"]
     package static let stages = [
-        "$addFields", "$bucket", "$count", "$facet", "$group", "$limit", "$lookup", "$match", "$project", "$replaceRoot",
-        "$sample", "$skip", "$sort", "$sortByCount", "$unset", "$unwind",
+        "$addFields", "$bucket", "$count", "$facet", "$group", "$hybridSearch", "$limit", "$lookup", "$match", "$project",
+        "$replaceRoot", "$sample", "$skip", "$sort", "$sortByCount", "$textSearch", "$unset", "$unwind", "$vectorSearch",
     ]
     package static let connectives = ["$and", "$nor", "$or"]
     package static let readConcerns = ["committed", "linearizable", "local"]
     package static let messages = MessageType.allCases.filter { $0.rawValue < 0x60 && $0 != .cursorCredit }.map(\.name)
+
+    /// The options of one of `searchMethods`.
+    static func searchOptions(of method: String) -> [String] {
+        let text: [String] = ["filters", "highlight", "include_vector", "limit", "match", "projection", "skip"]
+        return switch method {
+        case "textSearch": text + ["min_score"]
+        case "hybridSearch": text + ["candidates", "effort", "exact", "field", "metric", "rank_constant", "weights"]
+        default: searchOptions
+        }
+    }
 
     /// The word in `words` that `typed` was probably meant to be: at most two typing errors away, one for short words.
     package static func nearest(to typed: String, among words: [String]) -> String? {

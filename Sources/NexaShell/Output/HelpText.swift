@@ -21,7 +21,7 @@ package enum HelpText {
         db.users.delete("KEY")   db.users.count({age: 31})
         db.users.updateMany({age: 31}, {$inc: {age: 1}})   deleteMany({age: 0})
         db.users.distinct("city", {age: 31})          distinct values
-        db.users.vectorSearch([0.1, 0.2], {limit: 5})
+        db.users.vectorSearch([0.1, 0.2], {limit: 5})   textSearch("red mugs")
         db.users.createIndex({email: 1}, {unique: true})   getIndexes()   dropIndex
         db.users.aggregate([{$group: {_id: "$city", n: {$sum: 1}}}])
         db.users.stats()   db.users.drop()
@@ -32,7 +32,7 @@ package enum HelpText {
         READ {collection: "users", key: "KEY"}        any request; see help READ
 
         Topics: catalog, changes, filters, indexes, keys, modes, operations,
-        queries, reads, values, vectors.
+        queries, reads, text, values, vectors.
         The syntax resembles the MongoDB shell, but is not JavaScript.
         """
 
@@ -112,6 +112,17 @@ package enum HelpText {
                 linearizable: also observes every acknowledged write
             .max_staleness MILLISECONDS|off
                 a follower that may lag further returns STALE_READ
+            """
+        ),
+        (
+            "text",
+            """
+            \(RequestHelp.text)
+
+            red mug       any of the words; {match: "all"} requires all
+            "red mug"     a required phrase
+            -blue  -"tea pot"   exclusions        mu*   a prefix
+            In a filter: db.c.find({$text: {$search: "red mug"}})
             """
         ),
         (

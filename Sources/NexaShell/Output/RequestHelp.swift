@@ -456,7 +456,7 @@ enum RequestHelp {
                 Whether a document must contain any (default) or all of the words.
             min_score?: float
                 Omits results with a lower score.
-            highlight?: bool
+            highlight?: bool | HighlightOptions
                 Adds highlights to each result.
             projection?: Projection
                 The fields to include or exclude.
@@ -502,7 +502,7 @@ enum RequestHelp {
                 is larger.
             rank_constant?: uint
                 The constant added to each rank. Default: 60.
-            highlight?: bool
+            highlight?: bool | HighlightOptions
                 Adds highlights to each result.
             projection?: Projection
                 The fields to include or exclude.

@@ -50,9 +50,11 @@ package struct DumpMetadata {
             // Documents are stored in the order of `_id`.
             if keys.count == 1, keys[0].key == "_id", Self.number(keys[0].value) != nil { continue }
             do throws(RecordProblem) {
-                let request =
-                    [.init("name", .string(name)), .init("keys", try Self.keys(keys))] + (try Self.options(specification))
-                indexes.append(Index(name: name, request: request))
+                let request: [MessagePackValue.Entry] =
+                    keys.contains { $0.value == "text" }
+                    ? try Self.textIndex(specification, keys)
+                    : [.init("keys", try Self.keys(keys))] + (try Self.options(specification))
+                indexes.append(Index(name: name, request: [.init("name", .string(name))] + request))
             } catch {
                 omissions.append("index '\(Self.shown(.string(name)))': \(error.reason)")
             }
@@ -67,6 +69,34 @@ package struct DumpMetadata {
             pairs.append(.array([key.key, .int(direction < 0 ? -1 : 1)]))
         }
         return .array(pairs)
+    }
+
+    /// MongoDB lists a text index with the key `{_fts: "text", _ftsx: 1}` and its fields in `weights`.
+    private static func textIndex(
+        _ specification: MessagePackValue, _ keys: [MessagePackValue.Entry]
+    ) throws(RecordProblem) -> [MessagePackValue.Entry] {
+        guard keys.allSatisfy({ $0.key == "_fts" || $0.key == "_ftsx" }) else {
+            throw RecordProblem("compound text indexes are not supported")
+        }
+        var weights: [MessagePackValue.Entry] = []
+        for field in specification["weights"]?.mapValue ?? [] {
+            if field.key.stringValue?.hasSuffix("$**") ?? false { throw RecordProblem("wildcard indexes are not supported") }
+            guard let weight = number(field.value).flatMap({ Int64(exactly: $0.rounded(.towardZero)) }) else {
+                throw RecordProblem("the weight of '\(shown(field.key))' is not a number")
+            }
+            weights.append(.init(key: field.key, value: .int(weight)))
+        }
+        guard !weights.isEmpty else { throw RecordProblem("the text index lists no fields in its weights") }
+        // Every text index is sparse. The language of single documents (`language_override`) is ignored.
+        let handled: [MessagePackValue] = ["weights", "default_language", "language_override", "textIndexVersion", "sparse"]
+        let others = try options(.map((specification.mapValue ?? []).filter { !handled.contains($0.key) }))
+        if others.contains(where: { $0.value != false }) {
+            throw RecordProblem("partial and unique text indexes are not supported")
+        }
+        return [
+            .init("keys", .map(weights.map { .init(key: $0.key, value: "text") })),
+            .init("text", ["language": specification["default_language"] ?? "english", "weights": .map(weights)]),
+        ]
     }
 
     private static func options(_ specification: MessagePackValue) throws(RecordProblem) -> [MessagePackValue.Entry] {

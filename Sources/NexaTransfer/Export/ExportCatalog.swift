@@ -3,7 +3,9 @@ import NexaWire
 
 /// What an export asks the node about its collection, apart from the documents.
 struct ExportCatalog {
-    private static let indexOptions: Set<String?> = ["name", "keys", "unique", "sparse", "filters", "expire_after", "vector"]
+    private static let indexOptions: Set<String?> = [
+        "name", "keys", "unique", "sparse", "filters", "expire_after", "vector", "text",
+    ]
 
     let plan: ExportPlan
     let connection: ClientConnection

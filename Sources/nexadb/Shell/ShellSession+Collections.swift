@@ -83,6 +83,8 @@ extension ShellSession {
             return try show(try send(.vectorSearch, Self.search(collection, vector) + reads.fields, options))
         case .explainVectorSearch(let collection, let vector, let options):
             return try show(try send(.explain, Self.search(collection, vector) + reads.fields, options))
+        case .textSearch(let type, let collection, let fields):
+            return try show(try send(type, Self.name(collection) + reads.fields, fields))
         default: preconditionFailure("not a command on a collection")
         }
     }

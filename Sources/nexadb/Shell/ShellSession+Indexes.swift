@@ -65,13 +65,15 @@ extension ShellSession {
             let names = ["metric", "dimensions", "precision"]
             options.append("vector (\(names.compactMap { vector[$0].map { JSONText.write($0) } }.joined(separator: ", ")))")
         }
+        if let text = index["text"] { options.append("text \(JSONText.write(text))") }
         var state = index["state"]?.stringValue ?? ""
         if let done = index["documents_done"]?.intValue { state += ", \(done) documents done" }
         if let error = index["error"]?.stringValue { state += ": \(error)" }
         return .map([
             .init("name", index["name"] ?? .null), .init("fields", .string(keys.joined(separator: ", "))),
             .init("options", .string(options.joined(separator: ", "))), .init("state", .string(state)),
-            .init("entries", index["entries"] ?? index["vectors"] ?? .null), .init("uses", index["uses"] ?? .null),
+            .init("entries", index["entries"] ?? index["vectors"] ?? index["documents"] ?? .null),
+            .init("uses", index["uses"] ?? .null),
             .init("disk", index["disk_bytes"]?.intValue.map { .string(Console.bytes(UInt64(clamping: $0))) } ?? .null),
         ])
     }

@@ -21,6 +21,7 @@ const { checkUpdate, checkConditions } = require('./filter');
 const { Type } = require('./wire/protocol');
 const { WITHOUT_COLLECTION, STRICT } = require('./wire/messages');
 const { checkName, checkKey, checkText, checkMap } = require('./names');
+const { TextSearch } = require('./textsearch');
 const { VectorSearch } = require('./vectorsearch');
 const { ByFilter } = require('./byfilter');
 const { Indexes, checkPipeline } = require('./indexes');
@@ -42,6 +43,7 @@ class NexaClient extends EventEmitter {
   #byFilter = new ByFilter((...request) => this.#read(...request), (...request) => this.#write(...request));
 
   #indexes = new Indexes((...request) => this.#read(...request), (...request) => this.#write(...request));
+  #texts = new TextSearch((...request) => this.#read(...request), asList);
   #vectors = new VectorSearch((...request) => this.#read(...request), asList);
 
   /**
@@ -264,6 +266,24 @@ class NexaClient extends EventEmitter {
   /** What a vector search read and compared; with `check`, also how many of the exact results it found. */
   explainVectorSearch(collection, vector, options = none) {
     return this.#vectors.explain(collection, vector, options);
+  }
+
+  /** The documents that best match a text query, ranked by BM25: `{id, score, document, highlights?}`. */
+  textSearch(collection, text, options = none) {
+    return this.#texts.search(collection, text, options);
+  }
+
+  /** Fuses the rankings of a text search and a vector search at one snapshot. */
+  hybridSearch(collection, text, vector, options = none) {
+    return this.#texts.hybrid(collection, text, vector, options);
+  }
+
+  explainTextSearch(collection, text, options = none) {
+    return this.#texts.explain(collection, text, options);
+  }
+
+  explainHybridSearch(collection, text, vector, options = none) {
+    return this.#texts.explainHybrid(collection, text, vector, options);
   }
 
   ping(options = none) {

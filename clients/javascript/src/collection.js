@@ -93,6 +93,22 @@ class Collection {
     return this.#client.explainVectorSearch(this.name, vector, this.#with(options));
   }
 
+  textSearch(text, options = {}) {
+    return this.#client.textSearch(this.name, text, this.#with(options));
+  }
+
+  hybridSearch(text, vector, options = {}) {
+    return this.#client.hybridSearch(this.name, text, vector, this.#with(options));
+  }
+
+  explainTextSearch(text, options = {}) {
+    return this.#client.explainTextSearch(this.name, text, this.#with(options));
+  }
+
+  explainHybridSearch(text, vector, options = {}) {
+    return this.#client.explainHybridSearch(this.name, text, vector, this.#with(options));
+  }
+
   watch(options = {}) {
     return this.#client.watch(this.name, this.#with(options));
   }

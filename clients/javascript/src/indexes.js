@@ -8,7 +8,17 @@ const { Type } = require('./wire/protocol');
 
 /** How long the node may wait for a build before it reports the progress. The node's own limit is shorter. */
 const WAIT_MS = 0x7fff_ffff;
-const INDEX_OPTIONS = ['name', 'unique', 'sparse', 'filters', 'partialFilterExpression', 'expireAfterSeconds', 'vector', 'wait'];
+const INDEX_OPTIONS = [
+  'name',
+  'unique',
+  'sparse',
+  'filters',
+  'partialFilterExpression',
+  'expireAfterSeconds',
+  'vector',
+  'text',
+  'wait',
+];
 
 class Indexes {
   #read;
@@ -30,12 +40,14 @@ class Indexes {
   async create(
     collection,
     keys,
-    { name, unique, sparse, filters, partialFilterExpression, expireAfterSeconds, vector, wait = true, ...options },
+    { name, unique, sparse, filters, partialFilterExpression, expireAfterSeconds, vector, text, wait = true, ...options },
   ) {
     filters ??= partialFilterExpression;
     if (typeof keys !== 'string' && !Array.isArray(keys)) checkMap(keys, 'The keys of an index');
     if (filters !== undefined) checkMap(filters, 'The filter of an index');
     if (vector !== undefined && typeof vector !== 'boolean') checkMap(vector, 'The vector of an index');
+    if (text !== undefined && typeof text !== 'boolean') checkMap(text, 'The text options of an index');
+    if (text) keys = textKeys(keys);
     for (;;) {
       const index = await this.#write('createIndex', Type.CREATE_INDEX, collection, options, INDEX_OPTIONS, (writer, operation) => {
         writer.keys(keys).name(name).unique(unique).sparse(sparse);
@@ -43,6 +55,7 @@ class Indexes {
         writer.expireAfter(expireAfterSeconds).wait(wait ? undefined : false);
         // An empty map is a vector index with the defaults of the node.
         writer.vector(vector === true ? {} : vector || undefined);
+        writer.text(text === true ? {} : text || undefined);
         operation.partMS = WAIT_MS;
       });
       if (index.state !== 'building' || !wait || options.timeoutMS > 0) return index;
@@ -67,6 +80,12 @@ class Indexes {
       writer.limit(limit).skip(skip).hint(hint);
     });
   }
+}
+
+/** A node without text indexes ignores the option `text`, but refuses `{title: 'text'}`. */
+function textKeys(keys) {
+  if (typeof keys === 'string') return { [keys]: 'text' };
+  return Array.isArray(keys) ? Object.fromEntries(keys.map((key) => typeof key === 'string' ? [key, 'text'] : key)) : keys;
 }
 
 /** Checks the stages of an aggregation. */

@@ -98,6 +98,8 @@ type Conditions<T> = { [P in Path<T>]?: Condition<PathValue<T, P>> | null };
 
 /** Conditions on the fields of `T`, all of which have to be true. */
 export type Filter<T = AnyDocument> = (string extends keyof T ? { [path: string]: any } : Conditions<T> & Conditions<Stored>) & {
+  /** Needs a text index. */
+  $text?: { $search: string };
   $and?: readonly Filter<T>[];
   $or?: readonly Filter<T>[];
   $nor?: readonly Filter<T>[];
@@ -306,8 +308,20 @@ export interface IndexOptions<T = AnyDocument> extends WriteOptions {
   expireAfterSeconds?: number;
   /** An approximate index for `vectorSearch`, over one field. True: with the dimensions that the collection has declared. */
   vector?: VectorIndexOptions | boolean;
+  /** A full-text index for `textSearch`. True: with the default options. */
+  text?: TextIndexOptions | boolean;
   /** False: return without waiting until the index is built. */
   wait?: boolean;
+}
+
+/** The paths of a text index. */
+export type TextIndexKeys<T = AnyDocument> = readonly SortName<T>[] | { [P in SortName<T>]?: 'text' };
+
+export interface TextIndexOptions {
+  /** The language of stemming and stop words, or 'none'. The default is 'english'. */
+  language?: string;
+  /** Positive integers by path. The default is 1. */
+  weights?: Record<string, number>;
 }
 
 export interface VectorIndexOptions {
@@ -328,6 +342,7 @@ export interface IndexDescription {
   filters?: AnyDocument;
   expire_after?: number;
   vector?: Required<VectorIndexOptions>;
+  text?: Required<TextIndexOptions>;
   state: 'building' | 'ready' | 'failed';
   /** While the index is being built: the number of documents that are finished. */
   documents_done?: number;
@@ -381,6 +396,40 @@ export interface ExplainVectorSearchOptions<T = AnyDocument> extends VectorSearc
 }
 
 export interface VectorHit<T = AnyDocument> { id: string; score: number; document: WithId<T> }
+
+export interface TextSearchOptions<T = AnyDocument> extends ReadOptions {
+  /** The default is 10. */
+  limit?: number;
+  skip?: number;
+  filters?: Filter<T>;
+  /** Whether a document must contain any of the words (the default) or all of them. */
+  match?: 'any' | 'all';
+  /** Omits documents with a lower score. */
+  minScore?: number;
+  /** Adds the matching passages to each result: by default up to 3 of a field, each of up to 160 code points. */
+  highlight?: boolean | { passages?: number; length?: number };
+  projection?: Projection<T>;
+}
+
+export interface HybridSearchOptions<T = AnyDocument> extends Omit<TextSearchOptions<T> & VectorSearchOptions<T>, 'minScore'> {
+  /** The default is 1 for each. */
+  weights?: { text?: number; vector?: number };
+  /** How many results of each search are fused; at least `skip + limit`. The default is 100, or `limit` if that is larger. */
+  candidates?: number;
+  /** A candidate scores `weight / (rankConstant + rank)`. The default is 60. */
+  rankConstant?: number;
+}
+
+/** A passage that matches a text query. Each match is `text.slice(start, end)`. */
+export interface Highlight { field: string; text: string; ranges: [start: number, end: number][] }
+
+export interface TextHit<T = AnyDocument> extends VectorHit<T> { highlights?: Highlight[] }
+
+/** The place of a document in one of the searches of a hybrid search. Ranks start at 1. */
+export interface Ranking { rank: number; score: number }
+
+/** `text` or `vector` is null if the document is no candidate of that search. */
+export interface HybridHit<T = AnyDocument> extends TextHit<T> { text: Ranking | null; vector: Ranking | null }
 
 /** The numbers of a vector; all vectors of a collection have the same length. */
 export type Vector = readonly number[] | Float32Array | Float64Array;
@@ -500,6 +549,12 @@ export class NexaClient {
   vectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: VectorSearchOptions<T> & LikeOption): Promise<VectorHit<T>[]>;
   /** Several searches in one request: the results for each vector. */
   vectorSearchMany<T extends object = AnyDocument>(collection: string, vectors: readonly Vector[], options?: VectorSearchOptions<T>): Promise<VectorHit<T>[][]>;
+  /** The documents that best match a text query, ranked by BM25. It needs a text index. */
+  textSearch<T extends object = AnyDocument>(collection: string, text: string, options?: TextSearchOptions<T>): Promise<TextHit<T>[]>;
+  /** Fuses the rankings of a text search and a vector search at one snapshot. */
+  hybridSearch<T extends object = AnyDocument>(collection: string, text: string, vector: Vector, options?: HybridSearchOptions<T>): Promise<HybridHit<T>[]>;
+  explainTextSearch<T extends object = AnyDocument>(collection: string, text: string, options?: Omit<TextSearchOptions<T>, 'highlight'>): Promise<Explanation>;
+  explainHybridSearch<T extends object = AnyDocument>(collection: string, text: string, vector: Vector, options?: Omit<HybridSearchOptions<T>, 'highlight'>): Promise<Explanation>;
   /** What a vector search read and compared. */
   explainVectorSearch<T extends object = AnyDocument>(collection: string, vector: Vector, options?: ExplainVectorSearchOptions<T>): Promise<AnyDocument>;
   explainVectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
@@ -508,7 +563,7 @@ export class NexaClient {
   ping(options?: ReadOptions): Promise<AnyDocument>;
 
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
-  createIndex<T extends object = AnyDocument>(collection: string, keys: IndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
+  createIndex<T extends object = AnyDocument>(collection: string, keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
   dropIndex(collection: string, name: string, options?: WriteOptions): Promise<AnyDocument>;
   listIndexes(collection: string, options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */
@@ -560,6 +615,12 @@ export class Collection<T extends object = AnyDocument> {
   vectorSearch(vector: null | undefined, options: VectorSearchOptions<T> & LikeOption): Promise<VectorHit<T>[]>;
   /** Several searches in one request: the results for each vector. */
   vectorSearchMany(vectors: readonly Vector[], options?: VectorSearchOptions<T>): Promise<VectorHit<T>[][]>;
+  /** The documents that best match a text query, ranked by BM25. It needs a text index. */
+  textSearch(text: string, options?: TextSearchOptions<T>): Promise<TextHit<T>[]>;
+  /** Fuses the rankings of a text search and a vector search at one snapshot. */
+  hybridSearch(text: string, vector: Vector, options?: HybridSearchOptions<T>): Promise<HybridHit<T>[]>;
+  explainTextSearch(text: string, options?: Omit<TextSearchOptions<T>, 'highlight'>): Promise<Explanation>;
+  explainHybridSearch(text: string, vector: Vector, options?: Omit<HybridSearchOptions<T>, 'highlight'>): Promise<Explanation>;
   /** What a vector search read and compared. */
   explainVectorSearch(vector: Vector, options?: ExplainVectorSearchOptions<T>): Promise<AnyDocument>;
   explainVectorSearch(vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
@@ -578,7 +639,7 @@ export class Collection<T extends object = AnyDocument> {
   bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean }): Promise<BatchResult>;
   bulk(options?: BulkOptions): BulkWriter<T>;
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
-  createIndex(keys: IndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
+  createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
   dropIndex(name: string, options?: WriteOptions): Promise<AnyDocument>;
   listIndexes(options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */

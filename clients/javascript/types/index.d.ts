@@ -35,6 +35,13 @@ declare namespace NexaClient {
   export import FindOptions = api.FindOptions;
   export import UpdateOptions = api.UpdateOptions;
   export import VectorSearchOptions = api.VectorSearchOptions;
+  export import TextSearchOptions = api.TextSearchOptions;
+  export import HybridSearchOptions = api.HybridSearchOptions;
+  export import TextIndexOptions = api.TextIndexOptions;
+  export import TextHit = api.TextHit;
+  export import HybridHit = api.HybridHit;
+  export import Highlight = api.Highlight;
+  export import Ranking = api.Ranking;
   export import VectorHit = api.VectorHit;
   export import Vector = api.Vector;
   export import BatchOptions = api.BatchOptions;

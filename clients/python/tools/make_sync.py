@@ -20,6 +20,7 @@ FILES = [
     "by_filter.py",
     "indexes.py",
     "vectors.py",
+    "text.py",
     "cursor.py",
     "bulk.py",
     "watch.py",
@@ -29,7 +30,7 @@ REPLACED = [
     (r"\basync (with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (
-        r"\bAsync(NexaClient|Administration|Indexes|Vectors|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|ChangeStream|ExitStack|Iterator)\b",
+        r"\bAsync(NexaClient|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|ChangeStream|ExitStack|Iterator)\b",
         r"\1",
     ),
     (r"\benter_async_context\b", "enter_context"),

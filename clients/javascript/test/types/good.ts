@@ -99,3 +99,15 @@ void main;
   await products.bulk().add({ op: 'delete', key: 'mug', filters: { stock: 0 } });
   await products.findOne({ stock: undefined }, { ignoreUndefined: true });
 }
+
+// Text and hybrid search.
+{
+  const wares = new NexaClient().collection<{ title: string; stock: number }>('wares');
+  await wares.createIndex(['title'], { text: { language: 'german', weights: { title: 3 } } });
+  await wares.createIndex({ title: 'text' });
+  await wares.countDocuments({ $text: { $search: 'mug' } });
+  const [hit] = await wares.textSearch('mug', { match: 'all', filters: { stock: { $gt: 0 } }, highlight: true });
+  hit?.highlights?.map(({ text, ranges }) => ranges.map(([start, end]) => text.slice(start, end)));
+  const [fused] = await wares.hybridSearch('mug', [1, 0], { weights: { text: 2 }, rankConstant: 10 });
+  fused?.vector?.rank.toFixed();
+}

@@ -47,7 +47,7 @@ from .errors import (
 )
 from .events import CommandEvent, ConnectionEvent, Listener
 from .options import ClientOptions
-from .types import ChangeEvent, Document, Hit, Page, UpdateResult
+from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Page, Ranking, TextHit, UpdateResult
 from .uri import ConnectionString, parse_uri
 from .vector import Vector
 
@@ -79,8 +79,10 @@ __all__ = [
     "Cursor",
     "Document",
     "DuplicateKeyError",
+    "Highlight",
     "HistoryLostError",
     "Hit",
+    "HybridHit",
     "IncompleteWriteError",
     "Listener",
     "NexaClient",
@@ -92,10 +94,12 @@ __all__ = [
     "PermissionError",
     "ProtocolError",
     "QueueFullError",
+    "Ranking",
     "ReadOnlyError",
     "ServerError",
     "ServerSelectionError",
     "StaleReadError",
+    "TextHit",
     "TimeoutError",
     "TooLargeError",
     "UnknownOutcomeError",

@@ -16,11 +16,45 @@ Projection = Union[Mapping[str, int], Sequence[str]]
 
 @dataclass(frozen=True)
 class Hit(Generic[T]):
-    """A document that a vector search found. A higher score means a nearer vector."""
+    """A result of a search. A higher score means a nearer vector or a better match."""
 
     id: str
     score: float
     document: T
+
+
+@dataclass(frozen=True)
+class Highlight:
+    """A passage of the field that matches a text query. Each match is `text[start:end]`."""
+
+    field: str
+    text: str
+    ranges: list[tuple[int, int]]
+
+
+@dataclass(frozen=True)
+class TextHit(Hit[T]):
+    """A result of a text search, with its BM25 score."""
+
+    #: Empty unless the search asked for them.
+    highlights: list[Highlight]
+
+
+@dataclass(frozen=True)
+class Ranking:
+    """The place of a document in one of the searches of a hybrid search. Ranks start at 1."""
+
+    rank: int
+    score: float
+
+
+@dataclass(frozen=True)
+class HybridHit(TextHit[T]):
+    """A result of a hybrid search, with its fused score."""
+
+    #: None if the document is no candidate of that search.
+    text: Ranking | None
+    vector: Ranking | None
 
 
 @dataclass(frozen=True)

@@ -351,7 +351,7 @@ class AsyncNexaClient(AsyncAdministration):
     async def create_index(
         self,
         collection: str,
-        keys: Sort,
+        keys: Sort | Sequence[str],
         *,
         name: str | None = None,
         unique: bool = False,
@@ -359,6 +359,7 @@ class AsyncNexaClient(AsyncAdministration):
         filters: Filter | None = None,
         expire_after: int | None = None,
         vector: Mapping[str, Any] | bool | None = None,
+        text: Mapping[str, Any] | bool | None = None,
         wait: bool = True,
         database: str | None = None,
         timeout_ms: int | None = None,
@@ -366,7 +367,7 @@ class AsyncNexaClient(AsyncAdministration):
         """Creates an index, or returns it if it exists. The arguments are described in `AsyncCollection.create_index`."""
         target = self.collection(collection, database=database).with_options(timeout_ms=timeout_ms)
         return await target.create_index(
-            keys, name=name, unique=unique, sparse=sparse, filters=filters, expire_after=expire_after, vector=vector, wait=wait
+            keys, name=name, unique=unique, sparse=sparse, filters=filters, expire_after=expire_after, vector=vector, text=text, wait=wait
         )
 
     async def drop_index(self, collection: str, name: str, *, database: str | None = None) -> None:

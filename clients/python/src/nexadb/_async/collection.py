@@ -23,13 +23,13 @@ from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Document, Filter, Projection, Sort
 from .bulk import AsyncBulkWriter
 from .cursor import AsyncCursor
-from .vectors import AsyncVectors
+from .text import AsyncText
 from .watch import AsyncChangeStream
 
 T = TypeVar("T")
 
 
-class AsyncCollection(AsyncVectors[T]):
+class AsyncCollection(AsyncText[T]):
     """Created by `client.collection(name)`. Documents are dicts, or instances of the class that was given there."""
 
     def with_options(

@@ -19,7 +19,7 @@ T = TypeVar("T")
 class AsyncIndexes(AsyncByFilter[T]):
     async def create_index(
         self,
-        keys: Sort,
+        keys: Sort | Sequence[str],
         *,
         name: str | None = None,
         unique: bool = False,
@@ -27,6 +27,7 @@ class AsyncIndexes(AsyncByFilter[T]):
         filters: Filter | None = None,
         expire_after: int | None = None,
         vector: Mapping[str, Any] | bool | None = None,
+        text: Mapping[str, Any] | bool | None = None,
         wait: bool = True,
     ) -> Document:
         """Creates an index, or returns it if the same index exists. The result is as in `list_indexes`.
@@ -36,12 +37,14 @@ class AsyncIndexes(AsyncByFilter[T]):
         `expire_after`: documents are deleted this many seconds after the time in the field.
         `vector`: an approximate index for `vector_search`, over one field: `{"metric": "cosine", "dimensions": 768}`, or True if
         the collection has declared its dimensions.
+        `text`: a full-text index for `text_search`, over the fields `["title", "body"]`: True, or options such as
+        `{"language": "german", "weights": {"title": 3}}`.
 
         Returns when the index is built, however long that takes. With `wait=False`, or after a time limit from `with_options`,
         it returns with the `state` "building", and the node continues to build.
         """
         engine = self._runner.engine
-        fields = index_fields(keys, name, unique, sparse, filters, expire_after, vector, wait)
+        fields = index_fields(keys, name, unique, sparse, filters, expire_after, vector, text, wait)
         budget_ms = engine.options.timeout_ms if self._timeout_ms is None else self._timeout_ms
         while True:
             call = self._call(requests.create_index(fields))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..types import Document, Filter, Sort
@@ -10,18 +10,20 @@ from . import requests
 
 
 def index_fields(
-    keys: Sort,
+    keys: Sort | Sequence[str],
     name: str | None,
     unique: bool,
     sparse: bool,
     filters: Filter | None,
     expire_after: int | None,
     vector: Mapping[str, Any] | bool | None,
+    text: Mapping[str, Any] | bool | None,
     wait: bool,
 ) -> requests.CreateIndexOptions:
     """Omits options that were not given."""
+    text_options = {} if text is True else None if text is False else text
     return {
-        "keys": keys if isinstance(keys, (str, Mapping)) else [list(key) for key in keys],
+        "keys": _keys(keys, text_options is not None),
         "name": name,
         "unique": unique or None,
         "sparse": sparse or None,
@@ -29,8 +31,18 @@ def index_fields(
         "expire_after": expire_after,
         # An empty map is a vector index with the defaults of the node.
         "vector": {} if vector is True else None if vector is False else vector,
+        "text": text_options,
         "wait": None if wait else False,
     }
+
+
+def _keys(keys: Sort | Sequence[str], is_text: bool) -> Any:
+    if isinstance(keys, Mapping):
+        return keys
+    if not is_text:
+        return keys if isinstance(keys, str) else [key if isinstance(key, str) else list(key) for key in keys]
+    # A node without text indexes ignores the option `text`, but refuses these keys.
+    return dict((key, "text") if isinstance(key, str) else key for key in ([keys] if isinstance(keys, str) else keys))
 
 
 def is_whole(index: Document) -> bool:

@@ -352,7 +352,7 @@ class NexaClient(Administration):
     def create_index(
         self,
         collection: str,
-        keys: Sort,
+        keys: Sort | Sequence[str],
         *,
         name: str | None = None,
         unique: bool = False,
@@ -360,6 +360,7 @@ class NexaClient(Administration):
         filters: Filter | None = None,
         expire_after: int | None = None,
         vector: Mapping[str, Any] | bool | None = None,
+        text: Mapping[str, Any] | bool | None = None,
         wait: bool = True,
         database: str | None = None,
         timeout_ms: int | None = None,
@@ -367,7 +368,7 @@ class NexaClient(Administration):
         """Creates an index, or returns it if it exists. The arguments are described in `Collection.create_index`."""
         target = self.collection(collection, database=database).with_options(timeout_ms=timeout_ms)
         return target.create_index(
-            keys, name=name, unique=unique, sparse=sparse, filters=filters, expire_after=expire_after, vector=vector, wait=wait
+            keys, name=name, unique=unique, sparse=sparse, filters=filters, expire_after=expire_after, vector=vector, text=text, wait=wait
         )
 
     def drop_index(self, collection: str, name: str, *, database: str | None = None) -> None:

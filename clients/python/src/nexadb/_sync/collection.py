@@ -24,13 +24,13 @@ from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Document, Filter, Projection, Sort
 from .bulk import BulkWriter
 from .cursor import Cursor
-from .vectors import Vectors
+from .text import Text
 from .watch import ChangeStream
 
 T = TypeVar("T")
 
 
-class Collection(Vectors[T]):
+class Collection(Text[T]):
     """Created by `client.collection(name)`. Documents are dicts, or instances of the class that was given there."""
 
     def with_options(
