@@ -89,14 +89,21 @@ let c: [Target] = [
     system("CExpat", "expat", pkgConfig: "expat", apt: "libexpat1-dev"),
     system("CBSON", "bson", pkgConfig: "libbson-1.0", apt: "libbson-dev"),
     system("CUring", "uring", pkgConfig: "liburing", apt: "liburing-dev"),
+    system("CUTF8Proc", "utf8proc", pkgConfig: "libutf8proc", apt: "libutf8proc-dev"),
+    // Snowball has no pkg-config file, so the linker finds it by name.
+    .systemLibrary(name: "CStemmer", path: "CSupport/system/stemmer", providers: [.apt(["libstemmer-dev"])]),
     .target(
         name: "CSupport", dependencies: ["CArgon2", "CLZ4", "CXXHash"], path: "CSupport",
-        exclude: ["machine", "regex", "system", "terminal"], sources: ["src"], publicHeadersPath: "include",
+        exclude: ["machine", "regex", "system", "terminal", "text"], sources: ["src"], publicHeadersPath: "include",
         cSettings: cSettings),
     // Separate from CSupport, so that the client does not need RE2.
     .target(
         name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex",
         cxxSettings: [.enableWarning("all"), .enableWarning("extra")] + (isStrict ? [.treatAllWarnings(as: .error)] : [])),
+    // Separate for the same reason. No Swift file imports its libraries, so it links them itself.
+    .target(
+        name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", cSettings: cSettings,
+        linkerSettings: [.linkedLibrary("stemmer"), .linkedLibrary("utf8proc")]),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),
     .target(name: "CMachine", path: "CSupport/machine", cSettings: cSettings),
 ]
@@ -114,7 +121,8 @@ let engine: [Target] = [
 ]
 
 let documents: [Target] = [
-    module("NexaDocumentModel", ["CRegex", "NexaStorage", "NexaWire"], inlined),
+    module("NexaText", ["CSupport", "CText"], inlined),
+    module("NexaDocumentModel", ["CRegex", "NexaStorage", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel"], inlined),
     module("NexaQuery", ["NexaDocuments"], inlined),
     module("NexaAggregation", ["NexaQuery"]),
@@ -175,6 +183,7 @@ let tools: [Target] = [
 let allTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
+    tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
     tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaVectorSearch"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
