@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-import bench-replication bench-http bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-import bench-replication bench-http bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -41,9 +41,13 @@ bench-soak: build ## 30 minutes of churn: throughput, p99, memory and disk over 
 bench-indexes: build ## Queries by index, grouping and creates beside indexes, with PostgreSQL in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/indexes.py $(ARGS)
 
-bench-vectors: build ## Vector searches by index through the protocol, beside hnswlib, faiss and pgvector in one run
+bench-vectors: build ## Vector searches on real embeddings, beside hnswlib, faiss and pgvector in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/pip install -q --disable-pip-version-check numpy faiss-cpu hnswlib
 	@.venv-e2e/bin/python Tests/bench/vectors.py $(ARGS)
+
+bench-text: build ## Text searches on real documents, beside tantivy, PostgreSQL and MongoDB in one run
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/pip install -q --disable-pip-version-check tantivy==0.27.0
+	@.venv-e2e/bin/python Tests/bench/text_search.py $(ARGS)
 
 bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB
 	@Tests/bench/replication.py $(ARGS)

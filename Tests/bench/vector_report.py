@@ -1,36 +1,64 @@
 """The tables of `vectors.py`."""
 
-RECALLS = (0.95, 0.99)
-#: What a filter matches, and the number that `part` is below.
-FILTERS = {"10 %": 100, "1 %": 10, "0.1 %": 1}
+import statistics
+
+from markdown_table import table
+from vector_data import FILTERS
+
+#: The columns: a filter or None, the target recall, and the aim for the ratio to the best peer.
+COLUMNS = {"recall 0.95": (None, 0.95, 1.2), "recall 0.99": (None, 0.99, 1.2), **{f"filter {name}": (name, 0.95, 1.0) for name in FILTERS}}
+NODES = ("nexadb", "baseline")
+BYTES_AIM, REPLACEMENT_AIM = 0.25, 0.5
 
 
-def rate_at(points: list[dict], recall: float, load: str = "rate") -> str:
-    """Queries a second at a recall, between the two efforts around it; if none reaches it, the best one with its recall."""
-    for lower, upper in zip([None, *points], points, strict=False):
-        if upper["recall"] >= recall:
-            if lower is None:
-                return f"{upper[load]:,.0f}"
-            share = (recall - lower["recall"]) / (upper["recall"] - lower["recall"])
-            return f"{lower[load] * (upper[load] / lower[load]) ** share:,.0f}"
-    return f"({points[-1][load]:,.0f} at {points[-1]['recall']:.3f})" if points else ""
+def interpolated(points: list[dict], target: float) -> float:
+    """The median over the rounds of the rate at the target. The logarithm of the rate is taken as
+    linear in the recall between two points; a single point counts as it is."""
+    lower, upper = points[0], points[-1]
+    share = (target - lower["recall"]) / (upper["recall"] - lower["recall"]) if len(points) > 1 else 0
+    return statistics.median(low * (high / low) ** share for low, high in zip(lower["rates"], upper["rates"], strict=True))
 
 
-def table(head: list[str], rows: list[list[str]]) -> list[str]:
-    return ["| " + " | ".join(head) + " |", "|---" * len(head) + "|", *("| " + " | ".join(row) + " |" for row in rows), ""]
+def cell(brackets: list[list[dict]], target: float) -> tuple[float | None, str]:
+    """The rate of the fastest series and its text. A missed target has a text only."""
+    if not brackets:
+        return None, ""
+    if (last := brackets[0][-1])["recall"] < target:
+        return None, f"({statistics.median(last['rates']):,.0f} at {last['recall']:.3f})"
+    rate = max(interpolated(points, target) for points in brackets)
+    return rate, f"{rate:,.0f}"
 
 
-def rates(own: dict, load: str) -> list[str]:
-    return [*(rate_at(own["all"], recall, load) for recall in RECALLS), *(rate_at(own.get(part, []), RECALLS[0], load) for part in FILTERS)]
+def comparison(title: str, engines: dict[str, dict]) -> list[str]:
+    cells = {name: {column: cell(own["columns"].get(column, []), COLUMNS[column][1]) for column in COLUMNS} for name, own in engines.items()}
+    rows = [[name, *(text for _, text in cells[name].values()), f"{own['build_seconds']:.1f}", f"{own['bytes_each']:,.0f}"]
+            for name, own in engines.items()]
+
+    def ratios(others: list[str]) -> list[str]:
+        best = {column: max(cells[name][column][0] or 0 for name in others) for column in COLUMNS}
+        return [f"**{own / best[column]:.2f}**" if own and best[column] else "" for column, (own, _) in cells["nexadb"].items()]
+
+    if "nexadb" in engines and (peers := [name for name in engines if name not in NODES]):
+        size = f"**{engines['nexadb']['bytes_each'] / engines['hnswlib']['bytes_each']:.2f}** of hnswlib" if "hnswlib" in engines else ""
+        rows.append(["nexadb / best peer", *ratios(peers), "", size])
+        rows.append(["aim", *(f"{aim}" for _, _, aim in COLUMNS.values()), "", f"at most {BYTES_AIM}" if size else ""])
+    if "nexadb" in engines and "baseline" in engines:
+        rows.append(["nexadb / baseline", *ratios(["baseline"]), "", ""])
+    return table([title, *COLUMNS, "build, s", "bytes a vector"], rows)
 
 
-def tables(size: str, engines: dict[str, dict], upkeep: list[list[str]]) -> list[str]:
-    rows = [[name, *rates(own, "rate"), f"{own['build_seconds']:.1f}", f"{own['bytes_each']:,.0f}"] for name, own in engines.items()]
-    if "nexadb" in engines:
-        rows.append(["nexadb, 50 vectors a request", *rates(engines["nexadb"], "batched"), "", ""])
-    lines = table([size, *(f"recall {recall}" for recall in RECALLS), *(f"filter {part}" for part in FILTERS), "build, s", "bytes a vector"], rows)
-    if "nexadb" in engines:
-        lines += table(["effort", "recall", "1 connection", "16 connections", "50 vectors a request"],
-                       [[point["effort"], f"{point['recall']:.3f}", *(f"{point[load]:,.0f}" for load in ("rate", "parallel", "batched"))]
-                        for point in engines["nexadb"]["all"]])
-    return lines + (table(["NexaDB, balanced", ""], upkeep) if upkeep else [])
+def replacement_row(name: str, run: dict) -> list[str]:
+    return [f"{name}, {'paced' if run['pace'] else 'unpaced'}", f"{run['updates']:,.0f}", f"{run['steady']:,.0f}",
+            *(f"{run[phase]:,.0f} ({run[phase] / run['steady']:.2f})" for phase in ("during", "after", "worst", "rested")), f"{run['recall']:.3f}"]
+
+
+def tables(title: str, engines: dict[str, dict]) -> list[str]:
+    levels = [[f"{name}, `{level}`", f"{own['recall']:.3f}", *(f"{statistics.median(own[load]):,.0f}" for load in ("single", "parallel", "batched"))]
+              for name, engine in engines.items() for level, own in engine.get("levels", {}).items()]
+    replacements = [replacement_row(name, run) for name, engine in engines.items() for run in engine.get("replacements", [])]
+    restarts = [[f"{name}, {what}", text] for name, engine in engines.items() for what, text in engine.get("restart", {}).items()]
+    return [*comparison(title, engines),
+            *table(["effort", "recall", "1 connection", "16 connections", "50 vectors a request"], levels),
+            *table([f"replacing half (share of steady; aim {REPLACEMENT_AIM})", "updates/s", "steady", "during", "right after", "worst sample",
+                    "at rest", "recall at rest"], replacements),
+            *table(["memory and restart", ""], restarts)]

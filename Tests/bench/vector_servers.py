@@ -1,208 +1,145 @@
-"""A node and PostgreSQL with pgvector: the same vectors with a number `part`, an index on each, searched through their protocols."""
+"""A node and PostgreSQL with pgvector, searched through their protocols by the load generator.
 
-import concurrent.futures
-import contextlib
-import json
+Both hold the vectors with their number `part`, and have an index on each.
+"""
+
+import collections
+import math
 import pathlib
-import random
 import struct
-import subprocess
-import sys
-import threading
 import time
-from collections.abc import Iterator
 
+import cache
 import numpy as np
 import peers
 import postgres_wire
-from index_servers import Postgres
-from vector_data import NEAREST, Data
-from vector_libraries import GRAPH_EFFORTS, LIST_EFFORTS
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from rig import wire  # noqa: E402
-
-
-def replayed(replay: pathlib.Path, port: int, kind: str, greeting: tuple[int, bytes], requests: list[bytes], connections: int,
-             seconds: float) -> float:
-    """Answers a second while the requests are sent again and again, one in flight on each connection."""
-    path = replay.with_name("vector-requests")
-    path.write_bytes(struct.pack(">I", greeting[0]) + b"".join(struct.pack(">I", len(part)) + part for part in [greeting[1], *requests]))
-    ran = subprocess.run([replay, str(port), kind, path, str(connections), "1", str(seconds), str(1 << 40), "keep", str(seconds / 4)],
-                         capture_output=True, text=True)
-    figures = json.loads(ran.stdout) if ran.returncode == 0 else {}
-    if not figures or figures["failed"]:
-        sys.exit(f"{kind}: {figures.get('failed', 0)} searches failed {ran.stderr}")
-    return figures["requests"] / figures["seconds"]
+import replay
+from postgres_wire import INT8
+from search_servers import CONNECT, Node, Postgres, request, wire
+from vector_data import NEAREST, PART_STEP, Data
+from vector_engine import Effort, Engine, steps
 
 
-class Nexa(peers.Nexa):
-    """The vectors are in the field `vector` of the collection `v`."""
+class Nexa(Node, Engine):
+    LEVELS = ("fast", "balanced", "thorough")
+    series = {"level": LEVELS, "percent": steps(1, 100)}
 
-    efforts = ("fast", "balanced", "thorough")
-    has_filters = True
+    def __init__(self, program: str, directory: pathlib.Path, memory: str, data: Data, generator: pathlib.Path):
+        super().__init__(program, directory, memory)
+        self.dataset, self.generator, self.recalls = data, generator, {}
+        self._uses: collections.Counter[tuple[str, int]] = collections.Counter()
 
-    def __init__(self, program: str, directory: pathlib.Path, memory: str, replay: pathlib.Path):
-        self.program, self.directory, self.memory, self.replay = program, directory, memory, replay
-        self.start()
-
-    def start(self) -> None:
-        super().__init__(self.program, self.directory, "--memory", self.memory)
-        for _ in range(30_000):
-            try:
-                self.link = wire.Wire(self.port, timeout=900)
-                break
-            except ConnectionRefusedError:
-                time.sleep(0.002)
-        self.link.ask(wire.CONNECT, {"dialect": "plain"})
-
-    def stop(self) -> None:
-        self.link.close()
-        super().stop()
-
-    def ask(self, kind: int, **fields: object) -> dict:
-        answer = self.link.ask(kind, {"collection": "v", **fields})
-        if answer.type != wire.SUCCESS:
-            raise OSError(f"NexaDB: {answer} {answer.value}")
-        return answer.value
-
-    def fill(self, data: Data) -> None:
-        parts = data.parts
-        for start in range(0, len(data.vectors), 1000):
-            self.ask(wire.BATCH_WRITE, documents=[{"_id": str(number), "part": int(parts[number]), "vector": vector.tobytes()}
-                                                  for number, vector in enumerate(data.vectors[start:start + 1000], start)])
-        self.index(keys=["part"])
-        self.build()
-
-    def replace(self, data: Data, numbers: np.ndarray) -> None:
-        """Gives these documents the vectors that `data` has for them."""
-        for start in range(0, len(numbers), 1000):
-            self.ask(wire.BATCH_WRITE, operations=[{"op": "update", "key": str(number), "updates": {"vector": data.vectors[number].tobytes()}}
-                                                   for number in numbers[start:start + 1000]])
-
-    def index(self, **fields: object) -> None:
-        while self.ask(wire.CREATE_INDEX, **fields)["state"] != "ready":
-            pass
-
-    def build(self) -> None:
-        begin = time.monotonic()
-        self.index(keys=["vector"], vector={"metric": "cosine"})
-        self.build_seconds = time.monotonic() - begin
+    def load(self) -> None:
+        vectors, parts = self.dataset.vectors, self.dataset.parts.tolist()
+        for start in range(0, len(vectors), 1000):
+            self.ask(wire.BATCH_WRITE, documents=[{"_id": str(number), "part": parts[number], "vector": vector.tobytes()}
+                                                  for number, vector in enumerate(vectors[start:start + 1000], start)])
+        self.create_index(keys=["part"])
+        self.build_seconds = self.create_index(keys=["vector"], vector={"metric": "cosine"})
         self.rest()
+        self.byte_count = self._index_bytes()
 
-    def rebuild(self) -> None:
-        self.ask(wire.DROP_INDEX, name="vector_vector")
-        self.build()
-
-    def rest(self) -> None:
-        """Waits for the background work, also for what begins when writes have ended."""
-        self.settle(120)
-        time.sleep(3)
-        self.settle(120)
-
-    @property
-    def byte_count(self) -> int:
-        """Of the blocks and centroids, by their format: code, two factors, the end of the key, and the key."""
-        index = next(index for index in self.ask(wire.LIST_INDEXES)["indexes"] if "vector" in index)
+    def _index_bytes(self) -> int:
+        index = self.describe_index("vector")
+        if "bytes" in index:
+            return index["bytes"]
+        # An older release. An entry is its code, two factors, the end of its key, and the key.
         dimensions, bits = -(-index["vector"]["dimensions"] // 64) * 64, int(index["vector"]["precision"].removeprefix("int"))
         return index["vectors"] * (dimensions * bits // 8 + 12 + len(str(index["vectors"] - 1))) + index["clusters"] * dimensions
 
-    def peak_bytes(self) -> int:
-        lines = pathlib.Path(f"/proc/{self.pid}/status").read_text().splitlines()
-        return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM")) * 1024
+    def _fields(self, effort: Effort, filter_name: str | None, query: int) -> dict:
+        """Each use of a query's window moves its bounds a little, so no filter is sent twice."""
+        fields = {"vector": self.dataset.queries[query].tobytes(), "limit": NEAREST, "effort": effort, "include_vector": False}
+        if filter_name is not None:
+            lower, upper = self.dataset.window(filter_name, query)
+            shifts = divmod(self._uses[filter_name, query], PART_STEP)
+            self._uses[filter_name, query] += 1
+            fields["filters"] = {"part": {"$gte": lower - shifts[0], "$lt": upper - shifts[1]}}
+        return fields
 
-    @staticmethod
-    def fields(effort: str, below: float | None) -> dict:
-        return {"limit": NEAREST, "effort": effort, "include_vector": False, **({} if below is None else {"filters": {"part": {"$lt": below}}})}
+    def found(self, series: str, effort: Effort, filter_name: str | None, count: int) -> list:
+        return [[hit["id"] for hit in self.ask(wire.VECTOR_SEARCH, **self._fields(effort, filter_name, query))] for query in range(count)]
 
-    def found(self, queries: np.ndarray, effort: str, below: int | None) -> list:
-        return [[hit["id"] for hit in self.ask(wire.VECTOR_SEARCH, vector=query.tobytes(), **self.fields(effort, below))] for query in queries]
+    def searches(self, effort: Effort, filter_name: str | None, order: list[int]) -> pathlib.Path:
+        return self._file([request(wire.VECTOR_SEARCH, **self._fields(effort, filter_name, query)) for query in order])
 
-    def warm(self, queries: np.ndarray, below: int) -> float:
-        """Searches until the node has cached the matches of a filter, for half a minute at most, and answers how long that took."""
-        begin = time.monotonic()
-        while time.monotonic() - begin < 30 and not self.ask(wire.EXPLAIN, vector=queries[0].tobytes(), **self.fields("balanced", below)).get("filter_cached"):
-            self.rate(queries, "balanced", below, 0.1)
-        return time.monotonic() - begin
+    def _file(self, requests: list[bytes]) -> pathlib.Path:
+        return replay.write(self.directory.with_suffix(".requests"), requests, (1, CONNECT))
 
-    @contextlib.contextmanager
-    def writing(self, data: Data, rate: int) -> Iterator[None]:
-        """Meanwhile so many random documents a second get the vector of another one, in batches of ten."""
-        stop, count = threading.Event(), len(data.vectors)
+    def run(self, path: pathlib.Path, seconds: float, connections: int = 1, **options: float) -> dict:
+        return replay.run(self.generator, self.port, "nexa", path, connections, seconds, **options)
 
-        def write() -> None:
-            begin, written = time.monotonic(), 0
-            while not stop.wait(max(0.0, begin + written / rate - time.monotonic())):
-                self.ask(wire.BATCH_WRITE, operations=[
-                    {"op": "update", "key": str(random.randrange(count)), "updates": {"vector": data.vectors[random.randrange(count)].tobytes()}}
-                    for _ in range(10)])
-                written += 10
+    def rate(self, series: str, effort: Effort, filter_name: str | None, order: list[int], seconds: float, connections: int = 1) -> float:
+        if filter_name is None:
+            return self.run(self.searches(effort, None, order), seconds, connections, warm_up=seconds / 4)["rate"]
+        # The load ends early rather than repeat a request. These last at 15,000 a second.
+        order = order * math.ceil(seconds * 1.25 * 15_000 / len(order))
+        return self.run(self.searches(effort, filter_name, order), seconds, connections, warm_up=seconds / 4, count=len(order))["rate"]
 
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            writer = pool.submit(write)
-            try:
-                yield
-            finally:
-                stop.set()
-            writer.result()
-
-    def rate(self, queries: np.ndarray, effort: str, below: int | None, seconds: float, connections: int = 1, batch: int = 1,
-             is_new: bool = False) -> float:
-        """With `is_new` each request has another filter, with the same matches."""
-        vectors = [query.tobytes() for query in queries]
-        wanted = [{"vector": vectors[at]} if batch == 1 else {"vectors": vectors[at:at + batch]} for at in range(0, len(vectors), batch)]
-        bounds = [below - random.random() if is_new and below else below for _ in wanted]
-        requests = [wire.request(wire.VECTOR_SEARCH, {"collection": "v", **one, **self.fields(effort, bound)})
-                    for one, bound in zip(wanted, bounds, strict=True)]
-        greeting = (1, wire.request(wire.CONNECT, {"dialect": "plain"}))
-        return batch * replayed(self.replay, self.port, "nexa", greeting, requests, connections, seconds)
+    def batched_rate(self, effort: Effort, batch: int, seconds: float) -> float:
+        vectors = [query.tobytes() for query in self.dataset.queries]
+        path = self._file([request(wire.VECTOR_SEARCH, vectors=vectors[at:at + batch], limit=NEAREST, effort=effort, include_vector=False)
+                           for at in range(0, len(vectors), batch)])
+        return batch * self.run(path, seconds, warm_up=seconds / 4)["rate"]
 
 
-class Pgvector(Postgres):
-    """Its indexes have the parameters that it recommends; with a filter it scans on until it has enough rows."""
+class Pgvector(Postgres, Engine):
+    """`method` is "hnsw" or "ivfflat", with the parameters that pgvector recommends. A filtered
+    search scans the index until it has enough rows, and is planned for its own bounds."""
 
-    SETTINGS = {**Postgres.SETTINGS, "maintenance_work_mem": "2GB", "max_parallel_maintenance_workers": "1", "jit": "off"}
-    has_filters = True
+    checked = (200, 50)
 
-    def __init__(self, programs: pathlib.Path, directory: pathlib.Path, is_graph: bool, replay: pathlib.Path):
-        super().__init__(programs, directory, 4)
-        self.replay = replay
-        self.method, self.setting, self.efforts = ("hnsw", "ef_search", GRAPH_EFFORTS) if is_graph else ("ivfflat", "probes", LIST_EFFORTS)
+    def __init__(self, programs: pathlib.Path, method: str, data: Data, generator: pathlib.Path):
+        self.method, self.dataset, self.generator = method, data, generator
+        self.lists = len(data.vectors) // 1000
+        self.series = {"ef_search": steps(NEAREST, 1000)} if method == "hnsw" else {"probes": steps(1, self.lists)}
+        self.entry = cache.Entry(data.output, f"pgvector-{method}", data.key, peers.version(str(programs / "postgres")), self.lists)
+        super().__init__(programs, self.entry.directory / "server")
 
     @staticmethod
     def binary(vector: np.ndarray) -> bytes:
         return struct.pack(">HH", len(vector), 0) + vector.astype(">f4").tobytes()
 
-    def load(self, data: Data) -> None:
-        count, dimensions = data.vectors.shape
-        self.do(f"create extension vector; create table v(id int, part int, vector vector({dimensions}) storage plain)")
-        rows = (struct.pack(">H5I", 3, 4, number, 4, part, 4 + 4 * dimensions) + self.binary(vector)
-                for number, (part, vector) in enumerate(zip(data.parts, data.vectors, strict=True)))
-        subprocess.run([self.programs / "psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-qc", "copy v from stdin binary"],
-                       input=b"PGCOPY\n\xff\r\n" + bytes(9) + b"".join(rows) + b"\xff\xff", check=True)
+    def load(self) -> None:
+        if not self.entry.is_complete:
+            self._build()
+        self.use(self.entry)
+        self.do("select pg_prewarm('v'), pg_prewarm('near'), pg_prewarm('v_part_idx')")
+
+    def _build(self) -> None:
+        dimensions = self.dataset.vectors.shape[1]
+        self.do(f"create extension vector; create extension pg_prewarm; create table v(id int, part int8, vector vector({dimensions}) storage plain)")
+        rows = (struct.pack(">HIIIQI", 3, 4, number, 8, part, 4 + 4 * dimensions) + self.binary(vector)
+                for number, (part, vector) in enumerate(zip(self.dataset.parts, self.dataset.vectors, strict=True)))
+        self.do("copy v from stdin binary", b"PGCOPY\n\xff\r\n" + bytes(9) + b"".join(rows) + b"\xff\xff")
         self.do("create index on v(part)")
         begin = time.monotonic()
-        lists = f"with (lists = {count // 1000})" if self.method == "ivfflat" else ""
+        lists = f"with (lists = {self.lists})" if self.method == "ivfflat" else ""
         self.do(f"create index near on v using {self.method} (vector vector_ip_ops) {lists}")
-        self.build_seconds = time.monotonic() - begin
-        self.byte_count = int(self.do("select pg_relation_size('near')"))
+        seconds = time.monotonic() - begin
         self.do("vacuum analyze v")
         self.do(f"alter database postgres set {self.method}.iterative_scan = relaxed_order")
-        self.settle()
+        self.do("checkpoint")
+        self.entry.save(build_seconds=seconds, byte_count=int(self.do("select pg_relation_size('near')")))
 
-    def prepared(self, queries: np.ndarray, effort: int, below: int | None) -> tuple[bytes, list[bytes]]:
-        self.do(f"alter database postgres set {self.method}.{self.setting} = {effort}")
-        statement = f"select id, part from v {'' if below is None else f'where part < {below}'} order by vector <#> $1::vector limit {NEAREST}"
-        return postgres_wire.greeting({"near": (statement, ())}), [postgres_wire.execute("near", self.binary(query)) for query in queries]
+    def _prepare(self, series: str, effort: Effort, filter_name: str | None, order: list[int]) -> tuple[bytes, list[bytes]]:
+        self.do(f"alter database postgres set {self.method}.{series} = {effort}; "
+                f"alter database postgres set plan_cache_mode = {'force_custom_plan' if filter_name else 'auto'}")
+        where, types = ("where part >= $2 and part < $3", (0, INT8, INT8)) if filter_name else ("", ())
+        greeting = postgres_wire.greeting({"near": (f"select id, part from v {where} order by vector <#> $1::vector limit {NEAREST}", types)})
+        return greeting, [postgres_wire.execute("near", self.binary(self.dataset.queries[query]), *(self.dataset.window(filter_name, query) if filter_name else ()))
+                          for query in order]
 
-    def found(self, queries: np.ndarray, effort: int, below: int | None) -> list:
-        greeting, requests = self.prepared(queries, effort, below)
+    def found(self, series: str, effort: Effort, filter_name: str | None, count: int) -> list:
+        greeting, requests = self._prepare(series, effort, filter_name, list(range(count)))
         link = postgres_wire.Link(self.port, greeting)
         try:
-            return [[row[0] for row in link.ask(request)] for request in requests]
+            return [[row[0] for row in link.ask(each)] for each in requests]
         finally:
             link.close()
 
-    def rate(self, queries: np.ndarray, effort: int, below: int | None, seconds: float) -> float:
-        greeting, requests = self.prepared(queries, effort, below)
-        return replayed(self.replay, self.port, "postgres", (2, greeting), requests, 1, seconds)
+    def rate(self, series: str, effort: Effort, filter_name: str | None, order: list[int], seconds: float) -> float:
+        greeting, requests = self._prepare(series, effort, filter_name, order)
+        path = replay.write(self.entry.directory / "requests", requests, (2, greeting))
+        # A new backend must first map the shared buffers, hence the longer warm-up.
+        return replay.run(self.generator, self.port, "postgres", path, 1, seconds, warm_up=seconds)["rate"]
