@@ -94,7 +94,7 @@ let c: [Target] = [
     .systemLibrary(name: "CStemmer", path: "CSupport/system/stemmer", providers: [.apt(["libstemmer-dev"])]),
     .target(
         name: "CSupport", dependencies: ["CArgon2", "CLZ4", "CXXHash"], path: "CSupport",
-        exclude: ["machine", "regex", "system", "terminal", "text"], sources: ["src"], publicHeadersPath: "include",
+        exclude: ["machine", "postings", "regex", "system", "terminal", "text"], sources: ["src"], publicHeadersPath: "include",
         cSettings: cSettings),
     // Separate from CSupport, so that the client does not need RE2.
     .target(
@@ -104,6 +104,7 @@ let c: [Target] = [
     .target(
         name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", cSettings: cSettings,
         linkerSettings: [.linkedLibrary("stemmer"), .linkedLibrary("utf8proc")]),
+    .target(name: "CPostings", path: "CSupport/postings", cSettings: cSettings),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),
     .target(name: "CMachine", path: "CSupport/machine", cSettings: cSettings),
 ]
@@ -124,7 +125,9 @@ let documents: [Target] = [
     module("NexaText", ["CSupport", "CText"], inlined),
     module("NexaDocumentModel", ["CRegex", "NexaStorage", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel"], inlined),
-    module("NexaQuery", ["NexaDocuments"], inlined),
+    module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
+    module("NexaQuery", ["NexaTextIndex"], inlined),
+    module("NexaTextSearch", ["NexaQuery"]),
     module("NexaAggregation", ["NexaQuery"]),
     module("NexaVectorSearch", ["NexaQuery"]),
 ]
@@ -136,7 +139,10 @@ let server: [Target] = [
     module("NexaWitness", ["NexaSettings"]),
     module(
         "NexaCommands",
-        ["NexaAggregation", "NexaCluster", "NexaVectorSearch", .product(name: "HeapModule", package: "swift-collections")]),
+        [
+            "NexaAggregation", "NexaCluster", "NexaTextSearch", "NexaVectorSearch",
+            .product(name: "HeapModule", package: "swift-collections"),
+        ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway", ["NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")], exclude: ["OpenAPI/Parts"]),
@@ -184,7 +190,7 @@ let allTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
-    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaVectorSearch"]),
+    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextSearch", "NexaVectorSearch"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
     tests("SimulationTests", ["NexaTestKit"]),

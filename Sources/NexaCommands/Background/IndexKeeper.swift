@@ -1,5 +1,5 @@
 /// One thread for the background work on indexes: it builds indexes over documents that exist already, and removes expired
-/// documents. `VectorKeeper` does the same for vector indexes.
+/// documents. `VectorKeeper` and `TextKeeper` do the same for vector and text indexes.
 ///
 /// It writes, so it works on a standalone node and on a leader. A build that is interrupted, by a restart or a new leader, goes
 /// on from the progress that it wrote to the log.
@@ -27,6 +27,7 @@ package final class IndexKeeper: Sendable {
     private let running: RunningOperations
     private let vectors: VectorKeeper
     var vectorCache: VectorCache { vectors.cache }
+    private let text: TextKeeper
     private let parallelism: Parallelism?
     private let condition = NexaCondition()
     // Guarded by `condition`.
@@ -57,11 +58,13 @@ package final class IndexKeeper: Sendable {
         self.replicationState = replicationState
         self.logger = logger
         self.running = running
+        text = TextKeeper(store, replicationState: replicationState, logger: logger, running: running)
         vectors = VectorKeeper(store, replicationState: replicationState, logger: logger, running: running)
     }
 
     package func start() {
         vectors.start()
+        text.start()
         let thread = NexaThread(name: "nexa-index") { [self] in run() }
         condition.withLock { self.thread = thread }
     }
@@ -76,6 +79,7 @@ package final class IndexKeeper: Sendable {
         thread?.join()
         condition.withLock { waiters = [] }
         vectors.stop()
+        text.stop()
     }
 
     /// There is an index to build.
@@ -89,11 +93,15 @@ package final class IndexKeeper: Sendable {
     /// A vector index was created.
     func wake(for index: VectorIndex) { vectors.wake(for: index) }
 
+    /// A text index was created.
+    func wake(for index: TextIndex) { text.wake() }
+
     /// Calls `tell` once, on any thread, when the index is built, has failed or is gone, or at `deadline`. False: too many wait already.
     package func tellWhenBuilt(_ id: UInt32, deadline: UInt64, _ tell: @escaping @Sendable () -> Void) -> Bool {
         if let (collection, index) = store.catalog.view.vectorIndex(id: id) {
             return vectors.tellWhenBuilt(index, of: collection, deadline: deadline, tell)
         }
+        if store.catalog.view.textIndex(id: id) != nil { return text.tellWhenBuilt(id, deadline: deadline, tell) }
         guard let (collection, index) = store.catalog.view.index(id: id), index.state == .building else {
             tell()
             return true
@@ -115,6 +123,12 @@ package final class IndexKeeper: Sendable {
 
     /// As above, for a vector index.
     func documentsDone(by index: VectorIndex) -> Int { vectors.documentsDone(by: index.id) }
+
+    /// As above, for a text index.
+    func documentsDone(by index: TextIndex) -> Int { text.figures(of: index)?.documentCount ?? 0 }
+
+    /// The stored segments of a text index; nil on a follower.
+    func segmentCount(of index: TextIndex) -> Int? { text.figures(of: index)?.segmentCount }
 
     /// Whether searches will use clusters of a vector index soon and do not have them yet.
     func isBuilding(_ index: VectorIndex, of collection: Collection) -> Bool { vectors.isBuilding(index, of: collection) }

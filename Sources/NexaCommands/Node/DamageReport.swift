@@ -33,6 +33,7 @@ package struct DamageReport: CustomStringConvertible {
             .filter { collection in
                 isAffected(collection.id) || collection.indexes.contains { isAffected($0.id) }
                     || collection.vectorIndexes.contains { $0.current.map { isAffected($0.id) } ?? false }
+                    || collection.textIndex.map { isAffected($0.id) } ?? false
             }
             .map { "\($0.database).\($0.name)" }
     }

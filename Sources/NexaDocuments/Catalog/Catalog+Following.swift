@@ -9,7 +9,7 @@ extension Catalog {
     /// Applies a catalog change of the leader. Called in LSN order.
     func follow(_ payload: UnsafeRawBufferPointer, lsn: LSN) {
         change { before in
-            var following = FollowedChange(before, lsn)
+            var following = FollowedChange(before, lsn, analyzerRevision)
             var cursor = BatchCursor(payload)
             while let operation = try? cursor.next() { following.take(operation) }
             let view = CatalogView(
@@ -28,9 +28,11 @@ private struct FollowedChange {
 
     /// The position of the record with the change.
     private let lsn: LSN
+    private let analyzerRevision: UInt64
 
-    init(_ before: CatalogView, _ lsn: LSN) {
+    init(_ before: CatalogView, _ lsn: LSN, _ analyzerRevision: UInt64) {
         self.lsn = lsn
+        self.analyzerRevision = analyzerRevision
         table = before.table
         users = before.users
         nextCollectionID = before.nextCollectionID
@@ -61,6 +63,8 @@ private struct FollowedChange {
             if let id = CatalogRecord.id(rest) { takeIndex(id, rest, isPut ? operation.value : nil) }
         case .vectorIndex:
             if let id = CatalogRecord.id(rest) { takeVectorIndex(id, rest, isPut ? operation.value : nil) }
+        case .textIndex:
+            if let id = CatalogRecord.id(rest) { takeTextIndex(id, rest, isPut ? operation.value : nil) }
         case .user:
             // An account that cannot be read is removed, so that it grants nothing.
             if isPut, let user = User(name: rest.text, storedValue: operation.value) {
@@ -81,6 +85,7 @@ private struct FollowedChange {
             if let replaced = dropped.last(where: { $0.id == collection.id }) {
                 collection.setIndexes(replaced.indexes)
                 collection.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
+                collection.setTextIndex(replaced.textIndex)
             }
             table.put(collection)
         }
@@ -123,6 +128,19 @@ private struct FollowedChange {
             indexes.append(index)
         }
         collection.setVectorIndexes(indexes)
+        table.put(collection)
+    }
+
+    private mutating func takeTextIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
+        guard let value else {
+            guard let collection = table.byIndexID[id] else { return }
+            collection.setTextIndex(nil)
+            return table.put(collection, droppedIndexID: id)
+        }
+        guard let index = CatalogRecord.textIndex(id: key, value: value, analyzerRevision: analyzerRevision),
+            let collection = table.byID[index.collectionID]
+        else { return }
+        if let known = collection.textIndex, known.id == id { known.take(index) } else { collection.setTextIndex(index) }
         table.put(collection)
     }
 

@@ -32,6 +32,7 @@ extension Catalog {
         if let other = collection.vectorIndexes.first(where: { $0.definition.name == definition.name }) {
             throw Self.isTaken(other.definition.name)
         }
+        if collection.textIndex?.definition.name == definition.name { throw Self.isTaken(definition.name) }
         try Self.checkRoom(in: collection, leaving: indexes)
         let counter = try nextIndexCounter(1)
         let id = KeySpace.indexBit | (definition.isUnique ? KeySpace.uniqueBit : 0) | counter
@@ -64,6 +65,9 @@ extension Catalog {
             throw Self.noSuchCollection(collectionName, database: database)
         }
         if let index = collection.vectorIndexes.first(where: { $0.definition.name == name }) {
+            return try removeIndex(index, of: collection, durability, note)
+        }
+        if let index = collection.textIndex, index.definition.name == name {
             return try removeIndex(index, of: collection, durability, note)
         }
         let indexes = collection.indexes
@@ -119,9 +123,9 @@ extension Catalog {
             details: [.init("index", .string(name))])
     }
 
-    /// `indexes`: those that are not vector indexes.
+    /// `indexes`: the secondary indexes.
     static func checkRoom(in collection: Collection, leaving indexes: [Index]) throws(DocumentError) {
-        guard indexes.count + collection.vectorIndexes.count < indexCountMax else {
+        guard indexes.count + collection.vectorIndexes.count + (collection.hasTextIndex ? 1 : 0) < indexCountMax else {
             throw DocumentError(.tooLarge, "A collection has at most \(indexCountMax) indexes")
         }
     }
@@ -226,7 +230,7 @@ extension Index.State {
         }
     }
 
-    fileprivate init?(_ name: String?, error: String?) {
+    init?(_ name: String?, error: String?) {
         switch name {
         case "building": self = .building
         case "ready": self = .ready

@@ -22,11 +22,13 @@ extension Catalog {
         if replaced == nil { try checkRoom(before) }
         let now = clock.microseconds()
         batch.removeAll()
+        let textIndex: TextIndex? = replaced?.textIndex.flatMap { $0.isKept ? $0 : nil }
         // The drop comes first in the record, so that change streams report it before the new
         // documents.
         if let replaced {
             addDrop(of: replaced, at: now, to: batch)
             for index in replaced.vectorIndexes { Self.removePartitions(of: index, from: batch) }
+            if let textIndex { Self.removeKeys(of: textIndex.id, from: batch) }
             for index in replaced.indexes where index.isKept {
                 Self.removeEntries(of: index, from: batch)
                 // Writers do not write a note again that the index knows of.
@@ -41,6 +43,7 @@ extension Catalog {
         if let replaced {
             made.setIndexes(replaced.indexes)
             made.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
+            made.setTextIndex(replaced.textIndex)
         }
         let dimensions = try fill(made)
         if let dimensions { made.setVectorDimensions(dimensions) }
@@ -48,8 +51,10 @@ extension Catalog {
         if replaced == nil { put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: nextID), to: batch) }
         put(made, dimensions: dimensions, to: batch)
         for index in made.vectorIndexes { put(index, VectorIndexState(), to: batch) }
+        if let textIndex { putEmpty(textIndex, .ready, to: batch) }
         let gone = replaced.map { [$0] } ?? []
         let lsn = try commit(batch, drops: gone[...], durability, nil)
+        if let textIndex { textIndex.setState(.ready, storedFingerprint: textIndex.fingerprint) }
         publish(before.putting(made, nextCollectionID: nextID, at: lsn))
         return (made, lsn)
     }

@@ -127,6 +127,7 @@ extension Catalog {
             }
         }
         if collection.indexes.contains(where: { $0.definition.name == definition.name }) { throw isTaken(definition.name) }
+        if collection.textIndex?.definition.name == definition.name { throw isTaken(definition.name) }
         return nil
     }
 

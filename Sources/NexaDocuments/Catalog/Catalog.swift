@@ -25,6 +25,8 @@ package final class Catalog: Sendable {
 
     let engine: Engine
     let clock: WallClock
+    /// See `TextIndexOptions`.
+    let analyzerRevision: UInt64
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
     let changes = NexaLock()
@@ -37,11 +39,16 @@ package final class Catalog: Sendable {
     /// Names of collections whose records may still be in the log.
     let dropped = DroppedCollections()
 
-    init(engine: Engine, clock: WallClock, idempotency: IdempotencyTable, firstID: UInt32) throws(DocumentError) {
+    init(engine: Engine, clock: WallClock, idempotency: IdempotencyTable, firstID: UInt32, analyzerRevision: UInt64)
+        throws(DocumentError)
+    {
         self.engine = engine
         self.clock = clock
+        self.analyzerRevision = analyzerRevision
         self.idempotency = idempotency
-        let stored: CatalogView = try DocumentError.mapping { () throws(StorageError) in try CatalogLoader.load(engine) }
+        let stored: CatalogView = try DocumentError.mapping { () throws(StorageError) in
+            try CatalogLoader.load(engine, analyzerRevision: analyzerRevision)
+        }
         current = stored.replacing(nextCollectionID: max(stored.nextCollectionID, firstID), at: stored.lsn)
     }
 
@@ -94,7 +101,8 @@ package final class Catalog: Sendable {
             var spaceCount = 0
             let first = rest.prefix { collection in
                 // A vector index has up to three: its partitions, and those that are being built with their staging space.
-                spaceCount += 1 + collection.indexes.count + 3 * collection.vectorIndexes.count
+                spaceCount +=
+                    1 + collection.indexes.count + 3 * collection.vectorIndexes.count + (collection.hasTextIndex ? 1 : 0)
                 return spaceCount <= Self.dropCountMax
             }
             if first.count == rest.count { break }
@@ -242,6 +250,7 @@ package final class Catalog: Sendable {
             addDrop(of: collection, at: now, to: batch)
             for index in collection.indexes { Self.addDrop(of: index, to: batch) }
             for index in collection.vectorIndexes { Self.addDrop(of: index, to: batch) }
+            if let index = collection.textIndex { Self.addDrop(of: index, to: batch) }
         }
         if let database {
             ChangeNote.drop(database: database, collection: nil, at: now).withUnsafeBytes { batch.note($0) }

@@ -5,13 +5,14 @@ import NexaWire
 
 /// Reads the catalog when a store opens. An entry that cannot be read, or that contradicts others, is reported as damage.
 enum CatalogLoader {
-    static func load(_ engine: Engine) throws(StorageError) -> CatalogView {
+    static func load(_ engine: Engine, analyzerRevision: UInt64) throws(StorageError) -> CatalogView {
         var table: CollectionTable = CollectionTable()
         var collections: [Collection] = []
         var users = UserTable()
         var nextID: UInt32 = 1
         var indexes: [UInt32: [Index]] = [:]
         var vectorIndexes: [UInt32: [VectorIndex]] = [:]
+        var textIndexes: [UInt32: TextIndex] = [:]
         let reader = engine.makeReader()
         let entries = reader.makeIterator(
             lowerBound: CatalogRecord.lowerBound, upperBound: CatalogRecord.upperBound, at: engine.appliedLSN)
@@ -43,6 +44,10 @@ enum CatalogLoader {
                     throw damage("a vector index's entry", entries.lsn)
                 }
                 vectorIndexes[index.collectionID, default: []].append(index)
+            case .textIndex:
+                guard let index = CatalogRecord.textIndex(id: rest, value: entries.value, analyzerRevision: analyzerRevision)
+                else { throw damage("a text index's entry", entries.lsn) }
+                textIndexes[index.collectionID] = index
             case .user:
                 guard let user = User(name: rest.text, storedValue: entries.value) else {
                     throw damage("a user's entry", entries.lsn)
@@ -58,9 +63,10 @@ enum CatalogLoader {
             }
             if let own = indexes.removeValue(forKey: collection.id) { collection.setIndexes(own) }
             if let own = vectorIndexes.removeValue(forKey: collection.id) { collection.setVectorIndexes(own) }
+            if let own = textIndexes.removeValue(forKey: collection.id) { collection.setTextIndex(own) }
             table.put(collection)
         }
-        if let id = indexes.keys.first ?? vectorIndexes.keys.first {
+        if let id = indexes.keys.first ?? vectorIndexes.keys.first ?? textIndexes.keys.first {
             throw damage("an index of collection id \(id), which does not exist", lastLSN)
         }
         return CatalogView(table: table, users: users, nextCollectionID: nextID, lsn: lastLSN)

@@ -11,6 +11,8 @@ import NexaWire
 ///                                           sparse?, filters?, expire_after?}
 ///     [0 0 0 0] 'v' [u32 BE id]             MessagePack map {collection, created_at, name, field, dimensions, metric,
 ///                                           precision, invalid?, current?, next?}: a vector index (`VectorIndexState`)
+///     [0 0 0 0] 't' [u32 BE id]             MessagePack map {collection, created_at, state, analyzer, error?, name, keys,
+///                                           text}: a text index
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?}
 ///
@@ -23,6 +25,7 @@ package enum CatalogRecord {
         case database = 0x64
         case collection = 0x63
         case index = 0x69
+        case textIndex = 0x74
         case user = 0x75
         case vectorIndex = 0x76
     }

@@ -86,6 +86,12 @@ package final class CatalogView: Sendable {
         return collection.vectorIndexes.first { $0.id == id }.map { (collection, $0) }
     }
 
+    /// The text index with this id, and its collection.
+    package func textIndex(id: UInt32) -> (collection: Collection, index: TextIndex)? {
+        guard let collection: Collection = table.byIndexID[id], let index: TextIndex = collection.textIndex else { return nil }
+        return index.id == id ? (collection, index) : nil
+    }
+
     package var databaseCount: Int { table.databases.count }
     package var collectionCount: Int { table.byID.count }
     package func collectionCount(of database: String) -> Int { table.databases[database]?.count ?? 0 }

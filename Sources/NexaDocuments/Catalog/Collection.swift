@@ -36,6 +36,8 @@ package final class Collection: Sendable {
     nonisolated(unsafe) private var keptList: [Index] = []  // guarded by `indexLock`
     nonisolated(unsafe) private var currentTTL: TTLPolicy?  // guarded by `indexLock`
     nonisolated(unsafe) private var vectorIndexList: [VectorIndex] = []  // guarded by `indexLock`
+    nonisolated(unsafe) private var currentTextIndex: TextIndex?  // guarded by `indexLock`
+    private let isTextIndexed = Atomic<Bool>(false)
     private let hasTTLIndex = Atomic<Bool>(false)
 
     init(id: UInt32, database: String, name: String, vectorDimensions: Int?, createdAt: Int64) {
@@ -134,10 +136,24 @@ package final class Collection: Sendable {
         isSearched.store(!indexes.isEmpty, ordering: .releasing)
     }
 
+    @inline(__always)
+    package var hasTextIndex: Bool { isTextIndexed.load(ordering: .relaxed) }
+
+    /// The text index, even if its build has failed.
+    package var textIndex: TextIndex? { hasTextIndex ? indexLock.withLock { currentTextIndex } : nil }
+
+    func setTextIndex(_ index: TextIndex?) {
+        indexLock.withLock {
+            currentTextIndex = index
+            noteEntries()
+        }
+        isTextIndexed.store(index != nil, ordering: .releasing)
+    }
+
     /// Under `indexLock`.
     private func noteEntries() {
         isIndexed.store(!keptList.isEmpty, ordering: .releasing)
-        isMaintained.store(!keptList.isEmpty || !vectorIndexList.isEmpty, ordering: .releasing)
+        isMaintained.store(!keptList.isEmpty || !vectorIndexList.isEmpty || currentTextIndex != nil, ordering: .releasing)
     }
 
     /// Writes the four bytes in front of every key.

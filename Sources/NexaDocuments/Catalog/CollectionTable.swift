@@ -6,12 +6,13 @@ struct CollectionTable: Sendable {
     /// Collections by name, by database. Every existing database has an entry, `default` always.
     private(set) var databases: HashTrie<String, HashTrie<String, Collection>> = HashTrie()
     private(set) var byID: HashTrie<UInt32, Collection> = HashTrie()
-    /// By the id of each of their indexes and vector indexes.
+    /// By the id of each of their indexes, of any kind.
     private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
     // The collections that need background work, by id.
     private(set) var building: HashTrie<UInt32, Collection> = HashTrie()
     private(set) var withTTL: HashTrie<UInt32, Collection> = HashTrie()
     private(set) var vectorIndexed: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var textIndexed: HashTrie<UInt32, Collection> = HashTrie()
 
     init() { addDatabase(CatalogView.defaultDatabase) }
 
@@ -37,6 +38,7 @@ struct CollectionTable: Sendable {
         Self.set(collection, in: &building, isMember: collection.indexes.contains { $0.state == .building })
         Self.set(collection, in: &withTTL, isMember: collection.hasTTL)
         Self.set(collection, in: &vectorIndexed, isMember: collection.hasVectorIndexes)
+        Self.set(collection, in: &textIndexed, isMember: collection.hasTextIndex)
     }
 
     mutating func remove(_ collection: Collection) {
@@ -48,10 +50,11 @@ struct CollectionTable: Sendable {
         Self.set(collection, in: &building, isMember: false)
         Self.set(collection, in: &withTTL, isMember: false)
         Self.set(collection, in: &vectorIndexed, isMember: false)
+        Self.set(collection, in: &textIndexed, isMember: false)
     }
 
     private static func indexIDs(of collection: Collection) -> [UInt32] {
-        collection.indexes.map(\.id) + collection.vectorIndexes.map(\.id)
+        collection.indexes.map(\.id) + collection.vectorIndexes.map(\.id) + (collection.textIndex.map { [$0.id] } ?? [])
     }
 
     private static func set(_ collection: Collection, in set: inout HashTrie<UInt32, Collection>, isMember: Bool) {

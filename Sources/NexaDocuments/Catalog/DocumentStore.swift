@@ -17,6 +17,9 @@ package final class DocumentStore: Sendable {
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     package let uniqueLatches = KeyLatches()
     package let vectorOptions: VectorIndexOptions
+    package let textOptions: TextIndexOptions
+    /// The memory for cached pages of text indexes.
+    package let textCache: CacheShare
     private let following: ObserverToken
 
     /// Reads the catalog of `engine`. `age` is in microseconds. `firstID` is the lowest id for a new
@@ -24,17 +27,21 @@ package final class DocumentStore: Sendable {
     package init(
         engine: Engine, clock: WallClock = .system, age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
         idempotency options: IdempotencyOptions = IdempotencyOptions(), vectors: VectorIndexOptions = VectorIndexOptions(),
-        firstID: UInt32 = 1, grants: GrantPolicy? = nil, temporaryByteCountMax: Int = .max
+        text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1, grants: GrantPolicy? = nil,
+        temporaryByteCountMax: Int = .max
     ) throws(DocumentError) {
         self.engine = engine
         self.clock = clock
         memory = MemoryAccountant(engine, policy: grants, temporaryByteCountMax: temporaryByteCountMax)
         vectorOptions = vectors
+        textOptions = text
+        textCache = engine.makeCacheShare(divisor: 4)
         let idempotency = try DocumentError.mapping { () throws(StorageError) in
             try IdempotencyTable(engine: engine, clock: clock, age: age, options: options)
         }
         self.idempotency = idempotency
-        let catalog = try Catalog(engine: engine, clock: clock, idempotency: idempotency, firstID: firstID)
+        let catalog = try Catalog(
+            engine: engine, clock: clock, idempotency: idempotency, firstID: firstID, analyzerRevision: text.analyzerRevision)
         self.catalog = catalog
         following = engine.addCatalogObserver { [weak catalog, weak idempotency] lsn, payload in
             catalog?.follow(payload, lsn: lsn)

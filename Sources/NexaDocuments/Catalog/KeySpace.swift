@@ -13,7 +13,7 @@ package enum KeySpace: Hashable, Sendable {
     case catalog
     /// Documents by their keys.
     case collection(CollectionName)
-    /// Entries of an index (`IndexEntry`), or partitions of a vector index (`IVFKey`).
+    /// Entries of an index (`IndexEntry`), a vector index (`IVFKey`) or a text index (`TextKey`).
     case index
 
     /// Set in the id of every index.
@@ -58,7 +58,7 @@ extension CatalogRecord {
                 let database = map["database"]?.stringValue, let name = map["name"]?.stringValue
             else { return nil }
             return (id, .collection(CollectionName(database: database, collection: name)))
-        case .nextID, .database, .index, .vectorIndex, .user, nil:
+        case .nextID, .database, .index, .vectorIndex, .textIndex, .user, nil:
             return nil
         }
     }

@@ -22,6 +22,7 @@ final class IndexChanges {
     private let old: IndexValues
     private let new: IndexValues
     private let vectors: VectorChanges
+    private let text: TextChanges
     let unique: UniqueValues
     /// The notes that the batch writes. They hold once it is committed.
     private var notes: [(index: Index, note: IndexNote)] = []
@@ -35,6 +36,7 @@ final class IndexChanges {
         engine = store.engine
         unique = UniqueValues(store)
         vectors = VectorChanges()
+        text = TextChanges(store, budget)
     }
 
     private(set) var isEmpty = true
@@ -43,6 +45,7 @@ final class IndexChanges {
         unique.removeAll()
         budget.free(.uniqueValues)
         notes.removeAll()
+        text.removeAll()
         isEmpty = true
     }
 
@@ -59,6 +62,7 @@ final class IndexChanges {
     func trim() {
         old.trim()
         new.trim()
+        text.trim()
     }
 
     /// Adds the entries of a document to `batch`, which holds the document as `value`. If this throws, the caller has to truncate
@@ -110,6 +114,10 @@ final class IndexChanges {
             let value = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
             try vectors.put(value, key, replacing: replaced?.bytes, in: index, unique, to: batch)
         }
+        if let index: TextIndex = collection.textIndex, index.isKept {
+            let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
+            try text.put(document, key, replacing: replaced?.bytes, in: index, writes: pass != .check, to: batch)
+        }
     }
 
     /// Removes the entries of a document.
@@ -125,6 +133,9 @@ final class IndexChanges {
         for index in collection.vectorIndexes where index.hasPartitions && pass != .check {
             try budget.spend(64)
             try vectors.put(.none, document.key, replacing: document.bytes, in: index, unique, to: batch)
+        }
+        if let index: TextIndex = collection.textIndex, index.isKept {
+            try text.put(.none, document.key, replacing: document.bytes, in: index, writes: pass != .check, to: batch)
         }
     }
 
@@ -143,6 +154,7 @@ final class IndexChanges {
     /// To be called after the commit of the batch.
     func didCommit() {
         for (index, note) in notes { index.didNote(note, in: engine.epoch) }
+        text.didCommit()
     }
 
     private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch) throws(DocumentError) {

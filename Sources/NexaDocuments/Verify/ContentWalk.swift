@@ -78,7 +78,7 @@ package final class ContentWalk {
 
     /// Collections precede indexes in the catalog's key order, so their names are known here.
     private func labelIndex(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        guard let kind = CatalogRecord.kind(of: key), kind == .index || kind == .vectorIndex,
+        guard let kind = CatalogRecord.kind(of: key), [.index, .vectorIndex, .textIndex].contains(kind),
             let id = CatalogRecord.id(CatalogRecord.rest(of: key)), let entry = try? MessagePackValue(decoding: value),
             let name = entry["name"]?.stringValue, let ownerID = entry["collection"]?.intValue,
             case .collection(let owner)? = spaces[UInt32(truncatingIfNeeded: ownerID)]

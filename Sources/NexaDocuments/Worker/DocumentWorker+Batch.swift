@@ -31,6 +31,7 @@ extension DocumentWorker {
         plan.begin()
         stampNow()
         try planItems(request, &failures)
+        try awaitTextFolds(of: plan.collections, request.options)
         let stripes = plan.stripes()
         // The wait for the latches may outlast a flush.
         if budget.isLarge { reader.release() }

@@ -10,16 +10,20 @@ extension TableSizes {
         return total
     }
 
-    /// All its indexes, of both kinds.
+    /// All its indexes, of any kind.
     func byteCount(ofIndexesOf collection: Collection) throws(StorageError) -> UInt64 {
         var total: UInt64 = 0
         for index in collection.indexes { total += try byteCount(under: index.id) }
         for index in collection.vectorIndexes { total += try byteCount(of: index) }
+        if let index = collection.textIndex { total += try byteCount(under: index.id) }
         return total
     }
 }
 
 extension Collection {
     /// The key prefixes of its documents and indexes, ascending.
-    package var keySpaceIDs: [UInt32] { ([id] + indexes.map(\.id) + vectorIndexes.flatMap(\.maintained).map(\.id)).sorted() }
+    package var keySpaceIDs: [UInt32] {
+        let ids: [UInt32] = [id] + indexes.map(\.id) + vectorIndexes.flatMap(\.maintained).map(\.id)
+        return (ids + (textIndex.map { [$0.id] } ?? [])).sorted()
+    }
 }

@@ -1,6 +1,7 @@
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaTextIndex
 import NexaVectorSearch
 
 extension StoreCheck {
@@ -12,7 +13,8 @@ extension StoreCheck {
             let engine = try Engine.open(
                 directory: layout.directory, fileSystem: ScratchFileSystem(over: fileSystem), options: options)
             defer { try? engine.close() }
-            let view = try DocumentStore(engine: engine).catalog.view
+            let store = try DocumentStore(engine: engine)
+            let view = store.catalog.view
             var count = 0
             for database in view.databaseNames {
                 for collection in view.collections(of: database) ?? [] {
@@ -22,6 +24,14 @@ extension StoreCheck {
                         report.damage.append(
                             "index \(index.definition.name) of \(database).\(collection.name): \(problem); drop and recreate it"
                         )
+                    }
+                    if let index = collection.textIndex, index.state == .ready {
+                        count += 1
+                        if let problem = try TextIndexCheck.problem(store, collection, index) {
+                            report.damage.append(
+                                "text index \(index.definition.name) of \(database).\(collection.name): \(problem); drop and recreate it"
+                            )
+                        }
                     }
                     for index in collection.vectorIndexes {
                         count += 1
