@@ -102,7 +102,7 @@ let c: [Target] = [
         cxxSettings: [.enableWarning("all"), .enableWarning("extra")] + (isStrict ? [.treatAllWarnings(as: .error)] : [])),
     // Separate for the same reason. No Swift file imports its libraries, so it links them itself.
     .target(
-        name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", cSettings: cSettings,
+        name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", exclude: ["NOTICE"], cSettings: cSettings,
         linkerSettings: [.linkedLibrary("stemmer"), .linkedLibrary("utf8proc")]),
     .target(name: "CPostings", path: "CSupport/postings", cSettings: cSettings),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),

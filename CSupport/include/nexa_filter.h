@@ -45,7 +45,8 @@ typedef enum {
     NEXA_FILTER_MOD,       /* operand: a nexa_filter_mod in the pool */
     NEXA_FILTER_SIZE,      /* operand: the number of elements */
     NEXA_FILTER_REGEX,     /* operand: index of the expression */
-    NEXA_FILTER_ELEM_MATCH /* no operand, but children */
+    NEXA_FILTER_ELEM_MATCH, /* no operand, but children */
+    NEXA_FILTER_TEXT        /* no path and no operand: `text_matches` judges the whole document */
 } nexa_filter_op;
 
 /* The types that $type distinguishes. */
@@ -93,6 +94,9 @@ typedef struct {
     /* Whether an expression matches a text. The caller supplies this function: this library has no engine for regular
      * expressions. */
     bool (*regex_matches)(const void *regex, const uint8_t *text, size_t len);
+    /* The text query of the TEXT node and the function that evaluates it, which the caller supplies too. */
+    const void *text;
+    bool (*text_matches)(const void *text, const uint8_t *doc, size_t len);
     uint32_t node_count;
     uint32_t segment_count;
     uint32_t member_count;

@@ -1,8 +1,7 @@
 /* The languages and their stop words.
  *
- * The lists are the Snowball project's (https://snowballstem.org, BSD 3-clause licence, copyright
- * Dr Martin Porter and Richard Boulton), as PostgreSQL 15 distributes them in tsearch_data
- * (PostgreSQL licence). They are compiled in because they are part of the index format. */
+ * The lists are the Snowball project's, as PostgreSQL 15 distributes them; NOTICE has the credits and
+ * licences. They are compiled in because they are part of the index format. */
 #include "nexa_text_internal.h"
 
 const text_language nexa_text_languages[LANGUAGE_COUNT] = {

@@ -57,7 +57,7 @@ package final class Aggregation {
         if let collection, input == nil {
             let sort = compiler.firstSort
             let (scan, isSorted) = try source.matches(
-                collection, compiler.filter, sort: sort?.sort, count: sort?.neededCount, hint: spec.hint)
+                collection, compiler.filter, sort: sort?.sort, count: sort?.neededCount, hint: spec.hint, context: worker.context)
             matches = scan
             sort?.isPassing = isSorted
         } else {
@@ -122,12 +122,14 @@ package final class Aggregation {
         guard let pipeline, ordered.needsFewBytes || matches!.isSelective, matches!.isDivisible(context) else { return }
         let cutoff: () -> SortBound? = { [sort = ordered as? SortStage] in sort?.copyCutoff() }
         matches!.divide(source.engine, context, cutoff: cutoff) {
-            [source, computed] (context: WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?) in
+            [source, computed, text = matches!.textSchema] (context: WorkContext) throws(DocumentError) -> (
+                CompiledFilter, (any MorselEncoder)?
+            ) in
             let work: WorkClock = WorkClock(context, deadline: nil)
             var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
             let filter: CompiledFilter = try pipeline.span.withUnsafeBytes { pipeline throws(DocumentError) in
                 try compiler.compile(pipeline)
-                return try CompiledFilter.compile(compiler.filter, shape: source.shape)
+                return try CompiledFilter.compile(compiler.filter, shape: source.shape, text: text)
             }
             return (filter, PipelineEncoder(compiler.stages, computing: computed, work))
         }

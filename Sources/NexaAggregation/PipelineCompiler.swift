@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaText
 import NexaWire
 
 /// The stages of a pipeline, checked and compiled once.
@@ -65,7 +66,8 @@ struct PipelineCompiler {
                 throw refuse(name, "nests values too deeply: all stages together may add \(Self.nestingMax) levels")
             }
             if index == 0, takesFilter, name == "$match" {
-                _ = try self.filter(value)
+                // The scan compiles it again, with the collection's text index.
+                _ = try self.filter(value, text: TextSchema.placeholder)
                 filter = value
             } else if SearchStage(rawValue: name) != nil {
                 guard index == 0, takesFilter else { throw refuse(name, "must be the first stage, outside $facet") }
@@ -169,10 +171,12 @@ struct PipelineCompiler {
 
     func refuse(_ name: String, _ what: String) -> DocumentError { PipelineError.refuse(stage: number, name, what) }
 
-    private func filter(_ value: ValueBytes) throws(DocumentError) -> CompiledFilter {
+    private func filter(_ value: ValueBytes, text: (any TextSchemaSource)? = nil) throws(DocumentError) -> CompiledFilter {
         guard value.isMap else { throw refuse("$match", "needs a filter object") }
         do throws(DocumentError) {
-            let compiled: CompiledFilter = try CompiledFilter.compile(value, on: fields.rows)
+            var subject: FilterSubject = fields.rows
+            subject.text = text
+            let compiled: CompiledFilter = try CompiledFilter.compile(value, on: subject)
             try program.charge(compiled.byteCount)
             return compiled
         } catch {

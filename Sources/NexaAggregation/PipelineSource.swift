@@ -22,14 +22,16 @@ struct PipelineSource {
     /// if they do; nil: all.
     func matches(
         _ collection: Collection, _ filter: UnsafeRawBufferPointer, sort: SortSpec?, count: Int? = nil, hint: String? = nil,
-        limits: FilterLimits = FilterLimits()
+        limits: FilterLimits = FilterLimits(), context: WorkContext? = nil
     ) throws(DocumentError) -> (scan: MatchScan, isSorted: Bool) {
         var request = MatchRequest()
         request.order = sort.map { $0.isKeyOrder ? [] : $0.keys }
         request.count = count
         request.hint = hint
+        request.context = context
         request.atLeast = atLeast
-        let scan = try MatchScan(store, collection, try CompiledFilter.compile(filter, shape: shape, limits: limits), request)
+        let compiled: CompiledFilter = try CompiledFilter.compile(filter, shape: shape, text: collection, limits: limits)
+        let scan = try MatchScan(store, collection, compiled, request)
         return (scan, scan.isOrdered)
     }
 

@@ -5,7 +5,7 @@ import CText
 /// Confined to one thread. Reuse it: `collect` allocates only when a document is larger than the
 /// ones before it.
 package final class DocumentTerms {
-    /// Bounds the memory and the log record of one document. The Bible has about 13,000.
+    /// Bounds the memory and the log record of one document.
     package static let termCountMax = 250_000
 
     private let terms: UnsafeMutablePointer<nexa_text_terms>

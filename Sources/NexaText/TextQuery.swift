@@ -57,9 +57,15 @@ package final class TextQuery: Sendable {
     /// True for a query of only stop words, punctuation or exclusions.
     package var matchesNothing: Bool { terms.isEmpty && prefixes.isEmpty }
 
-    /// Parses UTF-8 `text`. Only a limit causes an error: every text has a meaning.
-    package init(_ text: UnsafeRawBufferPointer, schema: TextSchema, match: Match = .any) throws(TextError) {
-        let parsed = try TextQueryParser.parse(text, analyzer: schema.analyzer, match: match)
+    /// An estimate of its memory, from above.
+    package var byteCount: Int { 2048 + 512 * Int(matcher.compiled.pointee.entry_count) }
+
+    /// Parses UTF-8 `text`. Unbalanced quotes and stray signs are not errors. `language`
+    /// replaces the schema's for the words of the query, but not for those of documents.
+    package init(_ text: UnsafeRawBufferPointer, schema: TextSchema, match: Match = .any, language: TextLanguage? = nil)
+        throws(TextError)
+    {
+        let parsed = try TextQueryParser.parse(text, analyzer: language.map(TextAnalyzer.init) ?? schema.analyzer, match: match)
         self.schema = schema
         terms = parsed.terms.map { Term(bytes: $0.key, isRequired: $0.value) }
             .sorted { $0.bytes.lexicographicallyPrecedes($1.bytes) }

@@ -51,6 +51,11 @@ package struct TextSchema: Sendable, Equatable {
         self.paths = paths
     }
 
+    /// For checking a query when there is no index, because the collection does not exist.
+    package static let placeholder = TextSchema(withoutFields: .english)
+
+    private init(withoutFields language: TextLanguage) { (analyzer, fields, paths) = (TextAnalyzer(language), [], []) }
+
     /// Calls `body` with the UTF-8 of each string at a field of the MessagePack map `document`, until it
     /// returns true. Paths pass through arrays as in filters. Values of other types are skipped.
     package func forEachString(

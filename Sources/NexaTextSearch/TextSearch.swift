@@ -75,7 +75,7 @@ package final class TextSearch {
             throw DocumentError(.tooLarge, error.message, details: [.init("field", "text")])
         }
         var memory = MemoryReservation(context, for: "The filter")
-        filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
+        filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
         filterMemory = memory
         resultMemory = MemoryReservation(context, for: "The text search")
         let source = try TextSource(

@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     f.segment_count = next(&in) % (SEGMENTS + 1);
     f.member_count = next(&in) % (MEMBERS + 1);
     for (uint32_t i = 0; i < f.node_count; i++) {
-        nodes[i].op = next(&in) % (NEXA_FILTER_ELEM_MATCH + 2);
+        nodes[i].op = next(&in) % (NEXA_FILTER_TEXT + 2);
         nodes[i].end = next(&in) % (NODES + 2);
         nodes[i].segment = next(&in) % (SEGMENTS + 2);
         nodes[i].segment_count = next(&in) % (SEGMENTS + 2);
@@ -53,6 +53,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     f.regexes = regexes;
     f.regex_count = 1;
     f.regex_matches = begins_with;
+    f.text = &letter;
+    f.text_matches = begins_with;
     f.nodes = nodes;
     f.segments = segments;
     f.members = members;

@@ -11,6 +11,7 @@ from pathlib import Path
 
 # The Debian packages whose names differ from those of their archives.
 DEBIAN_NAMES = {"libstdc++": "libstdc++-*", "libz": "zlib1g", "libexpat": "libexpat1", "libbson-1.0": "libbson"}
+STOP_WORDS_NOTICE = Path(__file__).resolve().parents[2] / "CSupport/text/NOTICE"
 
 
 def licence_folders(build: Path) -> list[Path]:
@@ -30,6 +31,7 @@ def texts(build: Path, swift: Path):
     facts = json.loads(subprocess.run([swift, "-print-target-info"], check=True, capture_output=True).stdout)
     runtime = Path(facts["paths"]["runtimeResourcePath"])
     yield "Swift's runtime", (runtime.parents[1] / "share/swift/LICENSE.txt").read_text()
+    yield "Stop word lists", STOP_WORDS_NOTICE.read_text()
     for archive in sorted((build / "libraries").glob("lib*.a")):
         package = DEBIAN_NAMES.get(archive.stem, archive.stem)
         for page in sorted(Path("/usr/share/doc").glob(f"{package}-dev/copyright")):

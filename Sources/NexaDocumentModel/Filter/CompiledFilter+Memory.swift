@@ -2,6 +2,7 @@
 
 import CRegex
 import CSupport
+import NexaText
 
 extension CompiledFilter {
     /// A filter of at most this size is covered by the reservation that every request has for its cursor.
@@ -13,11 +14,12 @@ extension CompiledFilter {
 
     /// Compiles the filter of a request. Afterwards `memory` covers the filter and the plan that is made from it.
     package static func compile(
-        _ filter: UnsafeRawBufferPointer, shape: DocumentShape, reserving memory: inout MemoryReservation
+        _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
+        reserving memory: inout MemoryReservation
     ) throws(DocumentError) -> CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
-        let compiled = try compile(filter, shape: shape)
+        let compiled = try compile(filter, shape: shape, text: text)
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
         memory.shrink(to: byteCount)
@@ -31,5 +33,6 @@ extension CompiledFilter {
             return sum + min(512 * size * size, Self.patternByteCountMax)
         }
         return 2 * Int(program.pool_len) + Self.memberByteCount * Int(program.member_count + program.node_count) + patterns
+            + (text?.query.byteCount ?? 0)
     }
 }

@@ -5,6 +5,7 @@
 
 import CRegex
 import CSupport
+import NexaText
 import NexaWire
 
 /// A compiled filter. Evaluation neither allocates nor locks.
@@ -28,6 +29,10 @@ package final class CompiledFilter: @unchecked Sendable {
     package let program: nexa_filter
     /// The expressions that the program points to; held here so that they stay valid.
     package let regexes: [FilterRegex]
+    /// The program points to its query too.
+    package let text: TextCondition?
+    /// The filter that owns the program's memory, if this one does not.
+    private let owner: CompiledFilter?
 
     init(_ parts: FilterProgram, keyRange: KeyRange, availableFields: ComputedFields = []) {
         self.keyRange = keyRange
@@ -36,19 +41,39 @@ package final class CompiledFilter: @unchecked Sendable {
         computedIDRange = parts.computedIDRange
         matchesEverything = parts.nodes.count == 1 && parts.nodes[0].op == NEXA_FILTER_AND.rawValue
         regexes = parts.regexes
+        text = parts.text
+        owner = nil
         patternSize = parts.regexes.reduce(0) { $0 + nexa_regex_size($1.expression) }
         program = nexa_filter(
             nodes: UnsafePointer(CompiledFilter.copy(parts.nodes)), segments: UnsafePointer(CompiledFilter.copy(parts.segments)),
             members: UnsafePointer(CompiledFilter.copy(parts.members)), pool: UnsafePointer(CompiledFilter.copy(parts.pool)),
             regexes: UnsafePointer(
                 CompiledFilter.copy(parts.regexes.map { UnsafeRawPointer($0.expression) as UnsafeRawPointer? })),
-            regex_matches: nexa_regex_matches, node_count: UInt32(parts.nodes.count), segment_count: UInt32(parts.segments.count),
+            regex_matches: nexa_regex_matches,
+            text: parts.text.map { UnsafeRawPointer(Unmanaged.passUnretained($0.query).toOpaque()) },
+            text_matches: { query, document, count in
+                Unmanaged<TextQuery>.fromOpaque(query!).takeUnretainedValue().matches(
+                    UnsafeRawBufferPointer(start: document, count: count))
+            }, node_count: UInt32(parts.nodes.count), segment_count: UInt32(parts.segments.count),
             member_count: UInt32(parts.members.count), pool_len: UInt32(parts.pool.count),
             regex_count: UInt32(parts.regexes.count))
         withUnsafePointer(to: program) { precondition(nexa_filter_check($0), "the compiler made a malformed program") }
     }
 
+    /// What remains of `filter` for documents that are known to satisfy its `$text`.
+    package init(assumingTextOf filter: CompiledFilter) {
+        var program: nexa_filter = filter.program
+        program.text_matches = { _, _, _ in true }
+        self.program = program
+        // The root and the TEXT node.
+        matchesEverything = program.node_count == 2 && program.nodes[1].op == NEXA_FILTER_TEXT.rawValue
+        (keyRange, computedIDRange) = (filter.keyRange, filter.computedIDRange)
+        (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
+        (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, nil, filter)
+    }
+
     deinit {
+        guard owner == nil else { return }
         program.nodes.deallocate()
         program.segments.deallocate()
         program.members.deallocate()
@@ -65,11 +90,12 @@ package final class CompiledFilter: @unchecked Sendable {
     }
 
     /// Compiles the filter of a request, in which the server's own fields mean what a response of
-    /// this shape shows.
+    /// this shape shows. `$text` is refused without `text`.
     package static func compile(
-        _ filter: UnsafeRawBufferPointer, shape: DocumentShape, limits: FilterLimits = FilterLimits()
+        _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
+        limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
-        try compile(filter, on: FilterSubject(documents: shape), limits: limits)
+        try compile(filter, on: FilterSubject(documents: shape, text: text), limits: limits)
     }
 
     package static func compile(
@@ -168,6 +194,7 @@ struct FilterProgram {
     var members: [nexa_filter_member] = []
     var pool: [UInt8] = []
     var regexes: [FilterRegex] = []
+    var text: TextCondition?
     var computedFields: ComputedFields = []
     var computedIDRange = KeyRange()
 }

@@ -85,7 +85,7 @@ extension FilterCompiler {
         for _ in 0..<count {
             let name = try key(&copy)
             switch FilterOperator(name) {
-            case .and, .or, .nor: break
+            case .and, .or, .nor, .text: break
             default: if name.first == UInt8(ascii: "$") { operatorCount += 1 }
             }
             _ = try value(&copy)

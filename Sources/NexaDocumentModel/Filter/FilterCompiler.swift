@@ -1,6 +1,6 @@
 // From a filter's MessagePack to a filter program. One recursive descent over the bytes:
 //
-//     map      = { path: condition | "$and"/"$or"/"$nor": [map, ...] }     all entries must hold
+//     map      = { path: condition | "$and"/"$or"/"$nor": [map, ...] | "$text": {...} }     all entries must hold
 //     condition = { "$op": operand, ... } | literal                        a map that begins with "$" holds operators
 //
 // An unknown operator makes the filter an error, which names the operator and its path: nothing is ignored.
@@ -17,6 +17,8 @@ package struct FilterCompiler {
     var elementName: UnsafeRawBufferPointer?
     /// The `$elemMatch` around what is being compiled: how many, and the array indexes in their paths.
     var searches = (count: 0, indexCount: 0)
+    /// The number of `$nor` around it.
+    var norCount = 0
 
     init(limits: FilterLimits, elementName: UnsafeRawBufferPointer? = nil) {
         self.limits = limits
@@ -60,15 +62,21 @@ package struct FilterCompiler {
     mutating func compileMap(_ reader: inout MessagePackReader, depth: Int, bindsKey: Bool) throws(DocumentError) {
         guard depth <= limits.depthMax else { throw tooComplex("nests deeper than \(limits.depthMax) operators") }
         let node = begin(NEXA_FILTER_AND)
+        var text: (name: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer)?
         for _ in 0..<(try mapHeader(&reader)) {
             try checkNodeCount()
             let name = try key(&reader)
-            if name.first == UInt8(ascii: "$") {
-                try compileLogical(name, &reader, depth: depth, bindsKey: bindsKey)
-            } else {
+            if name.first != UInt8(ascii: "$") {
                 try compileField(try path(name), &reader, depth: depth, bindsKey: bindsKey)
+            } else if name.elementsEqual("$text".utf8) {
+                guard text == nil else { throw refuse(name, "may occur only once in a filter") }
+                text = (name, try value(&reader))
+            } else {
+                try compileLogical(name, &reader, depth: depth, bindsKey: bindsKey)
             }
         }
+        // Last, because it costs far more than the other conditions.
+        if let text { try compileText(text.name, text.operand, isRequired: bindsKey) }
         end(node)
     }
 
@@ -87,11 +95,13 @@ package struct FilterCompiler {
             throw refuse(name, "needs an array of at least one filter")
         }
         let node = begin(op)
+        if op == NEXA_FILTER_NOR { norCount += 1 }
         for _ in 0..<count {
             try checkNodeCount()
             guard reader.nextKind == .map else { throw refuse(name, "needs an array of filter objects") }
             try compileMap(&reader, depth: depth + 1, bindsKey: bindsKey && op == NEXA_FILTER_AND)
         }
+        if op == NEXA_FILTER_NOR { norCount -= 1 }
         end(node)
     }
 
@@ -151,7 +161,7 @@ package struct FilterCompiler {
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
-            case .and, .or, .nor: throw refuse(name, at: path, "is a top-level operator and cannot be applied to a field")
+            case .and, .or, .nor, .text: throw refuse(name, at: path, "is a top-level operator and cannot be applied to a field")
             case nil: throw refuse(name, at: path, "is not known")
             }
         }

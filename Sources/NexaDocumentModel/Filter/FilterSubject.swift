@@ -6,6 +6,8 @@ package struct FilterSubject {
     package var computedFields: ComputedFields = []
     /// Which fields hold server times: strings in the format of `TimestampFormatter`.
     package var times = Times.none
+    /// What `$text` searches; nil: it is refused.
+    package var text: (any TextSchemaSource)?
 
     package enum Times {
         case none
@@ -16,7 +18,8 @@ package struct FilterSubject {
         case named(Set<String>)
     }
 
-    package init(computedFields: ComputedFields = [], times: Times = .none) {
+    package init(computedFields: ComputedFields = [], times: Times = .none, text: (any TextSchemaSource)? = nil) {
+        self.text = text
         self.computedFields = computedFields
         self.times = times
     }
@@ -26,7 +29,9 @@ package struct FilterSubject {
 
 extension FilterSubject {
     /// Stored documents, as a request sees them whose responses have this shape.
-    package init(documents shape: DocumentShape) { self.init(computedFields: ComputedFields(availableIn: shape), times: .stored) }
+    package init(documents shape: DocumentShape, text: (any TextSchemaSource)? = nil) {
+        self.init(computedFields: ComputedFields(availableIn: shape), times: .stored, text: text)
+    }
 
     package func holdsTime(at path: UnsafeRawBufferPointer) -> Bool {
         switch times {

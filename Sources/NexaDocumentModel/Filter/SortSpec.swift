@@ -103,6 +103,9 @@ package struct SortSpec: Sendable {
             default: throw malformed()
             }
         }
+        if reader.nextKind == .map, let value = try? reader.readRawValue() {
+            throw findValue("$meta", in: value) == nil ? malformed() : .noMeta(in: "sort")
+        }
         switch try? reader.readInt64() {
         case 1: return false
         case -1: return true
@@ -115,5 +118,15 @@ package struct SortSpec: Sendable {
             .badRequest,
             "'sort' must be {field: 1 or -1}, an array of [field, 1 or -1], or a field such as \"age\" or \"-age\"",
             details: [.init("field", "sort")])
+    }
+}
+
+extension DocumentError {
+    /// The refusal of MongoDB's `{$meta: "textScore"}` in this field of a request.
+    package static func noMeta(in field: String) -> DocumentError {
+        DocumentError(
+            .badRequest,
+            "'\(field)' does not support $meta: $text only filters. For scores and the best matches first, "
+                + "use TEXT_SEARCH or begin a pipeline with $textSearch", details: [.init("field", .string(field))])
     }
 }

@@ -12,16 +12,21 @@ struct BatchGuard {
     /// latches and cannot pause, so above the first limit it leaves the event loop.
     private static let inlineWorkMax = 1 << 18
     private static let workMax = 1 << 31
+    /// The cost of analyzing a byte for `$text`, in conditions.
+    private static let textWork = 16
 
-    private var last: (source: UnsafeRawBufferPointer, filter: CompiledFilter)?
+    private var last: (source: UnsafeRawBufferPointer, collection: Collection, filter: CompiledFilter)?
 
     /// Throws CONFLICT unless `document` matches `source`, whose bytes must outlive this value.
     mutating func check(
-        _ source: UnsafeRawBufferPointer, on document: DocumentView?, key: UnsafeRawBufferPointer, _ options: WriteOptions
+        _ source: UnsafeRawBufferPointer, on document: DocumentView?, key: UnsafeRawBufferPointer, in collection: Collection,
+        _ options: WriteOptions
     ) throws(DocumentError) {
-        let filter = try compile(source, shape: options.usesIDField ? .plain : .envelope)
+        let filter = try compile(source, shape: options.usesIDField ? .plain : .envelope, in: collection)
         guard let document else { throw Self.failure(key, "does not exist") }
-        let work = (Int(filter.program.node_count) + filter.patternSize) * document.bytes.count
+        let work =
+            (Int(filter.program.node_count) + filter.patternSize + (filter.text == nil ? 0 : Self.textWork))
+            * document.bytes.count
         if work > Self.inlineWorkMax, !options.mayBlock { throw .wouldBlock }
         guard work <= Self.workMax else {
             throw DocumentError(.badFilter, "Bad filter: it is too complex for a document of \(document.bytes.count) bytes")
@@ -29,11 +34,14 @@ struct BatchGuard {
         guard filter.matches(document) else { throw Self.failure(key, "does not match the operation's 'filters'") }
     }
 
-    private mutating func compile(_ source: UnsafeRawBufferPointer, shape: DocumentShape) throws(DocumentError) -> CompiledFilter
+    private mutating func compile(_ source: UnsafeRawBufferPointer, shape: DocumentShape, in collection: Collection)
+        throws(DocumentError) -> CompiledFilter
     {
-        if let last, areEqual(last.source, source) { return last.filter }
-        let filter = try CompiledFilter.compile(source, shape: shape)
-        last = (source, filter)
+        if let last, areEqual(last.source, source), last.filter.text == nil || last.collection === collection {
+            return last.filter
+        }
+        let filter = try CompiledFilter.compile(source, shape: shape, text: collection)
+        last = (source, collection, filter)
         return filter
     }
 

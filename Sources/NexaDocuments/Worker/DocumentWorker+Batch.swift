@@ -319,7 +319,8 @@ extension DocumentWorker {
         if let index = item.guardIndex {
             try budget.spend(plan.guards[Int(index)].count * (1 + (document?.bytes.count ?? 0) >> 10) / 16)
             try guards.check(
-                plan.guards[Int(index)], on: document, key: Self.documentKey(engineKey), item.options)
+                plan.guards[Int(index)], on: document, key: Self.documentKey(engineKey),
+                in: plan.collections[item.collection], item.options)
         }
         return document
     }

@@ -58,7 +58,7 @@ package final class FilterChange {
         self.context = context
         self.collection = collection
         var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
-        filter = try CompiledFilter.compile(given.filter, shape: given.shape, reserving: &filterMemory)
+        filter = try CompiledFilter.compile(given.filter, shape: given.shape, text: collection, reserving: &filterMemory)
         self.filterMemory = filterMemory
         projection = try Projection.compile(given.projection, shape: given.shape)
         sort = try SortSpec(given.sort)

@@ -43,6 +43,7 @@ final class MatchSearch {
             request.start = start
         }
         request.hint = hint
+        request.context = context
         request.atLeast = atLeast
         matches = try MatchScan(store, collection, filter, request)
         if matches.isOrdered { return }

@@ -3,6 +3,8 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaText
+import NexaTextIndex
 import NexaWire
 
 /// What a request requires of the scan that finds a filter's matches.
@@ -33,12 +35,14 @@ package struct MatchRequest {
     /// Keyset pagination: only documents after this position in `order` are wanted. A plan that
     /// needs a sort also returns earlier documents, which the caller must drop.
     var start: PagePosition?
+    /// Accounts for the memory of a text index's posting lists; nil: that index is not used.
+    package var context: WorkContext?
 
     package init() {}
 }
 
 extension MatchScan {
-    /// Chooses the access path: a collection scan, a key range, key lookups, or index scans.
+    /// Chooses the access path: a collection scan, a key range, key lookups, index scans or the text index.
     ///
     /// If an order was requested and `isOrdered` is false, the caller must sort the documents.
     package init(_ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest)
@@ -77,15 +81,28 @@ extension MatchScan {
         if let key = request.behind { keyRange.begin(behind: key) }
         // No index beats point lookups of the keys that the filter names.
         let isKeyRead = keyRange.exactKeys != nil || keyRange.isEmpty
-        if request.behind == nil, request.hint != nil || (collection.hasKeptIndexes && !isKeyRead) {
+        let text: TextAccess? =
+            filter.text == nil || (isKeyRead && request.hint == nil)
+            ? nil : try TextAccess(store, collection, filter, request, snapshot)
+        var rejected: [QueryPlan.Rejected] = []
+        let isTextHinted: Bool = text != nil && request.hint != nil
+        if request.behind == nil, !isTextHinted, request.hint != nil || (collection.hasKeptIndexes && !isKeyRead) {
             let bounds: FilterBounds = bounds ?? filter.bounds()
             let cached = CachedPlans(engine, collection, bounds, request, snapshot, reader)
             if let (scan, plan, isCountable) = try cached?.find() {
                 self.init(.index(scan), filter, plan, presence, isCountable: isCountable && presence == nil)
                 return
             }
-            let choice = try PlanChoice(
+            var choice = try PlanChoice(
                 engine, collection, filter, bounds, request, snapshot, reader, keyRange, isCovering: presence == nil)
+            if let text, !choice.runs.isEmpty {
+                if Planner.prefersText(candidateCount: text.plan.matchCountMax, to: choice.plan, count: request.count) {
+                    rejected = [.init(access: choice.plan.access, estimate: choice.plan.estimate ?? 1)]
+                    choice.runs = []
+                } else {
+                    choice.plan.rejected.append(text.rejection)
+                }
+            }
             if !choice.runs.isEmpty {
                 // A sort needs all matches, however few of them are returned.
                 let scan = IndexScan(
@@ -101,9 +118,17 @@ extension MatchScan {
                 return
             }
         }
-        let plan = QueryPlan(collection: keyRange, filter, order: request.order)
+        var plan = QueryPlan(collection: keyRange, filter, order: request.order)
+        let count: Int? = plan.order == .memory ? nil : request.count
+        if let text {
+            let rest: CompiledFilter = text.plan.query.hasPhrases ? filter : CompiledFilter(assumingTextOf: filter)
+            (plan.access, plan.isFiltered) = (text.access, !rest.matchesEverything)
+            (plan.estimate, plan.rejected) = (text.plan.matchCountMax, rejected)
+            let scan = KeyScan(engine, snapshot, reader, collection, text: text.keys(in: keyRange), count: count)
+            self.init(.keys(scan), rest, plan, presence, isCountable: !plan.isFiltered && presence == nil)
+            return
+        }
         if let keys = keyRange.exactKeys {
-            let count: Int? = plan.order == .memory ? nil : request.count
             self.init(.keys(KeyScan(engine, snapshot, reader, collection, keys: keys, count: count)), filter, plan, presence)
             return
         }
@@ -202,6 +227,9 @@ private struct PlanChoice {
             guard let place = usable.firstIndex(where: { $0.definition.name == hint }) else {
                 if collection.vectorIndexes.contains(where: { $0.definition.name == hint }) {
                     throw Self.refusal(hint, "is a vector index, which only VECTOR_SEARCH can use")
+                }
+                if collection.textIndex?.definition.name == hint {
+                    throw Self.refusal(hint, "is a text index, which needs a filter that requires $text")
                 }
                 throw Self.refusal(
                     hint, collection.indexes.contains { $0.definition.name == hint } ? "is not ready" : "does not exist")

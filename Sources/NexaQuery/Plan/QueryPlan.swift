@@ -14,6 +14,8 @@ package struct QueryPlan: Equatable, Sendable {
         case collection
         /// The documents of index entries; with several indexes for the branches of an `$or`.
         case indexes([IndexUse])
+        /// The candidates of `$text` in the text index of this name.
+        case textIndex(String)
 
         init(_ range: KeyRange) {
             if range.isEmpty {

@@ -46,7 +46,7 @@ package final class DistinctQuery {
         self.context = context
         path = try FieldPath(request: spec.field, field: "field")
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
         computed = ComputedFields(path: path.text).intersection(filter.availableFields)
         values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, context)
         deadline = spec.deadline
@@ -54,6 +54,7 @@ package final class DistinctQuery {
         var request = MatchRequest()
         request.hint = spec.hint
         request.distinctPath = path
+        request.context = context
         request.atLeast = spec.atLeast
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory

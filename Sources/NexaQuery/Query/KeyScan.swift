@@ -2,17 +2,26 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaTextIndex
 
-/// The documents whose keys a filter names, in key order, at one snapshot. Each is a point look-up,
-/// so Bloom filters apply, and the blocks of the next ones are read together. Confined to one thread
-/// at a time.
+/// The documents whose keys a filter names or a text index returns, in key order, at one snapshot.
+/// Each is a point look-up, so Bloom filters apply, and the blocks of the next ones are read together.
+/// Confined to one thread at a time.
 final class KeyScan: DocumentSource, SourceDocuments {
+    /// For `StepClock`: enough to make it read the time.
+    private static let searchWork: Int = 256 << 10
+
     let snapshot: Snapshot
     private let engine: Engine
     private let reader: Reader
     private let collectionID: UInt32
     /// Sorted and distinct.
     private let keys: [[UInt8]]
+    /// Supplies the keys instead of `keys`; nil once it has no more.
+    private var text: TextKeys?
+    /// The keys that the text index has returned.
+    private(set) var entryCount: Int = 0
+    private var work: Int = 0
     /// No more documents are read ahead until it is known that some of these do not match.
     private let wantedCount: Int
     /// The engine's keys for a part of `keys`, from `windowStart` on.
@@ -34,13 +43,25 @@ final class KeyScan: DocumentSource, SourceDocuments {
         wantedCount = count ?? .max
     }
 
+    convenience init(
+        _ engine: Engine, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, text: TextKeys, count: Int?
+    ) {
+        self.init(engine, snapshot, reader, collection, keys: [], count: count)
+        self.text = text
+    }
+
+    private var windowEnd: Int { windowStart + window.count }
+
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
-    var isValid: Bool { place < keys.count }
+    var isValid: Bool { place < keys.count || place < windowEnd || text != nil }
     var isPassed: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(window[place - windowStart]) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
 
-    func takeWork() -> Int { 0 }
+    func takeWork() -> Int {
+        defer { work = 0 }
+        return work
+    }
 
     func stand() throws(DocumentError) -> KeyScan? {
         if document == nil { try load() }
@@ -48,7 +69,7 @@ final class KeyScan: DocumentSource, SourceDocuments {
     }
 
     func advance(_: KeyScan) throws(DocumentError) {
-        place += 1
+        if place < windowEnd { place += 1 }
         try load()
     }
 
@@ -56,12 +77,36 @@ final class KeyScan: DocumentSource, SourceDocuments {
         document = nil
         group.removeAll()
         reader.release()
+        text?.matches.plan.source.reader.release()
+    }
+
+    /// Adds the text index's keys to `count` without reading documents. Returns whether it is done.
+    func countKeys(into count: inout Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
+        while text != nil {
+            if try nextTextKey() != nil { count += 1 }
+            if try clock.isTimeUp(after: takeWork(), context) { return false }
+        }
+        return true
+    }
+
+    /// Nil at the end, and when the search has worked for a while without finding a key.
+    private func nextTextKey() throws(DocumentError) -> UnsafeRawBufferPointer? {
+        guard let text else { return nil }
+        switch try text.matches.next() {
+        case .key(let key) where text.upper?.withUnsafeBytes({ isBelow(key, $0) }) ?? true:
+            entryCount += 1
+            return key
+        case .working: work = Self.searchWork
+        case .key, .done: self.text = nil
+        }
+        return nil
     }
 
     private func load() throws(DocumentError) {
         document = nil
         guard isValid else { return }
-        if place == windowStart + window.count { fillWindow() }
+        if place == windowEnd { try fillWindow() }
+        guard place < windowEnd else { return }
         let first: Int = place - windowStart
         if place >= groupStart + group.count {
             groupStart = place
@@ -82,10 +127,15 @@ final class KeyScan: DocumentSource, SourceDocuments {
         } catch { throw DocumentError(error) }
     }
 
-    private func fillWindow() {
+    private func fillWindow() throws(DocumentError) {
         window.removeAll()
         windowStart = place
-        let count: Int = min(keys.count - place, BlockBatch.countMax, place < wantedCount ? wantedCount - place : .max)
+        let countMax: Int = min(BlockBatch.countMax, place < wantedCount ? wantedCount - place : .max)
+        guard text == nil else {
+            while window.count < countMax, !window.isFull, let key = try nextTextKey() { window.append(key, in: collectionID) }
+            return
+        }
+        let count: Int = min(keys.count - place, countMax)
         window.reserveCapacity(count)
         for key: [UInt8] in keys[place..<place + count] {
             key.withUnsafeBytes { window.append($0, in: collectionID) }

@@ -2,6 +2,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaText
 import NexaWire
 
 /// The documents of a source that match a filter, one after the other, in steps.
@@ -39,6 +40,9 @@ package struct MatchScan {
 
     /// The documents come in the order that was asked for.
     package var isOrdered: Bool { plan.order != .memory }
+
+    /// What a helper compiles its copy of the filter with: the collection's index may have changed.
+    package var textSchema: (any TextSchemaSource)? { filter.text?.query.schema }
 
     /// The scan was planned without the order that the caller needs.
     mutating func requireSort() {
@@ -82,7 +86,9 @@ package struct MatchScan {
     }
 
     /// Index entries that were read so far.
-    package var entryCount: Int { indexScan?.entryCount ?? 0 }
+    package var entryCount: Int {
+        if case .keys(let scan) = source { scan.entryCount } else { indexScan?.entryCount ?? 0 }
+    }
 
     /// Whether the index scan has so few entries that one batch holds them all. Reads this batch.
     package func hasFewEntries() throws(DocumentError) -> Bool {
@@ -91,6 +97,9 @@ package struct MatchScan {
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
     mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
+        if isCountable, case .keys(let scan) = source {
+            return try scan.countKeys(into: &matchedCount, &clock, context) ? .done : .paused
+        }
         guard isCountable, case .index(let scan) = source else {
             return try each(&clock, context, replaying: { _ in nil }, { _ in nil })
         }

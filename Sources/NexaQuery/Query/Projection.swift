@@ -188,6 +188,7 @@ final class Projection: Sendable {
         for _ in 0..<count {
             guard flags.count < pathCountMax else { throw tooMany() }
             guard let name = try? reader.readStringBytes() else { throw malformed() }
+            if parent != nil, name.elementsEqual("$meta".utf8) { throw .noMeta(in: "projection") }
             if let parent, name.first == UInt8(ascii: "$") {
                 throw refusal(
                     "takes 1 or 0 for a field, no operators such as \(printable(name.text, characterCountMax: 100))", at: parent)

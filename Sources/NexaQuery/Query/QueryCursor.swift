@@ -74,7 +74,7 @@ package final class QueryCursor {
         guard spec.skip >= 0 else { throw Self.negative("skip") }
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
         projection = try Projection.compile(spec.projection, shape: spec.shape)
         shape = spec.shape
         deadline = spec.deadline
@@ -98,6 +98,7 @@ package final class QueryCursor {
         request.weighsAll = spec.isExplained
         request.atLeast = spec.atLeast
         request.start = start
+        request.context = context
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory
         filterBytes =
@@ -111,7 +112,11 @@ package final class QueryCursor {
 
     /// Whether an index leads to only a few documents, as far as that can be told before the query runs.
     package func isShort() throws(DocumentError) -> Bool {
-        guard case .indexes = matches.plan.access else { return false }
+        // Only if the matcher does not run, whose time grows with the documents.
+        if case .textIndex = matches.plan.access {
+            return matches.filter.text == nil && matches.plan.estimate ?? .max <= Self.shortCountMax
+        }
+        guard case .indexes = matches.plan.access, matches.filter.text == nil else { return false }
         let estimate = matches.plan.estimate ?? 0
         if estimate <= Self.shortCountMax || (limit <= Self.shortCountMax && matches.isOrdered) { return true }
         return estimate <= Self.doubtfulCountMax ? try matches.hasFewEntries() : false
@@ -178,9 +183,11 @@ package final class QueryCursor {
         else { return }
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
         matches.divide(engine, context, cutoff: cutoff) {
-            [mode, shape, sortKeys] (context: WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?) in
+            [mode, shape, sortKeys, text = matches.textSchema] (context: WorkContext) throws(DocumentError) -> (
+                CompiledFilter, (any MorselEncoder)?
+            ) in
             let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, shape: shape)
+                try CompiledFilter.compile(bytes, shape: shape, text: text)
             }
             guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
             let keys: [SortSpec.Key] = sortKeys.map { key in

@@ -61,12 +61,12 @@ package final class VectorCache: Sendable {
     }
 
     /// Nil if the filter is not cacheable. A regular expression is not, since it can be slow on a
-    /// single document.
+    /// single document. Nor is `$text`, whose meaning changes with the text index.
     func filter(
         _ bytes: UnsafeRawBufferPointer, _ compiled: CompiledFilter, of found: VectorSearchPlan.FoundIndex,
         in collection: Collection
     ) -> CachedFilter? {
-        guard bytes.count <= Self.filterByteCountMax, compiled.patternSize == 0 else { return nil }
+        guard bytes.count <= Self.filterByteCountMax, compiled.patternSize == 0, compiled.text == nil else { return nil }
         let key = Self.key(bytes, found)
         return lock.withLock {
             if let known = filters[key] {

@@ -125,7 +125,7 @@ extension MatchScan {
         case .nothing: return 0
         case .keys(let count): return count
         case .collection: return nil
-        case .indexes: return plan.estimate ?? 1
+        case .indexes, .textIndex: return plan.estimate ?? 1
         case .range(let lower, let upper):
             let space = collection.keySpace
             do throws(StorageError) {

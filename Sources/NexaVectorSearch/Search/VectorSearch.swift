@@ -59,7 +59,7 @@ package final class VectorSearch {
                 details: [.init("field", .string(name))])
         }
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, reserving: &memory)
+        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
         let snapshot = other?.source.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)

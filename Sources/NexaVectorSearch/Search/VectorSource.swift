@@ -24,6 +24,7 @@ struct VectorSource {
         var request = MatchRequest()
         request.snapshot = snapshot
         request.mayBlock = mayBlock
+        request.context = context
         request.mayUseCachedPlan = false
         return try MatchScan(store, collection, filter, request)
     }

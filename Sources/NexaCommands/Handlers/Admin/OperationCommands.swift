@@ -127,6 +127,7 @@ extension QueryPlan {
             case .keys: "key lookup"
             case .range: "key range scan"
             case .collection: "collection scan"
+            case .textIndex(let name): "text index " + name
             case .indexes(let uses): (uses.count == 1 ? "index " : "indexes ") + uses.map(\.name).joined(separator: ", ")
             }
         return order == .memory ? path + ", sort" : path

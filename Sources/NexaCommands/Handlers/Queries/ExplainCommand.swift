@@ -36,7 +36,10 @@ extension Executor {
             .init("documents_returned", .int(Int64(cursor.returnedCount))),
             .init("milliseconds", .double(Double(microseconds) / 1000)),
         ]
-        if case .indexes = plan.access { entries.append(.init("keys_examined", .int(Int64(cursor.entryCount)))) }
+        switch plan.access {
+        case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
+        default: break
+        }
         MessagePackValue.map(entries).encode(into: output)
         end(mark, session, output)
     }
@@ -69,6 +72,7 @@ extension QueryPlan {
             if let upper { entries.append(.init("below", text(upper))) }
             return entries
         case .collection: return [.init("access", "collection")]
+        case .textIndex(let name): return [.init("access", "text index"), .init("index", .string(name))]
         case .indexes(let uses):
             if uses.count == 1 { return [.init("access", "index")] + entries(uses[0]) }
             return [.init("access", "indexes"), .init("indexes", .array(uses.map { .map(entries($0)) }))]

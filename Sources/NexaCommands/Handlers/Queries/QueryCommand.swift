@@ -82,7 +82,7 @@ extension Executor {
     func respondEmpty(
         _ filter: Bytes, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        _ = try CompiledFilter.compile(filter)
+        try CompiledFilter.validate(filter)
         let lsn = node.store.catalog.view.lsn
         let mark = begin(.success, call, lsn: lsn, output)
         switch call.type {

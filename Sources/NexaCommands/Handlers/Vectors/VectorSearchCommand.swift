@@ -118,7 +118,7 @@ extension Executor {
     private func respondNoResults(
         _ spec: VectorSearchSpec, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        _ = try CompiledFilter.compile(spec.filter)
+        try CompiledFilter.validate(spec.filter)
         var listCount: Int?
         if case .vectors(let list) = spec.wanted {
             var reader = MessagePackReader(list)
