@@ -110,7 +110,7 @@ package final class Aggregation {
     }
 
     private func read(_ input: any PipelineInput) throws(DocumentError) -> StepOutcome {
-        while let row: DocumentView = try input.nextRow() {
+        while let row: DocumentView = input.nextRow() {
             if try chain.first.take(computed.added(to: row, in: &buffer)) == .stop { return .full }
             if try work.isTimeUp(after: row.bytes.count) { return .paused }
         }

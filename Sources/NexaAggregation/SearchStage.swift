@@ -37,5 +37,5 @@ package protocol PipelineInput: AnyObject {
     /// Searches within the budget. There are rows once it has returned `done`.
     func step(budget: StepBudget) throws(DocumentError) -> StepOutcome
     /// The next row, valid until the next call; nil after the last.
-    func nextRow() throws(DocumentError) -> DocumentView?
+    func nextRow() -> DocumentView?
 }

@@ -23,6 +23,7 @@ extension Executor {
         case .aggregate: return try aggregate(&call, session)
         case .explain: return try explain(&call, payload, session)
         case .vectorSearch: return try vectorSearch(&call, payload, session, output)
+        case .textSearch, .hybridSearch: return try textSearch(&call, payload, session, output)
         case .connect: return try connect(call, as: principal, &session, output)
         case .bind: return try bind(call, &session, output)
         case .disconnect: return disconnect(call, session, output)
@@ -54,7 +55,7 @@ extension Executor {
         case .subscribeChanges: return try subscriptions.subscribe(session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .updateByFilter, .deleteByFilter: return try changeByFilter(&call, session, output)
-        case .createIndex: return try createIndex(&call, session, output)
+        case .createIndex: return try createIndex(&call, payload, session, output)
         case .dropIndex: return try dropIndex(&call, session, output)
         case .listIndexes: return try listIndexes(&call, session, output)
         // Responses, and messages between nodes, which client connections may not send.

@@ -31,6 +31,8 @@ package final class LongWork {
         case explain(QueryCursor, collection: Collection, begin: UInt64)
         case search(VectorSearch, collection: Collection)
         case explainSearch(ExplainedSearch)
+        case textSearch(SearchResponse, collection: Collection)
+        case explainTextSearch(ExplainedTextSearch)
         case statistics(StatisticsScan, database: String, collection: Collection?)
         case toon(ToonQuery)
         case vectors(VectorKeyScan)
@@ -154,6 +156,8 @@ package final class LongWork {
             if let scan = change.scan { (status.plan, status.examinedCount) = scan }
         case .search(let search, _): status.examinedCount = search.scoredCount
         case .explainSearch(let explained): status.examinedCount = explained.search.scoredCount
+        case .textSearch(let response, _): status.examinedCount = response.results.search.examinedCount
+        case .explainTextSearch(let explained): status.examinedCount = explained.search.examinedCount
         case .statistics(let scan, _, _): status.examinedCount = scan.statistics.reduce(0) { $0 + $1.documentCount }
         case .toon, .vectors, .index: break
         }
@@ -194,6 +198,15 @@ package final class LongWork {
             return .responded(hold: search.lsn)
         case .explainSearch(let explained):
             guard try explained.step(budget: budget) == .done else { return .paused }
+            executor.respondToExplain(explained, call, session, output)
+            return .responded(hold: explained.search.lsn)
+        case .textSearch(let response, let collection):
+            guard try response.step(budget: budget) == .done else { return .paused }
+            let search: any RankedSearch = response.results.search
+            try executor.respond(with: search, collection, call, session, output) { output.append(response.encoded.bytes) }
+            return .responded(hold: search.lsn)
+        case .explainTextSearch(let explained):
+            guard try explained.search.step(budget: budget) == .done else { return .paused }
             executor.respondToExplain(explained, call, session, output)
             return .responded(hold: explained.search.lsn)
         case .statistics(let scan, let database, let collection):

@@ -83,6 +83,26 @@ import Testing
         #expect(throws: TextProblem.self) { try parse("db.c.vectorSearch([1]).limit(3)") }
     }
 
+    @Test func textIndexesAndSearchesAreParsed() throws {
+        #expect(
+            try parse("db.c.createIndex({a: 'text'}, {default_language: 'de', name: 'n', weights: {a: 2}})")
+                == .createIndex(
+                    collection: "c", keys: ["a": "text"],
+                    options: ["name": "n", "text": ["language": "de", "weights": ["a": 2]]]))
+        #expect(
+            try parse("db.c.textSearch('mug', {limit: 3})")
+                == .textSearch(.textSearch, collection: "c", fields: ["text": "mug", "limit": 3]))
+        #expect(
+            try parse("db.c.hybridSearch('mug', [1]).explain()")
+                == .textSearch(.explain, collection: "c", fields: ["text": "mug", "vector": [1]]))
+        for wrong in [
+            "createIndex({a: 'text', b: 1})", "createIndex({a: 1}, {weights: {a: 2}})", "textSearch({a: 1})",
+            "textSearch('mug', {candidates: 5})", "hybridSearch('mug')",
+        ] {
+            #expect(throws: TextProblem.self, "\(wrong)") { try parse("db.c.\(wrong)") }
+        }
+    }
+
     @Test func readsPipelines() throws {
         let stages: MessagePackValue = [["$match": ["a": 1]], ["$count": "n"]]
         #expect(try parse("db.c.aggregate([{$match: {a: 1}}, {$count: 'n'}])") == .aggregate(collection: "c", pipeline: stages))

@@ -114,6 +114,11 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
             (wire.CREATE_INDEX, {"collection": "users", "keys": {"age": 1}}),
             (wire.CONNECT, {"dialect": "plain", "features": ["compact"]}),
         ]
+        if '"articles"' in entry.example:
+            setup += [
+                (wire.CREATE, {"collection": "articles", "data": {"title": "Red mug", "vector": [1, 0]}}),
+                (wire.CREATE_INDEX, {"collection": "articles", "keys": "title", "text": {}}),
+            ]
         if "username" in entry.example or entry.name == "LIST_USERS":
             root = {"username": "root", "password": "a long password"}
             setup += [

@@ -154,7 +154,7 @@ struct ExpressionCompiler {
     private mutating func operation(_ name: String, _ value: ValueBytes) throws(DocumentError) -> Int32 {
         if name == "$literal" { return constant(value) }
         guard let op = ExpressionOperator(rawValue: name), name.first == "$" else {
-            throw refuse(name, "is not known")
+            throw refuse(name, name == "$meta" ? "is not known: after a search stage, the score is \"$_score\"" : "is not known")
         }
         if op == .choose { return try choose(value) }
         if let (names, required) = op.operandNames, op.needsNames || isMapOfNames(value) {

@@ -33,6 +33,9 @@ struct CatalogSizes: Sendable {
                 for index in collection.vectorIndexes {
                     add(index.definition.name, try? sizes.byteCount(of: index, mayBlock: mayBlock))
                 }
+                if let index = collection.textIndex {
+                    add(index.definition.name, try? sizes.byteCount(under: index.id, mayBlock: mayBlock))
+                }
             }
         }
         self.collections = collections.sorted
@@ -42,7 +45,7 @@ struct CatalogSizes: Sendable {
     func write(_ text: inout PrometheusText) {
         for (name, subject, samples) in [
             ("nexadb_collection_disk_bytes", "the documents of a collection", collections),
-            ("nexadb_index_disk_bytes", "an index or vector index", indexes),
+            ("nexadb_index_disk_bytes", "an index of any kind", indexes),
         ] where !samples.isEmpty {
             text.family(name, "gauge", "Table bytes of \(subject) (the \(Self.labelledCountMax) largest).")
             for (labels, byteCount) in samples { text.sample(name, labels, byteCount) }

@@ -24,6 +24,7 @@ extension NodeContext {
         writeWork(&text)
         writeIndexes(&text)
         writeVectorIndexes(&text)
+        writeTextIndexes(&text)
         if configuration.httpAddress != nil { http.write(&text) }
         ReplicationReport(self)?.write(&text)
         text.family("nexadb_info", "gauge", "Version and identity of the node.")

@@ -32,6 +32,13 @@ extension Executor {
         }
     }
 
+    /// The collection that the request names. Throws NO_SUCH_COLLECTION if there is none.
+    func existingCollection(_ session: Session) throws(DocumentError) -> Collection {
+        if let collection = try collection(session, create: false, missing: "Missing 'collection' field") { return collection }
+        let names = fields.requestedNames(session)
+        throw Catalog.noSuchCollection(names.collection, database: names.database)
+    }
+
     /// Collections are created in the work pool, since that takes a lock and may wait for memory.
     private func findCollection(_ database: Bytes, _ name: Bytes, create: Bool) throws(DocumentError) -> Collection? {
         if let known = worker.knownCollection(database: database, name: name) { return known }

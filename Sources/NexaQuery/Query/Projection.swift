@@ -11,7 +11,7 @@ import NexaWire
 ///
 /// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements are left out when
 /// including and kept when excluding.
-final class Projection: Sendable {
+package final class Projection: Sendable {
     static let pathCountMax = 1000
     private static let parentByteCountMax = 1024
 
@@ -23,7 +23,7 @@ final class Projection: Sendable {
     private let named: ComputedFields
 
     /// Nil if `bytes` ask for no projection. If `shape` leaves out `vector`, an excluding projection does so, too.
-    static func compile(_ bytes: UnsafeRawBufferPointer, shape: DocumentShape) throws(DocumentError) -> Projection? {
+    package static func compile(_ bytes: UnsafeRawBufferPointer, shape: DocumentShape) throws(DocumentError) -> Projection? {
         var reader = MessagePackReader(bytes)
         switch reader.nextKind {
         case nil, .null:
@@ -92,7 +92,7 @@ final class Projection: Sendable {
     // MARK: Application
 
     /// Appends the projected document as one map.
-    func append(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
+    package func append(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
         guard let walk = FieldWalk(document.bytes) else { return output.append(document.bytes) }
         let addsID = allowsID && shape.contains(.addsID) && !document.flags.contains(.ownID)
         let addsRevision =

@@ -17,6 +17,7 @@ package final class VectorSearch {
     package let context: WorkContext
     /// The LSN that the search reads.
     package var lsn: LSN { source.snapshot.lsn }
+    package var snapshot: Snapshot { source.snapshot }
     /// Whether the request has an array of vectors, each with its own results in the response.
     package let hasVectorList: Bool
     /// An index on the field that the search cannot use because of its metric or dimensions.
@@ -188,6 +189,8 @@ package final class VectorSearch {
     }
     /// The larger, the nearer: see `VectorMetric`.
     package func score(at index: Int, of target: Int = 0) -> Double { targets[target].results.score(at: skip + index) }
+    /// A result as stored; valid while the search lives.
+    package func document(at index: Int, of target: Int) -> DocumentView { targets[target].results.document(at: skip + index) }
     /// Bytes of a result's document as stored.
     package func documentByteCount(at index: Int, of target: Int) -> Int {
         targets[target].results.document(at: skip + index).bytes.count

@@ -72,7 +72,7 @@ extension ShellSession {
         return .map([
             .init("name", index["name"] ?? .null), .init("fields", .string(keys.joined(separator: ", "))),
             .init("options", .string(options.joined(separator: ", "))), .init("state", .string(state)),
-            .init("entries", index["entries"] ?? index["vectors"] ?? index["documents"] ?? .null),
+            .init("entries", index["entries"] ?? index["vectors"] ?? .null),
             .init("uses", index["uses"] ?? .null),
             .init("disk", index["disk_bytes"]?.intValue.map { .string(Console.bytes(UInt64(clamping: $0))) } ?? .null),
         ])

@@ -56,7 +56,9 @@ struct ImportIndex: ExpressibleByArgument {
         (fields["vector"] ?? fields["filters"])?.encode(into: more)
         defer { withExtendedLifetime((keys, more)) {} }
         do throws(DocumentError) {
-            if fields["vector"] == nil {
+            if let text: MessagePackValue = fields["text"] {
+                _ = try TextIndexDefinition(keys: fields["keys"] ?? .null, text: text, name: fields["name"]?.stringValue)
+            } else if fields["vector"] == nil {
                 _ = try IndexDefinition(
                     keys: keys.bytes, name: fields["name"]?.stringValue, filter: more.bytes,
                     expireAfter: fields["expire_after"]?.intValue)

@@ -15,23 +15,42 @@ package struct AwaitedIndex {
     let deadline: UInt64
 }
 
-/// An index of either kind.
+/// An index of any kind.
 package enum AnyIndex {
     case values(Index)
     case vectors(VectorIndex)
+    case text(TextIndex)
 
     var name: String {
         switch self {
         case .values(let index): index.definition.name
         case .vectors(let index): index.definition.name
+        case .text(let index): index.definition.name
         }
     }
 }
 
 extension Executor {
-    func createIndex(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        if let options = fields.raw(.vector), options[0] != 0xC0 { return try createVectorIndex(options, &call, session, output) }
-        let definition = try indexDefinition()
+    /// An index that is built from the documents and then ready, unlike a vector index.
+    private enum Definition {
+        case values(IndexDefinition)
+        case text(TextIndexDefinition)
+
+        var name: String {
+            switch self {
+            case .values(let definition): definition.name
+            case .text(let definition): definition.name
+            }
+        }
+    }
+
+    func createIndex(
+        _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        let text: TextIndexDefinition? = try textIndexDefinition(payload)
+        if let options = fields.raw(.vector) { return try createVectorIndex(options, &call, session, output) }
+        let definition: Definition = if let text { .text(text) } else { .values(try indexDefinition()) }
+        let name: String = definition.name
         let waits = try fields.flag(.wait) ?? true
         let deadline = try fields.deadline(of: call, node) ?? .max
         let operation = try fields.idempotencyKey()
@@ -41,21 +60,36 @@ extension Executor {
         guard let collection = found else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
         let (catalog, durability) = (node.store.catalog, node.durability)
         let lsn = try worker.changeCatalog(
-            .createIndex, database: collection.database, collection: collection.name, index: definition.name,
+            .createIndex, database: collection.database, collection: collection.name, index: name,
             operation: operation, durability: durability
         ) { note throws(DocumentError) in
-            try catalog.createIndex(
-                definition, database: collection.database, collection: collection.name, durability: durability, note: note
-            ).lsn
+            switch definition {
+            case .values(let values):
+                try catalog.createIndex(
+                    values, database: collection.database, collection: collection.name, durability: durability, note: note
+                ).lsn
+            case .text(let text):
+                try catalog.createTextIndex(
+                    text, database: collection.database, collection: collection.name, durability: durability, note: note
+                ).lsn
+            }
         }
-        guard let index = collection.indexes.first(where: { $0.definition.name == definition.name }), !collection.isDropped else {
-            throw Catalog.noSuchIndex(definition.name, collection)
+        let (index, state): (AnyIndex, Index.State)
+        if collection.isDropped {
+            throw Catalog.noSuchIndex(name, collection)
+        } else if let found: Index = collection.indexes.first(where: { $0.definition.name == name }) {
+            (index, state) = (.values(found), found.state)
+            if state == .building { node.indexes.wake() }
+        } else if let found: TextIndex = collection.textIndex, found.definition.name == name {
+            (index, state) = (.text(found), found.state)
+            node.indexes.wake(for: found)
+        } else {
+            throw Catalog.noSuchIndex(name, collection)
         }
-        if index.state == .building { node.indexes.wake() }
-        if index.state != .ready, waits {
-            return .work(LongWork(.index(AwaitedIndex(index: .values(index), collection: collection, deadline: deadline))))
+        if state != .ready, waits {
+            return .work(LongWork(.index(AwaitedIndex(index: index, collection: collection, deadline: deadline))))
         }
-        return .responded(hold: respond(.values(index), of: collection, at: lsn, call, session, output), commitCount: 1)
+        return .responded(hold: respond(index, of: collection, at: lsn, call, session, output), commitCount: 1)
     }
 
     private func indexDefinition() throws(DocumentError) -> IndexDefinition {
@@ -82,11 +116,13 @@ extension Executor {
             switch awaited.index {
             case .values(let index): collection.indexes.contains { $0 === index }
             case .vectors(let index): collection.vectorIndexes.contains { $0 === index }
+            case .text(let index): collection.textIndex === index
             }
         guard !collection.isDropped, isThere else { throw Catalog.noSuchIndex(awaited.index.name, collection) }
-        let index: Index
+        let index: (id: UInt32, state: Index.State, isUnique: Bool)
         switch awaited.index {
-        case .values(let values): index = values
+        case .values(let values): index = (values.id, values.state, values.definition.isUnique)
+        case .text(let text): index = (text.id, text.state, false)
         case .vectors(let vectors):
             if isPending(vectors, of: collection), MonotonicClock.nanoseconds() < awaited.deadline {
                 try wait(for: vectors.id, awaited, &call)
@@ -97,9 +133,8 @@ extension Executor {
         case .failed(let reason):
             // A unique index cannot be built when two documents have the same value.
             throw DocumentError(
-                index.definition.isUnique ? .duplicate : .tooLarge,
-                "Index '\(index.definition.name)' was not built: \(reason)",
-                details: [.init("index", .string(index.definition.name))])
+                index.isUnique ? .duplicate : .tooLarge, "Index '\(awaited.index.name)' was not built: \(reason)",
+                details: [.init("index", .string(awaited.index.name))])
         case .building where MonotonicClock.nanoseconds() < awaited.deadline:
             try wait(for: index.id, awaited, &call)
         case .building, .ready: break
@@ -125,6 +160,7 @@ extension Executor {
             switch index {
             case .values(let index): entries(of: index, &newest)
             case .vectors(let index): entries(of: index, of: collection, &newest)
+            case .text(let index): entries(of: index)
             }
         let value = MessagePackValue.map(names + own)
         let mark = begin(.success, call, lsn: newest, output)
@@ -166,6 +202,7 @@ extension Executor {
         newest = max(newest, catalog.view.lsn)
         var indexes = (collection?.indexes ?? []).map { MessagePackValue.map(entries(of: $0, &newest)) }
         if let collection { indexes += collection.vectorIndexes.map { .map(entries(of: $0, of: collection, &newest)) } }
+        if let index: TextIndex = collection?.textIndex { indexes.append(.map(entries(of: index))) }
         let mark = begin(.success, call, lsn: newest, output)
         MessagePackValue.map([
             .init("database", .string(names.database)), .init("collection", .string(names.collection)),

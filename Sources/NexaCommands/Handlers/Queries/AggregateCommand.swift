@@ -22,6 +22,7 @@ extension Executor {
         let found = try collection(session, create: false, missing: "Missing 'collection' or 'pipeline' field")
         let names = fields.requestedNames(session)
         spec.database = names.database
+        spec.input = try searchInput(for: spec, session)
         allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.

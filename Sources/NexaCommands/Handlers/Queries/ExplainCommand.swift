@@ -8,15 +8,13 @@ import NexaWire
 
 extension Executor {
     func explain(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
+        if SearchFields.hasText(fields, payload) { return try explainTextSearch(&call, payload, session) }
         let vectorOptions = try VectorOptions(fields, payload)
         if fields.has(.vector) || vectorOptions.hasTarget { return try explainSearch(&call, vectorOptions, session) }
         var spec = try querySpec(&call, session)
         spec.page = try fields.page()
         spec.isExplained = true
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
-            let names = fields.requestedNames(session)
-            throw Catalog.noSuchCollection(names.collection, database: names.database)
-        }
+        let collection: Collection = try existingCollection(session)
         let cursor = try worker.makeQuery(collection, spec)
         return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds())))
     }

@@ -10,10 +10,7 @@ import NexaWire
 extension Executor {
     func explainSearch(_ call: inout Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> Outcome {
         let spec = try searchSpec(&call, options, session)
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
-            let names = fields.requestedNames(session)
-            throw Catalog.noSuchCollection(names.collection, database: names.database)
-        }
+        let collection: Collection = try existingCollection(session)
         let search = try worker.makeVectorSearch(collection, spec)
         var exact: VectorSearch?
         if options.isChecked {
@@ -25,19 +22,33 @@ extension Executor {
     }
 
     func respondToExplain(_ explained: ExplainedSearch, _ call: Call, _ session: Session, _ output: OutputBytes) {
-        let (search, collection) = (explained.search, explained.collection)
-        let report = search.report
-        let mark = begin(.success, call, lsn: search.lsn, output)
+        let collection: Collection = explained.collection
+        let mark = begin(.success, call, lsn: explained.search.lsn, output)
+        var entries: [MessagePackValue.Entry] = [
+            .init("database", .string(collection.database)), .init("collection", .string(collection.name)),
+        ]
+        entries += explained.search.explanation(isFiltered: explained.isFiltered)
+        entries.append(.init("milliseconds", .double(explained.milliseconds)))
+        if let recall = explained.recall { entries.append(.init("recall", .double(recall))) }
+        MessagePackValue.map(entries).encode(into: output)
+        end(mark, session, output)
+    }
+}
+
+extension VectorSearch {
+    /// The plan and the counters of EXPLAIN.
+    func explanation(isFiltered: Bool) -> [MessagePackValue.Entry] {
+        let report = report
         var plan: [MessagePackValue.Entry]
         switch report.access {
         case .vectorIndex(let name):
             plan = [
-                .init("access", "vector index"), .init("index", .string(name)), .init("filter", .bool(explained.isFiltered)),
+                .init("access", "vector index"), .init("index", .string(name)), .init("filter", .bool(isFiltered)),
             ]
         case .documents(let way):
             plan = way.entries.filter { $0.key != "sort" } + [.init("reason", .string(report.reason.rawValue))]
         }
-        if let definition: VectorIndexDefinition = search.unusableIndex?.definition {
+        if let definition: VectorIndexDefinition = unusableIndex?.definition {
             let index: MessagePackValue = [
                 "name": .string(definition.name), "metric": .string(definition.metric.rawValue),
                 "dimensions": .int(Int64(definition.dimensions)),
@@ -48,20 +59,16 @@ extension Executor {
         plan.append(.init("sort", "memory"))
         if report.partitionsTotal > 0 { plan.append(.init("clusters", .int(Int64(report.partitionsTotal)))) }
         var entries: [MessagePackValue.Entry] = [
-            .init("database", .string(collection.database)), .init("collection", .string(collection.name)),
             .init("plan", .map(plan)),
             .init("clusters_read", .int(Int64(report.partitionsRead))),
             .init("codes_compared", .int(Int64(report.vectorsCompared))),
             .init("documents_examined", .int(Int64(report.documentsRead))),
             .init("documents_matched", .int(Int64(report.documentsMatched))),
-            .init("documents_returned", .int(Int64((0..<search.targetCount).reduce(0) { $0 + search.resultCount(of: $1) }))),
-            .init("milliseconds", .double(explained.milliseconds)),
+            .init("documents_returned", .int(Int64((0..<targetCount).reduce(0) { $0 + resultCount(of: $1) }))),
         ]
         if report.entriesRead > 0 { entries.append(.init("keys_examined", .int(Int64(report.entriesRead)))) }
         if report.isFilterCached { entries.append(.init("filter_cached", true)) }
-        if let recall = explained.recall { entries.append(.init("recall", .double(recall))) }
-        MessagePackValue.map(entries).encode(into: output)
-        end(mark, session, output)
+        return entries
     }
 }
 

@@ -25,7 +25,7 @@ extension Executor {
         }
         if !mayBlock, collection.vectorIndexes.isEmpty || spec.isExact { throw .wouldBlock }
         let search = try worker.makeVectorSearch(collection, spec)
-        if let index: VectorIndex = search.unusableIndex { warn(of: index, unusableFor: search, spec.metric, in: collection) }
+        warnOfUnusableIndex(search, spec.metric, in: collection)
         if mayBlock { return .work(LongWork(.search(search, collection: collection))) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .wouldBlock
@@ -34,9 +34,8 @@ extension Executor {
         return .responded(hold: search.lsn, commitCount: 0)
     }
 
-    private func warn(of index: VectorIndex, unusableFor search: VectorSearch, _ metric: VectorMetric, in collection: Collection)
-    {
-        guard index.admitsWarning(at: MonotonicClock.nanoseconds()) else { return }
+    func warnOfUnusableIndex(_ search: VectorSearch, _ metric: VectorMetric, in collection: Collection) {
+        guard let index: VectorIndex = search.unusableIndex, index.admitsWarning(at: MonotonicClock.nanoseconds()) else { return }
         node.logger.warning(
             "a vector search cannot use the index and scans the documents",
             metadata: [
@@ -47,6 +46,16 @@ extension Executor {
     }
 
     func searchSpec(_ call: inout Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> VectorSearchSpec {
+        var spec: VectorSearchSpec = try vectorSpec(fields, options, session)
+        spec.atLeast = try readPosition(&call)
+        spec.deadline = try fields.deadline(of: call, node)
+        return spec
+    }
+
+    /// The search in the fields of a request or of a pipeline stage, without position and deadline.
+    func vectorSpec(_ fields: RequestFields, _ options: VectorOptions, _ session: Session) throws(DocumentError)
+        -> VectorSearchSpec
+    {
         var spec = try options.spec(vector: fields.raw(.vector))
         spec.cache = node.indexes.vectorCache
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
@@ -62,8 +71,6 @@ extension Executor {
             spec.metric = metric
         }
         spec.shape = try fields.shape(session)
-        spec.atLeast = try readPosition(&call)
-        spec.deadline = try fields.deadline(of: call, node)
         spec.resultByteCountMax = node.limits.frameByteCountMax
         return spec
     }

@@ -1,9 +1,9 @@
-"""Searches the paragraphs of text files by their meaning, with a small language model that runs on this machine.
+"""Retrieves paragraphs of text files by hybrid search, with a small local embedding model.
 
-pip install fastembed
-python search_text.py ../../../../docs/*/*.md --ask "How do I get my data back after a disk has died?"
+pip install sentence-transformers
+python search_text.py ../../../../docs/operating/*.md --ask "my disk died, how do I get the data back?"
 
-The first run loads the model from the internet, 90 MB.
+The first run downloads the model, 90 MB. Without files it searches those of the previous run.
 """
 
 import argparse
@@ -11,38 +11,50 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from fastembed import TextEmbedding
+from sentence_transformers import SentenceTransformer
 
-from nexadb import NexaClient, Vector
+from nexadb import NexaClient, Ranking, Vector
 
 
 def paragraphs(file: Path) -> Iterator[dict[str, str]]:
-    """The paragraphs with more than a few words. Their ids stay the same, so another run replaces them."""
-    for number, text in enumerate(re.split(r"\n\s*\n", file.read_text())):
-        if len(text.split()) > 8:
-            yield {"_id": f"{file.name}:{number}", "text": text}
+    """The paragraphs of more than a few words, each with the Markdown heading above it."""
+    heading = ""
+    for number, text in enumerate(re.split(r"\n\s*\n", file.read_text(encoding="utf-8"))):
+        if text.startswith("#"):
+            heading = text.lstrip("# ")
+        elif len(text.split()) > 8:
+            yield {"_id": f"{file}:{number}", "file": file.name, "heading": heading, "text": " ".join(text.split())}
+
+
+def rank(ranking: Ranking | None) -> str:
+    return "-" if ranking is None else str(ranking.rank)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("files", nargs="+", type=Path)
+    parser.add_argument("files", nargs="*", type=Path)
     parser.add_argument("--ask", required=True)
     parser.add_argument("--model", default="sentence-transformers/all-MiniLM-L6-v2")
     parser.add_argument("--node", default="nexadb://localhost")
     arguments = parser.parse_args()
 
-    model = TextEmbedding(arguments.model)
-    found = [each for file in arguments.files for each in paragraphs(file)]
-    question = Vector(next(iter(model.embed([arguments.ask]))))
+    model = SentenceTransformer(arguments.model)
+    question = Vector(model.encode(arguments.ask))
     with NexaClient(arguments.node) as db:
         texts = db.collection("example_texts")
-        with texts.bulk_writer() as writer:
-            for document, vector in zip(found, model.embed(each["text"] for each in found), strict=True):
-                writer.put(document["_id"], {"text": document["text"], "embedding": Vector(vector)})
-        # Up to 10,000 vectors are compared one by one; with more of them the index makes searches fast.
-        texts.create_index("embedding", vector={"metric": "cosine", "dimensions": len(question)})
-        for hit in texts.vector_search(question, 3, field="embedding"):
-            print(f"{hit.score:.2f}  {hit.id}\n{hit.document['text'][:300]}\n")
+        if arguments.files:
+            documents = [each for file in dict.fromkeys(arguments.files) for each in paragraphs(file)]
+            vectors = model.encode([f"{each['heading']}. {each['text']}" for each in documents])
+            texts.delete_many({})
+            with texts.bulk_writer() as writer:
+                for document, vector in zip(documents, vectors, strict=True):
+                    writer.put(document["_id"], {**document, "embedding": Vector(vector)})
+            texts.create_index(["heading", "text"], text={"weights": {"heading": 2}})
+            texts.create_index("embedding", vector={"metric": "cosine", "dimensions": len(question)})
+        for hit in texts.hybrid_search(arguments.ask, question, 3, field="embedding", projection={"embedding": 0}):
+            found = hit.document
+            print(f"{found['file']}, {found['heading']} (text rank {rank(hit.text)}, vector rank {rank(hit.vector)})")
+            print(f"    {found['text'][:90]}")
 
 
 if __name__ == "__main__":

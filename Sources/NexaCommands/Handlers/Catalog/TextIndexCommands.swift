@@ -1,0 +1,57 @@
+/// CREATE_INDEX of a text index, and its entry in LIST_INDEXES.
+
+import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
+import NexaSettings
+import NexaStorage
+import NexaWire
+
+extension Executor {
+    /// The definition in a CREATE_INDEX that has the field `text` or a key such as `{title: "text"}`;
+    /// otherwise nil.
+    func textIndexDefinition(_ payload: Bytes) throws(DocumentError) -> TextIndexDefinition? {
+        var options: Bytes?
+        var unknown: String?
+        fields.eachOther(in: payload) { name, value in
+            if name.isEqual(to: "text") {
+                options = value[0] == 0xC0 ? nil : value
+            } else if !name.isEqual(to: "comment") {
+                unknown = String(decoding: name.prefix(64), as: UTF8.self)
+            }
+        }
+        var kinds: (text: Int, all: Int) = (0, 0)
+        if var walk = fields.raw(.keys).flatMap({ FieldWalk($0) }) {
+            while walk.next() { kinds = (kinds.text + (walk.value.elementsEqual([0xA4] + "text".utf8) ? 1 : 0), kinds.all + 1) }
+        }
+        guard options != nil || kinds.text > 0 else { return nil }
+        guard let keys = fields.raw(.keys) else { throw Self.missingKeys }
+        guard kinds.text == 0 || kinds.text == kinds.all else {
+            throw DocumentError.badField(
+                .keys, "All 'keys' of a text index must be \"text\": a search takes other fields as a filter")
+        }
+        if let foreign = [RequestField.unique, .sparse, .filters, .expireAfter, .vector].first(where: { fields.raw($0) != nil }) {
+            throw DocumentError.badField(foreign, "A text index has no '\(foreign.name)'")
+        }
+        if let unknown {
+            throw DocumentError(
+                .badRequest, "Unknown field '\(unknown)': the options of a text index are in 'text', as {language, weights}",
+                details: [.init("field", .string(unknown))])
+        }
+        let name: String? = try fields.text(.name).map { String(decoding: $0, as: UTF8.self) }
+        return try TextIndexDefinition(keys: keys, text: options ?? Bytes(start: nil, count: 0), name: name)
+    }
+
+    /// The description of a text index for clients.
+    func entries(of index: TextIndex) -> [MessagePackValue.Entry] {
+        let state: Index.State = index.state
+        var entries: [MessagePackValue.Entry] = index.definition.entries + [.init("state", .string(state.name))]
+        if state == .building { entries.append(.init("documents_done", .int(Int64(node.indexes.documentsDone(by: index))))) }
+        if case .failed(let reason) = state { entries.append(.init("error", .string(reason))) }
+        if let count: Int = node.indexes.segmentCount(of: index) { entries.append(.init("segments", .int(Int64(count)))) }
+        if let byteCount = try? engine.tableSizes.byteCount(under: index.id) {
+            entries.append(.init("disk_bytes", .uint(byteCount)))
+        }
+        return entries + Self.entries(ofUses: index.uses)
+    }
+}

@@ -1,0 +1,95 @@
+/// TEXT_SEARCH, HYBRID_SEARCH and the search stages of AGGREGATE. They run in the work pool, except
+/// for a short text search on an otherwise idle event loop: the round trip to the pool would take as
+/// long as the search.
+
+import NexaAggregation
+import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
+import NexaSystem
+import NexaTextSearch
+import NexaWire
+
+extension Executor {
+    /// A search on an event loop that exceeds this restarts in the pool.
+    private static let shortTextSearchNanoseconds: UInt64 = 1_000_000
+    /// The most bytes of documents that an event loop returns, and that it highlights.
+    private static let shortResultByteCountMax: Int = 1 << 20
+    private static let shortHighlightByteCountMax: Int = 32 << 10
+
+    func textSearch(
+        _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        if !mayBlock, !takeSpareTime() { throw .wouldBlock }
+        let (builder, collection) = try prepareSearch(call.type, &call, payload, session)
+        if mayBlock {
+            let response: SearchResponse = SearchResponse(
+                try builder.make(collection, session), byteCountMax: node.limits.frameByteCountMax, deadline: builder.deadline,
+                worker.context)
+            return .work(LongWork(.textSearch(response, collection: collection)))
+        }
+        let (search, results) = try builder.makeText(collection, session)
+        guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortTextSearchNanoseconds)) == .done else {
+            throw .wouldBlock
+        }
+        let indices: Range<Int> = 0..<search.resultCount
+        let byteCount: Int = indices.reduce(0) { $0 + search.document(at: $1).bytes.count }
+        guard byteCount <= (results.highlighter == nil ? Self.shortResultByteCountMax : Self.shortHighlightByteCountMax) else {
+            throw .wouldBlock
+        }
+        try respond(with: search, collection, call, session, output) {
+            for index in indices { results.appendResult(at: index, to: output) }
+        }
+        return .responded(hold: search.lsn, commitCount: 0)
+    }
+
+    /// Checks the fields of a search request, waits for its read position and finds its collection.
+    func prepareSearch(
+        _ type: MessageType, _ call: inout Call, _ payload: Bytes, _ session: Session
+    ) throws(DocumentError) -> (SearchBuilder, Collection) {
+        var builder: SearchBuilder = try SearchBuilder(self, type, fields, payload)
+        builder.atLeast = try readPosition(&call)
+        builder.deadline = try fields.deadline(of: call, node)
+        return (builder, try existingCollection(session))
+    }
+
+    /// The input of a pipeline that begins with a search stage; otherwise nil.
+    func searchInput(for spec: AggregateSpec, _ session: Session) throws(DocumentError) -> (any PipelineInput)? {
+        guard let (stage, payload) = try SearchStage.first(in: spec.pipeline) else { return nil }
+        guard spec.hint == nil else {
+            throw DocumentError.badField(.hint, "A pipeline that begins with a search takes no 'hint'")
+        }
+        let type: MessageType =
+            switch stage {
+            case .text: .textSearch
+            case .vector: .vectorSearch
+            case .hybrid: .hybridSearch
+            }
+        let collection: Collection = try existingCollection(session)
+        do throws(DocumentError) {
+            let stageFields: RequestFields = RequestFields()
+            try RequestFields.reading { () throws(WireError) in try stageFields.parse(payload, type: type, acceptsCompact: false)
+            }
+            var builder: SearchBuilder = try SearchBuilder(self, type, stageFields, payload, isStage: true)
+            (builder.atLeast, builder.deadline) = (spec.atLeast, spec.deadline)
+            return SearchRows(try builder.make(collection, session))
+        } catch {
+            throw SearchStage.located(error)
+        }
+    }
+
+    /// `appendResults` appends the elements of the result array.
+    @inline(__always)
+    func respond(
+        with search: some RankedSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes,
+        appendResults: () -> Void
+    ) throws(DocumentError) {
+        let mark: FrameMark = begin(.success, call, lsn: search.lsn, output)
+        session.writer.beginArray("results", collection.names, output)
+        output.writeArrayHeader(search.resultCount)
+        appendResults()
+        session.writer.endArray(count: search.resultCount, output)
+        try checkSize(mark, output)
+        end(mark, session, output)
+    }
+}
