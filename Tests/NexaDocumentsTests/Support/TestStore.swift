@@ -24,7 +24,8 @@ final class TestStore {
 
     init(
         fileSystem: CrashFileSystem = CrashFileSystem(), options: EngineOptions? = nil, idempotency: IdempotencyOptions? = nil,
-        vectors: VectorIndexOptions = VectorIndexOptions(), firstID: UInt32 = 1, through wrapper: (any FileSystem)? = nil
+        vectors: VectorIndexOptions = VectorIndexOptions(), text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1,
+        through wrapper: (any FileSystem)? = nil
     ) throws {
         self.vectors = vectors
         self.fileSystem = fileSystem
@@ -35,7 +36,7 @@ final class TestStore {
         engine = try Engine.open(directory: "/data", fileSystem: wrapper ?? fileSystem, options: options ?? defaults)
         store = try DocumentStore(
             engine: engine, clock: WallClock { clock.microseconds }, age: { clock.age },
-            idempotency: idempotency ?? IdempotencyOptions(), vectors: vectors, firstID: firstID)
+            idempotency: idempotency ?? IdempotencyOptions(), vectors: vectors, text: text, firstID: firstID)
         worker = store.makeWorker()
         finder = ValueFinder(engine)
         vectorCache = VectorCache(engine)
@@ -51,7 +52,7 @@ final class TestStore {
     /// Closes this store and opens what it left.
     func reopened() throws -> TestStore {
         try engine.close()
-        return try TestStore(fileSystem: fileSystem, vectors: vectors)
+        return try TestStore(fileSystem: fileSystem, vectors: vectors, text: store.textOptions)
     }
 
     /// Files of tables that are on disk.
