@@ -163,6 +163,7 @@ struct PipelineCompiler {
         case "$unwind": return [try unwind(value)]
         case "$count": return [CountStage(name: try fieldName(name, value), work)]
         case "$replaceRoot", "$replaceWith": return [try replaceRoot(name, value)]
+        case "$search", "$rankFusion": throw refuse(name, "is not known: use $textSearch or $hybridSearch")
         default: throw refuse(name, "is not known")
         }
     }

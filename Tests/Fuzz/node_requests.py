@@ -248,6 +248,21 @@ class Requests:
                 **self.optional(0.2, metric=lambda: self.pick(METRICS), skip=self.count, min_score=self.number, exact=self.flag, check=self.flag,
                                 effort=lambda: self.pick(["fast", "thorough", 1, 100, 1.0000001, self.number()]))}
 
+    def text(self):
+        return " ".join(self.several(lambda: self.pick(["", "", "-", '"', '-"']) + self.string() + self.pick(["", "", "*", '"']), 4, 0))
+
+    def text_search(self):
+        return {"text": self.text(), **self.optional(0.3, limit=self.count, filters=self.filter, highlight=self.flag),
+                **self.optional(0.1, skip=self.count, match=lambda: "all", projection=self.projection)}
+
+    def hybrid_search(self):
+        return {**self.text_search(), "vector": self.vector(), **self.optional(0.5, field=lambda: "e"),
+                **self.optional(0.1, candidates=self.count, rank_constant=self.count, weights=lambda: {"text": self.number()})}
+
+    def search_pipeline(self):
+        name, make = self.pick([("$textSearch", self.text_search), ("$vectorSearch", self.search), ("$hybridSearch", self.hybrid_search)])
+        return {"pipeline": [{name: make()}, *self.pipeline()]}
+
     def operation(self):
         kind = self.pick(["create", "put", "update", "delete"])
         content = {"updates": self.update()} if kind == "update" else {} if kind == "delete" else {"data": self.document()}
@@ -272,7 +287,8 @@ class Requests:
         revision = self.optional(0.1, if_match=self.count)
         # The weight of each type, whether it may go to the large collection, and its fields.
         kinds = [
-            (20, "QUERY", True, self.query), (5, "EXPLAIN", True, lambda: self.one_of(self.query, self.search)),
+            (20, "QUERY", True, self.query), (5, "EXPLAIN", True, lambda: self.one_of(self.query, self.search, self.text_search, self.hybrid_search)),
+            (4, "TEXT_SEARCH", False, self.text_search), (3, "HYBRID_SEARCH", False, self.hybrid_search), (3, "AGGREGATE", False, self.search_pipeline),
             (1, "QUERY_TOON", False, self.query), (0.2, "EXPORT_TOON", False, dict), (10, "VECTOR_SEARCH", True, self.search),
             (6, "COUNT", True, lambda: {"filters": self.filter(), **self.optional(0.7, hint=self.hint)}),
             (5, "DISTINCT", True, lambda: {"field": self.path(), **self.optional(0.4, filters=self.filter, limit=self.count, hint=self.hint)}),

@@ -96,6 +96,7 @@ class Fuzzer:
                 payload = {"collection": collection, "name": f"i{number}", **index}
                 self.require("CREATE_INDEX", **payload)
                 self.scan_whole(payload)
+            self.require("CREATE_INDEX", collection=collection, name="i9", keys=["a", "c.a", "tags"], text={"weights": {"a": 2}})
 
     def scan_whole(self, index):
         """Reads a new index from end to end, in both directions: its bounds depend on its id alone."""

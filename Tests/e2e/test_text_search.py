@@ -175,6 +175,13 @@ def test_the_listed_index_can_be_created_again(node, link):
     assert f"nexadb_text_index_uses_total{labels} {index['uses']}\n" in node.http("/metrics")[1]
 
 
+def test_an_export_prints_a_statement_that_recreates_the_index(node, tmp_path):
+    exported = tool("export", "wares", str(tmp_path / "wares.jsonl"), "--port", str(node.port))
+    statement, = [line.strip() for line in exported.stderr.splitlines() if line.strip().startswith("CREATE_INDEX")]
+    ran = tool("shell", "--port", str(node.port), "--mode", "jsonl", "-e", statement.replace('"wares"', '"copy"'))
+    assert json.loads(ran.stdout)["text"] == {"language": "english", "weights": {"title": 3, "body": 1}}
+
+
 def test_a_response_beyond_the_frame_limit_is_refused(make_node):
     with connect(make_node("node", "--max-frame", "1MiB").start()) as link:
         ask(link, wire.CREATE_INDEX, "c", keys="title", text={})
@@ -210,7 +217,7 @@ def test_the_shell(node):
     made, dropped, plan, found, fused = map(json.loads, ran.stdout.splitlines())
     assert made["text"] == {"language": "french", "weights": {"a": 2, "b": 1}} and dropped["name"] == made["name"]
     assert (plan["plan"]["index"], plan["documents_returned"]) == ("title_text_body_text", 2)
-    assert ids(found + fused) == ["mug", "cup"]
+    assert ids([found, fused]) == ["mug", "cup"]
 
 
 PYTHON = """

@@ -84,7 +84,8 @@ extension ShellSession {
         case .explainVectorSearch(let collection, let vector, let options):
             return try show(try send(.explain, Self.search(collection, vector) + reads.fields, options))
         case .textSearch(let type, let collection, let fields):
-            return try show(try send(type, Self.name(collection) + reads.fields, fields))
+            let response: MessagePackValue = try send(type, Self.name(collection) + reads.fields, fields)
+            return try results.write { writer in for row in response.arrayValue ?? [response] { writer.add(row) } }
         default: preconditionFailure("not a command on a collection")
         }
     }

@@ -10,11 +10,14 @@ import Testing
         (.vectorSearch, ["collection": "c", "vector": [1.0, 2.0]]), (.queryToon, ["collection": "c"]),
         (.exportToon, ["collection": "c"]), (.collectionStats, ["collection": "c"]), (.getDatabaseStats, [:]),
         (.getVectors, [:]), (.buildHNSWIndex, ["collection": "c"]), (.listCollections, [:]), (.listDatabases, [:]),
+        (.textSearch, ["collection": "c", "text": "a"]),
+        (.hybridSearch, ["collection": "c", "text": "a", "vector": [1.0, 2.0]]),
     ]
 
     @Test func noReadAnswersATokenFromTheFutureWithWhatIsThere() async throws {
         try await LoopbackNode.run { port in
             let client = try RawClient(port: port)
+            #expect(try client.call(.createIndex, ["collection": "c", "keys": ["t": "text"]]).type == .success)
             try client.send(
                 .create, ["collection": "c", "data": ["_id": "k", "vector": [1.0, 2.0]]], flags: .token)
             let token = try #require(try client.receive()?.token)

@@ -48,7 +48,7 @@ extension Executor {
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let text: TextIndexDefinition? = try textIndexDefinition(payload)
-        if let options = fields.raw(.vector) { return try createVectorIndex(options, &call, session, output) }
+        if text == nil, let options = fields.raw(.vector) { return try createVectorIndex(options, &call, session, output) }
         let definition: Definition = if let text { .text(text) } else { .values(try indexDefinition()) }
         let name: String = definition.name
         let waits = try fields.flag(.wait) ?? true

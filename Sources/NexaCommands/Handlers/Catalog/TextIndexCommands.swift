@@ -30,8 +30,10 @@ extension Executor {
             throw DocumentError.badField(
                 .keys, "All 'keys' of a text index must be \"text\": a search takes other fields as a filter")
         }
-        if let foreign = [RequestField.unique, .sparse, .filters, .expireAfter, .vector].first(where: { fields.raw($0) != nil }) {
-            throw DocumentError.badField(foreign, "A text index has no '\(foreign.name)'")
+        for field: RequestField in [.unique, .sparse, .filters, .expireAfter, .vector] {
+            // `false` asks for nothing.
+            guard let value: Bytes = fields.raw(field), value[0] != 0xC2 else { continue }
+            throw DocumentError.badField(field, "A text index has no '\(field.name)'")
         }
         if let unknown {
             throw DocumentError(

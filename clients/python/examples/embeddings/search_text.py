@@ -1,7 +1,8 @@
 """Retrieves paragraphs of text files by hybrid search, with a small local embedding model.
 
 pip install sentence-transformers
-python search_text.py ../../../../docs/operating/*.md --ask "my disk died, how do I get the data back?"
+python search_text.py ../../../../docs/operating/*.md \\
+    --ask "my disk died, how do I get the data back?"
 
 The first run downloads the model, 90 MB. Without files it searches those of the previous run.
 """
