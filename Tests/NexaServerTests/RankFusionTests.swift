@@ -12,7 +12,8 @@ struct RankFusionTests {
     @Test func aDocumentInBothRankingsBeatsTheFirstOfOne() {
         let (order, results) = fuse("abc", "dc")
         #expect(order == "cadb")
-        #expect(results.map(\.score) == [1.0 / 63 + 1.0 / 62, 1.0 / 61, 1.0 / 61, 1.0 / 62])
+        let (first, second, third): (Double, Double, Double) = (1 / 61, 1 / 62, 1 / 63)
+        #expect(results.map(\.score) == [third + second, first, first, second])
         #expect(results.map(\.textIndex) == [2, 0, nil, 1])
         #expect(results.map(\.vectorIndex) == [1, nil, 0, nil])
     }
@@ -36,7 +37,8 @@ struct RankFusionTests {
         fusion.rankConstant = 0
         let (order, results) = fuse("abc", "dec", fusion)
         #expect(order == "adcbe")
-        #expect(results.map(\.score) == [1, 1, 2.0 / 3, 0.5, 0.5])
+        let scores: [Double] = [1, 1, 2 / 3, 0.5, 0.5]
+        #expect(results.map(\.score) == scores)
     }
 
     @Test func anEmptyRankingLeavesTheOther() {

@@ -110,9 +110,8 @@ enum RequestHelp {
             Fuses a text search and a vector search; takes the options of the request.
         db.c.textSearch("red mugs").explain()
             Shows what the search reads; also after hybridSearch.
-        db.c.createIndex({title: "text", body: "text"}, {weights: {title: 3},
-        default_language: "english"})
-            Creates a text index.
+        db.c.createIndex({title: "text", body: "text"}, {weights: {title: 3}})
+            Creates a text index; also takes default_language.
         """#
 
     static let vectors =
