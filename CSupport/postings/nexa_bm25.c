@@ -12,7 +12,10 @@
 
 typedef struct {
     int64_t score;
-    uint32_t document, clauses;
+    uint32_t document;
+    uint16_t clauses;
+    /// The positions modulo 8 at which the phrase may start.
+    uint8_t starts;
 } candidate;
 
 typedef struct {
@@ -26,6 +29,15 @@ typedef struct {
 static inline int64_t score_at(const nexa_posting_cursor *c, uint32_t at, double weight, double slope) {
     double frequency = cursor_frequency(c, at);
     return 1 + (int64_t)(weight * frequency / (frequency + BM25_K1 * (1 - BM25_B) + slope * cursor_length(c, at)));
+}
+
+/// The positions modulo 8 at which a phrase may start, given where one of its terms occurs.
+static inline uint8_t phrase_starts(uint8_t positions, uint8_t phrase_positions) {
+    uint8_t starts = 0xFF;
+    for (; phrase_positions; phrase_positions &= phrase_positions - 1) {
+        starts &= (uint8_t)((positions << 8 | positions) >> __builtin_ctz(phrase_positions));
+    }
+    return starts;
 }
 
 /// An upper bound of the scores of postings whose stored norm is at least `norm`.
@@ -129,9 +141,11 @@ static int64_t window_max(const nexa_bm25_search *s, nexa_bm25_term *term, const
     } while (0)
 
 static void collect_one(nexa_bm25_search *s, nexa_bm25_term *term, window *w) {
-    uint32_t count = 0, clauses = term->clauses;
+    uint32_t count = 0;
+    const uint16_t clauses = term->clauses;
+    const uint8_t phrase = term->phrase_positions;
     FOR_EACH_POSTING(s, term, w, {
-        w->candidates[count] = (candidate){score, document, clauses};
+        w->candidates[count] = (candidate){score, document, clauses, phrase ? phrase_starts(block.positions[at], phrase) : 0xFF};
         count += score >= needed;
     });
     w->count = count;
@@ -143,14 +157,14 @@ static void collect_many(nexa_bm25_search *s, uint32_t first, int64_t rest, wind
     uint64_t seen[WINDOW / 64] = {0};
     for (nexa_bm25_term *term = s->terms + first; term < s->terms + s->scoring_count; term++) {
         if (!term->window_max) continue;
-        uint32_t clauses = term->clauses;
+        const uint16_t clauses = term->clauses;
         FOR_EACH_POSTING(s, term, w, {
             uint32_t slot = document - start;
             candidate *sum = &w->candidates[slot];
             if (seen[slot >> 6] >> (slot & 63) & 1) {
                 sum->score += score, sum->clauses |= clauses;
             } else {
-                *sum = (candidate){score, document, clauses};
+                *sum = (candidate){score, document, clauses, 0xFF};
                 seen[slot >> 6] |= UINT64_C(1) << (slot & 63);
             }
         });
@@ -176,6 +190,7 @@ static void probe(nexa_bm25_search *s, nexa_bm25_term *term, int64_t rest, windo
         candidate sum = w->candidates[i];
         if (cursor_seek(c, sum.document) == sum.document) {
             if (term->is_excluded) continue;
+            if (term->phrase_positions && !(sum.starts &= phrase_starts(c->positions[c->position], term->phrase_positions))) continue;
             sum.score += score_at(c, c->position, term->weight, s->slope);
             sum.clauses |= term->clauses;
         } else if (term->is_required) {

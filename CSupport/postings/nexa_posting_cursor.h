@@ -3,10 +3,11 @@
 //     list    varint count | block                                        up to 128 postings
 //             varint count | f32 least norm | skip entries | blocks       more
 //     skip    u32 last document | u32 offset of the block | f32 least norm
-//     block   u8 u8 u8 bit widths | documents - base | frequencies - 1 | lengths
+//     block   u8 u8 u8 bit widths | documents - base | frequencies - 1 | lengths | u8 positions...
 //
 // Documents are packed as offsets from the block's base (frame of reference), not as gaps, so a
-// seek is a binary search in place and no block is ever unpacked.
+// seek searches in place and no block is ever unpacked. Full blocks round the width up to 16 bits,
+// which a seek compares with SIMD instructions and without a branch.
 #ifndef NEXA_POSTING_CURSOR_H
 #define NEXA_POSTING_CURSOR_H
 
@@ -89,8 +90,10 @@ static inline bool cursor_enter(nexa_posting_cursor *c) {
     c->document_bits = header[0], c->frequency_bits = header[1], c->length_bits = header[2];
     c->frequencies_at = c->size * header[0];
     c->lengths_at = c->frequencies_at + c->size * header[1];
-    if (offset + 3 + (c->lengths_at + c->size * header[2] + 7) / 8 > room) return cursor_fail(c);
+    size_t packed_size = (c->lengths_at + c->size * header[2] + 7) / 8;
+    if (offset + 3 + packed_size + c->size > room) return cursor_fail(c);
     c->packed = header + 3;
+    c->positions = c->packed + packed_size;
     c->base = block ? block_last(c, block - 1) + 1 : 0;
     c->last = cursor_document(c, c->size - 1);
     if (c->base > c->last || c->last >= c->document_count || c->last != block_last(c, block)) return cursor_fail(c);
@@ -130,10 +133,24 @@ static inline bool cursor_skip(nexa_posting_cursor *c, uint32_t target) {
     return c->block < c->block_count;
 }
 
-/// Advances to the first posting at or after `target` and returns its document.
+/// The number of a full block's 16-bit offsets that are below `wanted`; at most 127.
+static inline uint32_t count_below(const uint8_t *packed, uint16_t wanted) {
+    typedef uint16_t lanes __attribute__((vector_size(16), aligned(1), may_alias));
+    lanes counts = {0};
+    for (size_t at = 0; at < 2 * NEXA_POSTINGS_BLOCK; at += sizeof(lanes)) counts -= (lanes)(*(const lanes *)(packed + at) < wanted);
+    uint64_t halves[2];
+    memcpy(halves, &counts, sizeof halves);
+    return (uint32_t)((halves[0] + halves[1]) * UINT64_C(0x0001000100010001) >> 48) & (NEXA_POSTINGS_BLOCK - 1);
+}
+
+/// Moves to the first posting at or after `target` and returns its document. Targets must not descend.
 static inline uint32_t cursor_seek(nexa_posting_cursor *c, uint32_t target) {
     if (c->entered != c->block || c->last < target) {
         if (!cursor_skip(c, target) || !cursor_enter(c)) return NO_DOCUMENT;
+    }
+    if (c->document_bits == 16 && c->size == NEXA_POSTINGS_BLOCK && target > c->base) {
+        c->position = count_below(c->packed, (uint16_t)(target - c->base));
+        return cursor_document(c, c->position);
     }
     uint32_t at = c->position, document = cursor_document(c, at);
     if (document >= target) return document;

@@ -24,16 +24,19 @@ static uint8_t *encode_block(const nexa_posting *postings, uint32_t count, uint3
     uint32_t frequencies = 0, lengths = 0;
     for (uint32_t i = 0; i < count; i++) frequencies |= postings[i].frequency - 1, lengths |= postings[i].length;
     uint8_t widths[3] = {width_of(postings[count - 1].document - base), width_of(frequencies), width_of(lengths)};
+    if (count == NEXA_POSTINGS_BLOCK && widths[0] < 16) widths[0] = 16;
     memcpy(out, widths, 3);
     bit_writer writer = {.out = out + 3};
     for (uint32_t i = 0; i < count; i++) pack(&writer, postings[i].document - base, widths[0]);
     for (uint32_t i = 0; i < count; i++) pack(&writer, postings[i].frequency - 1, widths[1]);
     for (uint32_t i = 0; i < count; i++) pack(&writer, postings[i].length, widths[2]);
-    return writer.out + (writer.bit_count > 0);
+    out = writer.out + (writer.bit_count > 0);
+    for (uint32_t i = 0; i < count; i++) *out++ = postings[i].positions;
+    return out;
 }
 
 size_t nexa_postings_bound(size_t count) {
-    return 8 + (count / NEXA_POSTINGS_BLOCK + 1) * (SKIP_SIZE + 3) + 12 * count + NEXA_POSTINGS_PADDING;
+    return 8 + (count / NEXA_POSTINGS_BLOCK + 1) * (SKIP_SIZE + 3) + 13 * count + NEXA_POSTINGS_PADDING;
 }
 
 size_t nexa_postings_encode(const nexa_posting *postings, uint32_t count, double mean_length, uint8_t *out) {
@@ -74,7 +77,7 @@ bool nexa_postings_decode(const uint8_t *list, size_t size, uint32_t document_co
     uint32_t least = 0;
     for (cursor_open(&c, list, size, document_count); c.block < c.block_count && cursor_enter(&c); c.block++) {
         for (uint32_t at = 0; at < c.size; at++, out++) {
-            *out = (nexa_posting){cursor_document(&c, at), cursor_frequency(&c, at), cursor_length(&c, at)};
+            *out = (nexa_posting){cursor_document(&c, at), cursor_frequency(&c, at), cursor_length(&c, at), c.positions[at]};
             if (out->document < least || out->document > c.last || !out->frequency) return false;
             least = out->document + 1;
         }

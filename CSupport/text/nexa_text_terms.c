@@ -58,11 +58,13 @@ static bool count_token(void *context, const nexa_text_token *token) {
     if (t->count == t->slot_count / 2) resize(t, t->slot_count * 2);
     const uint64_t head = __builtin_bswap64(text_load(token->term, token->len));
     const uint32_t hash = (uint32_t)text_hash(token->term, token->len, hash_seed), mask = t->slot_count - 1;
+    const uint8_t position = (uint8_t)(1u << token->position % 8);
     uint32_t slot = hash & mask;
     for (; t->slots[slot] != 0; slot = (slot + 1) & mask) {
         nexa_text_term *e = &t->entries[t->slots[slot] - 1];
         if (e->head == head && e->len == token->len && (e->len <= 8 || memcmp(t->bytes + e->offset, token->term, e->len) == 0)) {
             e->frequency = saturating_add(e->frequency, t->weight);
+            e->positions |= position;
             return false;
         }
     }
@@ -72,7 +74,7 @@ static bool count_token(void *context, const nexa_text_token *token) {
         t->bytes = text_allocated(realloc(t->bytes, t->byte_capacity));
     }
     memcpy(t->bytes + t->byte_count, token->term, token->len);
-    t->entries[t->count] = (nexa_text_term){head, (uint32_t)t->byte_count, token->len, t->weight, hash};
+    t->entries[t->count] = (nexa_text_term){head, (uint32_t)t->byte_count, (uint16_t)token->len, position, t->weight, hash};
     t->byte_count += token->len;
     t->slots[slot] = ++t->count;
     return false;

@@ -51,6 +51,9 @@ package final class DocumentTerms {
     /// The sum over the fields of weight times occurrences: at least 1, saturating.
     package func frequency(at index: Int) -> UInt32 { entry(at: index).frequency }
 
+    /// Bit `i` is set if the term occurs at a position of a string that is `i` modulo 8.
+    package func positions(at index: Int) -> UInt8 { entry(at: index).positions }
+
     private func entry(at index: Int) -> nexa_text_term {
         precondition(index >= 0 && index < count)
         return terms.pointee.entries[index]

@@ -28,6 +28,8 @@ package final class TextQuery: Sendable {
         package let bytes: [UInt8]
         /// Part of a required phrase, or the query has `match: all`.
         package var isRequired: Bool
+        /// Bit `i` is set if the first required phrase has the term at a position that is `i` modulo 8.
+        package var phrasePositions: UInt8 = 0
     }
 
     /// `pre*`. It covers the terms that begin with `bytes`, and `stems`.
@@ -67,8 +69,10 @@ package final class TextQuery: Sendable {
     {
         let parsed = try TextQueryParser.parse(text, analyzer: language.map(TextAnalyzer.init) ?? schema.analyzer, match: match)
         self.schema = schema
-        terms = parsed.terms.map { Term(bytes: $0.key, isRequired: $0.value) }
-            .sorted { $0.bytes.lexicographicallyPrecedes($1.bytes) }
+        terms = parsed.terms.map {
+            Term(bytes: $0.key, isRequired: $0.value, phrasePositions: parsed.phrasePositions[$0.key] ?? 0)
+        }
+        .sorted { $0.bytes.lexicographicallyPrecedes($1.bytes) }
         prefixes = parsed.prefixes
         excludedTerms = parsed.excludedTerms.sorted { $0.lexicographicallyPrecedes($1) }
         excludedPrefixes = parsed.excludedPrefixes

@@ -23,6 +23,8 @@ struct ParsedTextQuery {
     var prefixes: [TextQuery.Prefix] = []
     var excludedPrefixes: [TextQuery.Prefix] = []
     var phrases: [Phrase] = []
+    /// The indexed terms of the first required phrase; see `TextQuery.Term.phrasePositions`.
+    var phrasePositions: [[UInt8]: UInt8] = [:]
 }
 
 struct TextQueryParser {
@@ -127,6 +129,11 @@ struct TextQueryParser {
         }
         // A stop word alone is ignored here as it is everywhere else.
         guard !isOneTerm, tokens.count > 1 else { return }
+        if !isExcluded, query.phrasePositions.isEmpty {
+            for (position, token) in tokens.enumerated() where token.kind != .stopWord {
+                query.phrasePositions[token.term, default: 0] |= 1 << (position % 8)
+            }
+        }
         let phrase = ParsedTextQuery.Phrase(words: tokens.map(\.term), isExcluded: isExcluded)
         if !query.phrases.contains(phrase) { query.phrases.append(phrase) }
     }

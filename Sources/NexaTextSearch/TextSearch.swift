@@ -83,8 +83,9 @@ package final class TextSearch {
         plan = try TextPlan(query, source, context)
         if !spec.mayBlock, try !plan.prepare() { throw .wouldBlock }
         presence = Presence(of: collection, store.clock)
-        let isCertain: Bool = filter.matchesEverything && !query.hasPhrases
-        ranking = TextRanking(plan, expectedCount: (spec.limit + spec.skip) * (isCertain ? 1 : 4), scoreMin: spec.scoreMin)
+        // A larger round costs little beside the fetches of candidates that a filter rejects.
+        let surplus: Int = !filter.matchesEverything ? 16 : query.hasPhrases ? 3 : 1
+        ranking = TextRanking(plan, expectedCount: (spec.limit + spec.skip) * surplus, scoreMin: spec.scoreMin)
         self.store = store
         self.collection = collection
         self.context = context

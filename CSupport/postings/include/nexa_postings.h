@@ -22,6 +22,7 @@ typedef struct {
     uint32_t document;
     uint32_t frequency;  ///< At least 1.
     uint32_t length;     ///< Of the document.
+    uint8_t positions;   ///< Bit i: the term occurs at a position that is i modulo 8.
 } nexa_posting;
 
 /// The most bytes that `count` postings encode to, including the padding.
@@ -47,7 +48,7 @@ int64_t nexa_postings_count_in_array(
 
 /// A position in a list. Private to the implementation.
 typedef struct {
-    const uint8_t *skips, *blocks, *end, *packed;
+    const uint8_t *skips, *blocks, *end, *positions, *packed;
     uint32_t count, block_count, document_count;
     /// The first block that the cursor has not passed, and the one that the fields below describe.
     uint32_t block, entered;
@@ -64,7 +65,10 @@ typedef struct {
     /// The inverse document frequency; unused if `is_excluded`.
     double idf;
     /// One bit for each clause that the term satisfies; see `nexa_bm25_search.clauses`.
-    uint32_t clauses;
+    uint16_t clauses;
+    /// For a required term, its positions modulo 8 in a phrase that a hit must have. The search
+    /// drops documents whose positions rule the phrase out.
+    uint8_t phrase_positions;
     bool is_required, is_excluded;
     // Private.
     nexa_posting_cursor cursor;
@@ -84,7 +88,7 @@ typedef struct {
     nexa_bm25_term *terms;
     uint32_t term_count;
     /// A hit needs a term of each of these clauses.
-    uint32_t clauses;
+    uint16_t clauses;
     uint32_t document_count;
     /// A bit for each deleted document; may be NULL.
     const uint64_t *deleted;

@@ -8,7 +8,8 @@
 typedef struct {
     uint64_t head;   /* the first 8 bytes, big-endian and zero-padded: decides most comparisons */
     uint32_t offset; /* in `bytes` */
-    uint32_t len;
+    uint16_t len;
+    uint8_t positions; /* bit i: it occurs at a position that is i modulo 8 */
     uint32_t frequency;
     uint32_t hash;
 } nexa_text_term;

@@ -133,9 +133,10 @@ final class TextKeeper: Sendable {
                 trimmedAt = now
             }
             if epoch != store.engine.epoch { (jobs, epoch) = ([:], store.engine.epoch) }
-            rest = Self.restNanoseconds
+            let indexes: [(collection: Collection, index: TextIndex)] = store.catalog.textIndexes()
+            rest = indexes.isEmpty ? Self.idleNanoseconds : Self.restNanoseconds
             var kept: [UInt32: Job] = [:]
-            for (collection, index) in store.catalog.textIndexes() where !condition.withLock({ isStopping }) {
+            for (collection, index) in indexes where !condition.withLock({ isStopping }) {
                 guard replicationState.leads, index.isKept else {
                     index.noteFolded(.max, upTo: index.writtenByteCount)
                     continue

@@ -3,7 +3,8 @@ import NexaText
 /// The terms of one version of a document. It supersedes the document in all segments and in
 /// earlier generations, so no write has to analyze the version that it replaces.
 ///
-///     [u64 LE analyzer fingerprint] [u32 LE length] ([u8 size] [term] [varint frequency])...
+///     [u64 LE analyzer fingerprint] [u32 LE length] ([u8 size] [term] [u8 positions]
+///     [varint frequency])...
 ///
 /// Terms ascend. A delta of no bytes is a tombstone: the document is gone or has no terms.
 package struct TextDelta {
@@ -23,14 +24,15 @@ package struct TextDelta {
     /// Not for a tombstone.
     package var length: UInt32 { bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self) }
 
-    /// Calls `body` with each term and its frequency. Returns false if the delta is damaged.
+    /// Calls `body` with each term, its frequency and its positions modulo 8.
+    /// Returns false if the delta is damaged.
     @inline(__always)
-    package func forEachTerm(_ body: (UnsafeRawBufferPointer, UInt32) -> Void) -> Bool {
+    package func forEachTerm(_ body: (UnsafeRawBufferPointer, UInt32, UInt8) -> Void) -> Bool {
         var offset: Int = Self.headerByteCount
         while offset < bytes.count {
             let term: Range<Int> = offset + 1..<offset + 1 + Int(bytes[offset])
             var (frequency, shift): (UInt32, UInt32) = (0, 0)
-            offset = term.upperBound
+            offset = term.upperBound + 1
             repeat {
                 guard offset < bytes.count, shift < 32 else { return false }
                 frequency |= UInt32(bytes[offset] & 0x7F) << shift
@@ -38,7 +40,7 @@ package struct TextDelta {
                 offset += 1
             } while bytes[offset - 1] >= 0x80
             guard frequency > 0 else { return false }
-            body(UnsafeRawBufferPointer(rebasing: bytes[term]), frequency)
+            body(UnsafeRawBufferPointer(rebasing: bytes[term]), frequency, bytes[term.upperBound])
         }
         return true
     }
@@ -46,7 +48,7 @@ package struct TextDelta {
     package static func byteCount(of terms: DocumentTerms) -> Int {
         var count: Int = terms.count == 0 ? 0 : headerByteCount
         for index: Int in 0..<terms.count {
-            count += 1 + terms.term(at: index).count + (38 - terms.frequency(at: index).leadingZeroBitCount) / 7
+            count += 2 + terms.term(at: index).count + (38 - terms.frequency(at: index).leadingZeroBitCount) / 7
         }
         return count
     }
@@ -61,7 +63,8 @@ package struct TextDelta {
             let term: UnsafeRawBufferPointer = terms.term(at: index)
             next.storeBytes(of: UInt8(term.count), as: UInt8.self)
             UnsafeMutableRawBufferPointer(start: next + 1, count: term.count).copyMemory(from: term)
-            next += 1 + term.count
+            next.storeBytes(of: terms.positions(at: index), toByteOffset: 1 + term.count, as: UInt8.self)
+            next += 2 + term.count
             var frequency: UInt32 = terms.frequency(at: index)
             repeat {
                 next.storeBytes(of: UInt8(frequency & 0x7F) | (frequency >= 0x80 ? 0x80 : 0), as: UInt8.self)

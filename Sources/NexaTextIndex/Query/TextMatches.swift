@@ -63,5 +63,6 @@ package final class TextMatches {
             parts.append(Part(search: try SegmentSearch(plan, view, segment: place, rankedCount: nil, start: first), keys: keys))
         }
         isOpen = true
+        plan.noteUse()
     }
 }

@@ -17,9 +17,10 @@ package final class TextPlan {
     private struct Term {
         let bytes: [UInt8]
         var isRequired: Bool = false
+        var phrasePositions: UInt8 = 0
         var isExcluded: Bool = false
         /// A bit for each required prefix that covers the term.
-        var clauses: UInt32 = 0
+        var clauses: UInt16 = 0
     }
 
     package let source: TextSource
@@ -35,7 +36,7 @@ package final class TextPlan {
     private(set) var view: TextView?
     /// For each segment the terms that it has; none if it cannot have a match.
     private(set) var lists: [[nexa_bm25_term]] = []
-    private(set) var clauses: UInt32 = 0
+    private(set) var clauses: UInt16 = 0
     /// Keeps the bytes of `lists` alive.
     private var pages: [Page] = []
     private var builder: TextViewBuilder?
@@ -49,7 +50,6 @@ package final class TextPlan {
         self.source = source
         self.query = query
         memory = MemoryReservation(context, for: "The text search")
-        source.index.noteUse(at: source.store.clock.microseconds())
         cache = source.index.attachment { TextViewCache(source.store.engine, source.index) }!
         switch try cache.start(source) {
         case .view(let view): try bind(to: view)
@@ -69,6 +69,9 @@ package final class TextPlan {
         try bind(to: view)
         return true
     }
+
+    /// Counts the search, once it has begun to run.
+    func noteUse() { source.index.noteUse(at: source.store.clock.microseconds()) }
 
     /// Reserves memory that lives as long as the plan.
     func reserve(_ count: Int) throws(DocumentError) {
@@ -96,6 +99,7 @@ package final class TextPlan {
                 var entry = nexa_bm25_term()
                 (entry.list, entry.size, entry.clauses) = (list.start, list.bytes.count, term.clauses)
                 (entry.is_required, entry.is_excluded) = (term.isRequired, term.isExcluded)
+                entry.phrase_positions = term.isRequired ? term.phrasePositions : 0
                 if lists[place].isEmpty { lists[place].reserveCapacity(min(terms.count, 8)) }
                 lists[place].append(entry)
                 pages.append(list.page)
@@ -117,13 +121,15 @@ package final class TextPlan {
 
     /// The terms that score, then the excluded ones.
     private func terms(in view: TextView) throws(DocumentError) -> [Term] {
-        var terms: [Term] = query.terms.map { Term(bytes: $0.bytes, isRequired: $0.isRequired) }
+        var terms: [Term] = query.terms.map {
+            Term(bytes: $0.bytes, isRequired: $0.isRequired, phrasePositions: $0.phrasePositions)
+        }
         var excluded: [[UInt8]] = query.excludedTerms
         if !query.prefixes.isEmpty || !query.excludedPrefixes.isEmpty {
             var room: Int = Self.expansionCountMax
             var places: [[UInt8]: Int] = Dictionary(uniqueKeysWithValues: zip(terms.lazy.map(\.bytes), 0...))
             for (number, prefix) in query.prefixes.enumerated() {
-                let clause: UInt32 = prefix.isRequired ? 1 << UInt32(number) : 0
+                let clause: UInt16 = prefix.isRequired ? 1 << UInt16(number) : 0
                 clauses |= clause
                 for bytes: [UInt8] in try expand(prefix, in: view, room: &room) {
                     let place: Int = places[bytes] ?? terms.count

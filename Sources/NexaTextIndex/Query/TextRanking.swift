@@ -49,6 +49,7 @@ package final class TextRanking {
             return .working
         }
         if parts.isEmpty {
+            plan.noteUse()
             parts = view.segments.map { Part(keys: KeyCursor($0.segment)) }
             try reserveRound()
         }

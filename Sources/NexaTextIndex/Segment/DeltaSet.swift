@@ -88,7 +88,10 @@ struct DeltaSet: Sendable {
                 let length: UInt32 = delta.length
                 let number: UInt32 = writer.addDocument(
                     UnsafeRawBufferPointer(rebasing: bytes[entry.start..<entry.keyEnd]), length: length)
-                guard delta.forEachTerm({ inverter.add($0, nexa_posting(document: number, frequency: $1, length: length)) })
+                guard
+                    delta.forEachTerm({
+                        inverter.add($0, nexa_posting(document: number, frequency: $1, length: length, positions: $2))
+                    })
                 else {
                     throw index.damage
                 }

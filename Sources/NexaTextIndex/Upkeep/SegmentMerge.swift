@@ -29,7 +29,7 @@ final class SegmentMerge {
     }
 
     /// The memory of a merge: the new numbers, and a term of every document in two arrays and encoded.
-    static func byteCount(_ inputs: [LiveSegment]) -> Int { (1 << 20) + 32 * inputs.reduce(0) { $0 + $1.info.documentCount } }
+    static func byteCount(_ inputs: [LiveSegment]) -> Int { (1 << 20) + 40 * inputs.reduce(0) { $0 + $1.info.documentCount } }
 
     /// Reads or writes about `byteCount`. Returns true once the segment is complete.
     func step(byteCount: Int, _ source: TextSource) throws(DocumentError) -> Bool {

@@ -9,7 +9,7 @@ import NexaWire
 
 /// Compares a text index with the documents, for `nexadb check`.
 ///
-/// Both sides are reduced to sums of hashes, one for each (key, term, frequency, length), so the
+/// Both sides are reduced to sums of hashes, one for each posting with its key and term, so the
 /// check needs eight bytes per document of one segment. It also encodes every posting list again,
 /// which verifies the block maxima.
 package struct TextIndexCheck {
@@ -18,8 +18,8 @@ package struct TextIndexCheck {
         var length: Int = 0
         var hash: UInt64 = 0
 
-        mutating func add(key: UInt64, term: UInt64, frequency: UInt32, length: UInt32) {
-            hash &+= withUnsafeBytes(of: (key, term, frequency, length)) { TextIndexCheck.hash($0) }
+        mutating func add(key: UInt64, term: UInt64, frequency: UInt32, length: UInt32, positions: UInt8) {
+            hash &+= withUnsafeBytes(of: (key, term, frequency, length, positions)) { TextIndexCheck.hash($0) }
         }
     }
 
@@ -97,7 +97,8 @@ package struct TextIndexCheck {
             let hash: UInt64 = Self.hash(term)
             for posting: nexa_posting in postings where live.deletions?.contains(Int(posting.document)) != true {
                 indexed.add(
-                    key: keyHashes[Int(posting.document)], term: hash, frequency: posting.frequency, length: posting.length)
+                    key: keyHashes[Int(posting.document)], term: hash, frequency: posting.frequency, length: posting.length,
+                    positions: posting.positions)
             }
             try terms.advance(source)
         }
@@ -118,7 +119,7 @@ package struct TextIndexCheck {
                 for place: Int in 0..<terms.count {
                     summary.add(
                         key: hash, term: Self.hash(terms.term(at: place)), frequency: terms.frequency(at: place),
-                        length: terms.length)
+                        length: terms.length, positions: terms.positions(at: place))
                 }
             }
             try DocumentError.mapping { () throws(StorageError) in try documents.next() }

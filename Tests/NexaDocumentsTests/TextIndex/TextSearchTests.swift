@@ -32,6 +32,20 @@ struct TextSearchTests {
         #expect(try test.textSearch("w1", in: things, filter: ["body": "w1 w1501"]).keys == ["k1499"])
     }
 
+    @Test func positionsSpareMostFetchesOfAPhrase() throws {
+        let test = try TestStore()
+        let things = try test.collection()
+        try test.createTextIndex(on: things)
+        // The words 1 and 2 are 1 to 16 positions apart. Only 1 and 9 are equal modulo 8.
+        let documents = (0..<16).map { gap in
+            WordDocument(body: [3, 3, 3, 3, 3, 3, 3, 1] + Array(repeating: 3, count: gap) + [2]).value("k\(gap)")
+        }
+        _ = try test.batch(documents: documents, in: things)
+        let search = try test.textSearch("\"w1 w2\"", in: things)
+        #expect(search.keys == ["k0"] && search.report.documentsRead == 2)
+        #expect(try test.textSearch("\"w1 w3 w3 w2\" \"w3 w1\"", in: things).keys == ["k2"])
+    }
+
     @Test func theMinimumScoreIsInclusive() throws {
         let (test, things) = try store()
         let best = try test.textSearch("w1 w5", in: things).scores[0]
@@ -81,7 +95,9 @@ struct TextSearchTests {
         var random = SeededGenerator(seed: 3)
         var damagedCount = 0
         for count in [5, 400] {
-            let postings = (0..<count).map { nexa_posting(document: UInt32(23 * $0), frequency: UInt32(1 + $0 % 3), length: 9) }
+            let postings = (0..<count).map {
+                nexa_posting(document: UInt32(23 * $0), frequency: UInt32(1 + $0 % 3), length: 9, positions: 1)
+            }
             var encoded = [UInt8](repeating: 0, count: nexa_postings_bound(count))
             let size = nexa_postings_encode(postings, UInt32(count), 9, &encoded)
             for round in 0..<1_500 {
