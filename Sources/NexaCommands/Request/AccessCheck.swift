@@ -58,7 +58,7 @@ struct AccessCheck {
         case .listCollections where fields.asksForDatabases: return [.node]
         case .createDatabase, .dropDatabase: return [.database(namedDatabase(session))]
         case .create where makesDatabase: return [.database(namedDatabase(session))]
-        case .read, .create, .update, .delete, .multiRead, .query, .count, .vectorSearch:
+        case .read, .create, .update, .delete, .multiRead, .query, .count, .vectorSearch, .textSearch, .hybridSearch:
             return [.database(fields.requestedNames(session).database)]
         case .batchWrite where !fields.has(.operations): return [.database(fields.requestedNames(session).database)]
         default: return [.database(fields.requestedNames(session).database), .database(fields.requestedDatabase(session))]

@@ -21,7 +21,7 @@ def index_fields(
     wait: bool,
 ) -> requests.CreateIndexOptions:
     """Omits options that were not given."""
-    text_options = {} if text is True else None if text is False else text
+    text_options: Mapping[str, Any] | None = {} if text is True else None if text is False else text
     return {
         "keys": _keys(keys, text_options is not None),
         "name": name,
