@@ -85,6 +85,8 @@ static inline bool cursor_enter(nexa_posting_cursor *c) {
     size_t offset = c->skips ? load_u32(c->skips + (size_t)block * SKIP_SIZE + 4) : 0;
     if (offset + 3 > room) return cursor_fail(c);
     const uint8_t *header = c->blocks + offset;
+    // Loads the documents, frequencies and lengths together instead of one after the other.
+    for (size_t line = 64; line <= 448 && offset + line < room; line += 64) __builtin_prefetch(header + line);
     if (header[0] > 31 || header[1] > 32 || header[2] > 32) return cursor_fail(c);
     c->size = block + 1 < c->block_count ? NEXA_POSTINGS_BLOCK : c->count - block * NEXA_POSTINGS_BLOCK;
     c->document_bits = header[0], c->frequency_bits = header[1], c->length_bits = header[2];

@@ -53,9 +53,7 @@ package final class TextSearch {
     private let resultByteCountMax: Int
     private var prefilter: TextPrefilter?
     private var progress = FilterProgress()
-    /// The engine key of the current candidate, which is undecided while `isPending`.
-    private var engineKey: [UInt8]
-    private var isPending: Bool = false
+    private let queue: CandidateQueue
     private var documents = HeldDocuments()
     private var scores: [Double] = []
     private var readCount: Int = 0
@@ -91,9 +89,7 @@ package final class TextSearch {
         self.context = context
         (shape, deadline, limit, skip) = (spec.shape, spec.deadline, spec.limit, spec.skip)
         resultByteCountMax = spec.resultByteCountMax
-        engineKey = []
-        engineKey.reserveCapacity(64)
-        withUnsafeBytes(of: collection.id.bigEndian) { engineKey.append(contentsOf: $0) }
+        queue = CandidateQueue(collection)
     }
 
     private static func checkRange(_ value: Int, of name: String) throws(DocumentError) {
@@ -116,43 +112,55 @@ package final class TextSearch {
         // A paused search pins no memtable.
         defer { plan.source.reader.release() }
         while scores.count < limit {
-            if isPending {
-                guard try decide(&clock) else { return .paused }
-                continue
-            }
             if let prefilter {
                 guard try prefilter.advance(rejectedCount: rejectedCount, &clock, context) else { return .paused }
                 if prefilter.rejectsAll { break }
             }
-            switch try ranking.next() {
-            case .done: return .done
-            case .working: if try clock.look(context) { return .paused }
-            case .key(let key):
-                isPending = prefilter?.mayMatch(key) ?? true
-                engineKey.replaceSubrange(Collection.prefixByteCount..., with: key)
-                if try clock.isTimeUp(after: 0, context) { return .paused }
+            if let (engineKey, score) = queue.first {
+                guard try decide(engineKey, score, &clock) else { return .paused }
+            } else if let outcome: StepOutcome = try fillQueue(&clock) {
+                return outcome
             }
         }
         return .done
     }
 
-    /// Fetches the current candidate and keeps it if it is a result. Returns false to pause.
-    private func decide(_ clock: inout StepClock) throws(DocumentError) -> Bool {
-        let key: [UInt8] = engineKey
-        return try key.span.withUnsafeBytes { key throws(DocumentError) in
-            guard let document: DocumentView = try plan.source.reader.document(key, at: lsn) else { throw index.damage }
-            guard let passes: Bool = try progress.judge(document, by: filter, &clock, context) else { return false }
-            isPending = false
-            readCount += 1
-            if !passes {
-                try noteRejection()
-            } else if presence?.includes(document.bytes) ?? true, !query.hasPhrases || query.matches(document.bytes) {
-                matchedCount += 1
-                if matchedCount > skip { try keep(document) }
+    /// Takes about as many candidates as the search still needs. Returns nil if it has any.
+    private func fillQueue(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome? {
+        let wanted: Int = min(DocumentWorker.prefetchCountMax, limit + skip - matchedCount + rejectedCount / 8)
+        defer { queue.prefetch(plan.source.reader) }
+        while queue.count < wanted, queue.count == 0 || !ranking.isAtEndOfRound {
+            switch try ranking.next() {
+            case .done: return queue.count == 0 ? .done : nil
+            case .working: if try clock.look(context) { return .paused }
+            case .key(let key):
+                if prefilter?.mayMatch(key) ?? true { queue.append(key, score: ranking.score) }
+                if try clock.isTimeUp(after: 0, context) { return .paused }
             }
-            // Analyzing a document costs far more than reading it.
-            return try !clock.isTimeUp(after: document.bytes.count << (query.hasPhrases ? 4 : 0), context)
         }
+        return nil
+    }
+
+    /// Fetches the first candidate and keeps it if it is a result. Returns false to pause.
+    private func decide(_ engineKey: UnsafeRawBufferPointer, _ score: Double, _ clock: inout StepClock) throws(DocumentError)
+        -> Bool
+    {
+        guard prefilter?.mayMatch(UnsafeRawBufferPointer(rebasing: engineKey[Collection.prefixByteCount...])) ?? true else {
+            queue.removeFirst()
+            return true
+        }
+        guard let document: DocumentView = try plan.source.reader.document(engineKey, at: lsn) else { throw index.damage }
+        guard let passes: Bool = try progress.judge(document, by: filter, &clock, context) else { return false }
+        defer { queue.removeFirst() }
+        readCount += 1
+        if !passes {
+            try noteRejection()
+        } else if presence?.includes(document.bytes) ?? true, !query.hasPhrases || query.matches(document.bytes) {
+            matchedCount += 1
+            if matchedCount > skip { try keep(document, score) }
+        }
+        // Analyzing a document costs far more than reading it.
+        return try !clock.isTimeUp(after: document.bytes.count << (query.hasPhrases ? 4 : 0), context)
     }
 
     private func noteRejection() throws(DocumentError) {
@@ -163,7 +171,7 @@ package final class TextSearch {
         prefilter = TextPrefilter(try MatchScan(store, collection, filter, request), filter, context)
     }
 
-    private func keep(_ document: DocumentView) throws(DocumentError) {
+    private func keep(_ document: DocumentView, _ score: Double) throws(DocumentError) {
         let needed: Int = documents.prepare(scores.count, for: document) + documents.byteCount
         guard needed <= resultByteCountMax else {
             throw DocumentError(
@@ -174,7 +182,7 @@ package final class TextSearch {
         try resultMemory.grow(to: 2 * (needed + scores.count * (HeldDocuments.slotByteCount + 8)))
         documents.put(document, in: scores.count)
         if scores.isEmpty { scores.reserveCapacity(min(limit, 128)) }
-        scores.append(ranking.score)
+        scores.append(score)
     }
 
     // MARK: Results

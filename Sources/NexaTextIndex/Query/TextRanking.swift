@@ -43,6 +43,9 @@ package final class TextRanking {
         self.scoreMin = units > 0 ? Int64(min(units, 0x1p62)) : 0
     }
 
+    /// Whether the next candidate costs another search.
+    package var isAtEndOfRound: Bool { returnedCount == roundCount }
+
     package func next() throws(DocumentError) -> TextStep {
         guard let view: TextView = plan.view else {
             _ = try plan.prepare()

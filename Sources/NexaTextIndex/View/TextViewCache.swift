@@ -107,6 +107,8 @@ package struct TextCacheUpkeep {
     private static let unusedMicroseconds: Int64 = 300_000_000
 
     private var evictedAt: UInt64 = 0
+    /// The indexes of the last run. A dropped one may live on in an idle thread's collection handle.
+    private var known: [TextIndex] = []
 
     package init() {}
 
@@ -116,7 +118,9 @@ package struct TextCacheUpkeep {
             store.textCache.byteCount > store.textCache.capacity / 8 * 7 && now &- evictedAt > Self.evictionNanoseconds
         if evicts { evictedAt = now }
         let time: Int64 = store.clock.microseconds()
-        for (_, index) in store.catalog.textIndexes() {
+        for index: TextIndex in known where store.catalog.view.textIndex(id: index.id) == nil { index.removeAttachment() }
+        known = store.catalog.textIndexes().map(\.index)
+        for index: TextIndex in known {
             if time - (index.uses.last ?? 0) > Self.unusedMicroseconds {
                 index.removeAttachment()
             } else {
