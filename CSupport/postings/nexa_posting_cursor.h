@@ -145,7 +145,8 @@ static inline uint32_t count_below(const uint8_t *packed, uint16_t wanted) {
     return (uint32_t)((halves[0] + halves[1]) * UINT64_C(0x0001000100010001) >> 48) & (NEXA_POSTINGS_BLOCK - 1);
 }
 
-/// Moves to the first posting at or after `target` and returns its document. Targets must not descend.
+/// Moves to the first posting at or after `target` and returns its document.
+/// Targets must not descend.
 static inline uint32_t cursor_seek(nexa_posting_cursor *c, uint32_t target) {
     if (c->entered != c->block || c->last < target) {
         if (!cursor_skip(c, target) || !cursor_enter(c)) return NO_DOCUMENT;

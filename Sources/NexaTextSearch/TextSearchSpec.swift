@@ -4,7 +4,7 @@ import NexaStorage
 import NexaSystem
 import NexaText
 
-/// A TEXT_SEARCH. `DocumentWorker.makeTextSearch` compiles the request's bytes and does not keep them.
+/// A TEXT_SEARCH. `makeTextSearch` compiles the request's bytes and does not keep them.
 package struct TextSearchSpec {
     /// The maximum of both the limit and the skip.
     package static let limitMax: Int = 10_000

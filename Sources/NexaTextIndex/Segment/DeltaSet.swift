@@ -47,7 +47,7 @@ struct DeltaSet: Sendable {
         return true
     }
 
-    mutating func add(contentsOf later: DeltaSet) { later.forEach { add($0, delta: $1) } }
+    mutating func add(contentsOf later: DeltaSet) { later.forEachDelta { add($0, delta: $1) } }
 
     /// Sorts by key and keeps the last delta of each document.
     mutating func normalize() {
@@ -64,7 +64,7 @@ struct DeltaSet: Sendable {
         }
     }
 
-    func forEach<Failure: Error>(
+    func forEachDelta<Failure: Error>(
         _ body: (_ key: UnsafeRawBufferPointer, _ delta: UnsafeRawBufferPointer) throws(Failure) -> Void
     ) throws(Failure) {
         try bytes.span.withUnsafeBytes { bytes throws(Failure) in

@@ -28,7 +28,7 @@ final class SegmentMerge {
         keys = self.inputs.map { KeyCursor($0.segment) }
     }
 
-    /// The memory of a merge: the new numbers, and a term of every document in two arrays and encoded.
+    /// The memory of a merge: the new numbers, and three copies of the longest possible list.
     static func byteCount(_ inputs: [LiveSegment]) -> Int { (1 << 20) + 40 * inputs.reduce(0) { $0 + $1.info.documentCount } }
 
     /// Reads or writes about `byteCount`. Returns true once the segment is complete.

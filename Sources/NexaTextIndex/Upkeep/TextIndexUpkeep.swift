@@ -19,7 +19,7 @@ package final class TextIndexUpkeep {
 
     /// With this many segments, merges take precedence over folds, and so in the end over writers.
     private static let crowdedSegmentCount: Int = 48
-    /// Up to this many keys are deleted one by one, since range tombstones slow all readers a little.
+    /// Up to this many keys are deleted one by one: range tombstones slow all readers a little.
     private static let pointDeleteCountMax: Int = 256
 
     package let index: TextIndex
@@ -35,7 +35,7 @@ package final class TextIndexUpkeep {
     private var segments: [LiveSegment] = []
     /// The LSN of the manifest as this object last read or wrote it.
     private var manifestLSN: LSN = 0
-    /// Deltas below `generation` wait for their fold. `writtenByteCount` is the index's at the freeze.
+    /// Deltas below `generation` await their fold. `writtenByteCount` is as of the freeze.
     private var frozen: (generation: UInt64, writtenByteCount: Int)?
     private var merge: SegmentMerge?
 
@@ -145,7 +145,7 @@ package final class TextIndexUpkeep {
         return .worked
     }
 
-    /// The build ignores concurrent writes: each has a delta, which supersedes what the build reads.
+    /// The build ignores concurrent writes: their deltas supersede what it reads.
     private func build(_ manifest: TextManifest, _ source: TextSource) throws(DocumentError) -> Outcome {
         let space = collection.keySpace
         let documents: EngineIterator = try source.entries(from: space.lower + (manifest.buildStart ?? []), below: space.upper)
@@ -240,8 +240,8 @@ package final class TextIndexUpkeep {
         lower.withUnsafeBytes { lower in upper.withUnsafeBytes { batch.deleteRange(start: lower, end: $0) } }
     }
 
-    /// Commits under a latch, so that nothing is written after a drop or a replacement. The record is
-    /// not synced: a crash loses it only together with all later ones.
+    /// Commits under a latch, so that nothing is written after a drop or a replacement. The
+    /// record is not synced: a crash loses it only together with all later ones.
     private func commit(
         _ batch: WriteBatch, _ manifest: TextManifest, writesManifest: Bool = true, _ source: TextSource
     ) throws(DocumentError) -> Outcome {

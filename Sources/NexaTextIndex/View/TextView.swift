@@ -34,7 +34,7 @@ struct LiveSegment: Sendable {
         var found: [UInt32] = []
         var length: Int = 0
         var isPastEnd: Bool = false
-        try deltas.forEach { key, _ throws(DocumentError) in
+        try deltas.forEachDelta { key, _ throws(DocumentError) in
             if isPastEnd { return }
             let (count, isExact) = try keys.find(key, source)
             isPastEnd = count == info.documentCount
@@ -131,8 +131,8 @@ struct TextViewBuilder {
         return keys.isEmpty && scan?.isValid != true ? TextView(segments, at: source.snapshot.lsn) : nil
     }
 
-    /// Small segments in memory are merged like the digits of a binary counter, so a stream of single
-    /// writes inverts each delta O(log n) times.
+    /// Small segments in memory are merged like the digits of a binary counter, so a stream of
+    /// single writes inverts each delta O(log n) times.
     private mutating func apply(_ added: consuming DeltaSet, _ source: TextSource) throws(DocumentError) {
         added.normalize()
         for place: Int in segments.indices { try segments[place].delete(supersededBy: added, source) }
@@ -143,7 +143,7 @@ struct TextViewBuilder {
         {
             guard source.reader.mayBlock || older.byteCount < 8 << 10 else { throw .wouldBlock }
             var number: Int = 0
-            older.forEach { key, delta in
+            older.forEachDelta { key, delta in
                 guard !delta.isEmpty else { return }
                 if last.deletions?.contains(number) != true { deltas.add(key, delta: delta) }
                 number += 1

@@ -107,7 +107,7 @@ package struct TextCacheUpkeep {
     private static let unusedMicroseconds: Int64 = 300_000_000
 
     private var evictedAt: UInt64 = 0
-    /// The indexes of the last run. A dropped one may live on in an idle thread's collection handle.
+    /// The indexes of the last run. A dropped one may live on in an idle thread's handle.
     private var known: [TextIndex] = []
 
     package init() {}
