@@ -78,6 +78,9 @@ void nexa_code_pack(nexa_code_kind kind, size_t d, const uint8_t *codes, size_t 
 /* Writes the code at `index` of a packed block of `count` codes to `code`. */
 void nexa_code_unpack(nexa_code_kind kind, size_t d, const uint8_t *packed, size_t count, size_t index, uint8_t *code);
 
+/* Writes `code` to `index` of a packed block of `count` codes. */
+void nexa_code_put(nexa_code_kind kind, size_t d, const uint8_t *code, uint8_t *packed, size_t count, size_t index);
+
 /* The bytes of a prepared query; the memory should be 64-aligned. */
 size_t nexa_code_query_byte_count(nexa_code_kind kind, size_t d);
 
@@ -90,23 +93,58 @@ void nexa_code_estimate(
     nexa_code_kind kind, const void *query, const uint8_t *codes, const float *a, const float *b, size_t count,
     float *distances);
 
-/* The first place from `start` on whose distance is below `limit`, or `count`. */
-static inline size_t nexa_codes_first_below(const float *distances, size_t start, size_t count, float limit) {
-    typedef float four __attribute__((vector_size(16), aligned(4)));
-    typedef uint64_t halves __attribute__((vector_size(16)));
-    const four limits = {limit, limit, limit, limit};
-    for (; start + 16 <= count; start += 16) {
-        const four *const v = (const four *)(distances + start);
-        const halves below = (halves)((v[0] < limits) | (v[1] < limits) | (v[2] < limits) | (v[3] < limits));
-        if (below[0] | below[1]) break;
+/* Writes the indexes of the distances that are at most `limit` to `places`, and returns their number. */
+size_t nexa_codes_select(const float *distances, size_t count, float limit, uint32_t *places);
+
+/* Prefetches the cache lines of `count` bytes, which need not be valid memory. */
+static inline void nexa_codes_prefetch(const void *start, size_t count) {
+    for (uintptr_t line = (uintptr_t)start & ~(uintptr_t)63; line < (uintptr_t)start + count; line += 64) {
+        __builtin_prefetch((const void *)line);
     }
-    while (start < count && !(distances[start] < limit)) start++;
-    return start;
 }
 
 /* Takes `factor` standard deviations off each of `count` estimates, which makes them lower bounds that are seldom wrong. `a` and `b`
  * may be unaligned. */
 void nexa_code_lower_bounds(
     nexa_code_kind kind, const void *query, const float *a, const float *b, size_t count, float factor, float *distances);
+
+/* The squared distance of a rotated vector from a centroid. */
+float nexa_codes_centroid_distance(const float *rotated, const int8_t *centroid, float centroid_scale, size_t d);
+
+/* --- Sketches ---
+ *
+ * A sketch is the sign bits of an int4 code and two floats: a 1-bit RaBitQ code (Gao and Long, 2024)
+ * that rejects most vectors before their codes are read. Sketches are derived in memory and never
+ * stored. They are interleaved in runs for FastScan (Andre, Kermarrec and Le Scouarnec, 2015), which
+ * sums table entries with in-register shuffles. One set of tables serves all partitions: it is built
+ * relative to `mean`, a point near the centre of the data, in the scale of the centroids. */
+
+#define NEXA_SKETCH_RUN 16
+/* The sum of a sketch's table entries must fit in 16 bits. */
+#define NEXA_SKETCH_DIMENSIONS_MAX 4096
+
+/* The bytes of `count` sketches, in whole runs. The memory must be 4-aligned, best 64-aligned. */
+static inline size_t nexa_sketch_byte_count(size_t d, size_t count) {
+    return (count + NEXA_SKETCH_RUN - 1) / NEXA_SKETCH_RUN * NEXA_SKETCH_RUN * (d / 8 + 2 * sizeof(float));
+}
+
+/* Writes the sketch of an int4 code to `index`. */
+void nexa_sketch_put(
+    const uint8_t *code, nexa_code_factors factors, const int8_t *centroid, const int8_t *mean, float centroid_scale, size_t d,
+    uint8_t *sketches, size_t index);
+
+/* The bytes of a query prepared for sketches; the memory should be 64-aligned. */
+static inline size_t nexa_sketch_query_byte_count(size_t d) {
+    return 64 + 4 * d;
+}
+
+void nexa_sketch_query_prepare(const float *rotated_query, const int8_t *mean, float centroid_scale, size_t d, void *query);
+
+/* Writes the estimated squared distances of `count` sketches of one partition, less `factor` standard
+ * deviations. `count` is rounded up to whole runs. As many bytes as are read are prefetched from
+ * `ahead`, which need not be valid and may be NULL. */
+void nexa_sketch_bounds(
+    const void *query, float centroid_distance, float factor, const uint8_t *sketches, size_t count, const void *ahead,
+    float *bounds);
 
 #endif

@@ -150,6 +150,17 @@ void nexa_code_unpack(nexa_code_kind kind, size_t d, const uint8_t *packed, size
     for (size_t i = 0; i < size; i++) code[i] = packed[i * width];
 }
 
+void nexa_code_put(nexa_code_kind kind, size_t d, const uint8_t *code, uint8_t *packed, size_t count, size_t index) {
+    const size_t size = nexa_code_byte_count(kind, d);
+    if (kind != NEXA_CODE_BINARY) {
+        memcpy(packed + index * size, code, size);
+        return;
+    }
+    const size_t first = index - index % NEXA_CODES_RUN, width = run_width(count, first);
+    packed += first * size + index % NEXA_CODES_RUN;
+    for (size_t i = 0; i < size; i++) packed[i * width] = code[i];
+}
+
 size_t nexa_code_query_byte_count(nexa_code_kind kind, size_t d) {
     return 64 + (kind == NEXA_CODE_BINARY || kind == NEXA_CODE_FLOAT32 ? 4 * d : d);
 }
@@ -229,4 +240,29 @@ void nexa_code_lower_bounds(
             distances[i] -= twice * ROOT(share * (missing > 0 ? missing : 0) + whole * noise);
         }
     }
+}
+
+size_t nexa_codes_select(const float *distances, size_t count, float limit, uint32_t *places) {
+    return kernels()->select_within(distances, count, limit, places);
+}
+
+float nexa_codes_centroid_distance(const float *rotated, const int8_t *centroid, float centroid_scale, size_t d) {
+    return kernels()->centroid_distance(rotated, centroid, centroid_scale, d);
+}
+
+void nexa_sketch_put(
+    const uint8_t *code, nexa_code_factors factors, const int8_t *centroid, const int8_t *mean, float centroid_scale, size_t d,
+    uint8_t *sketches, size_t index) {
+    uint8_t *const run = sketches + index / NEXA_SKETCH_RUN * nexa_sketch_byte_count(d, 1);
+    kernels()->sketch_put(code, factors, centroid, mean, centroid_scale, d, run, index % NEXA_SKETCH_RUN);
+}
+
+void nexa_sketch_query_prepare(const float *rotated_query, const int8_t *mean, float centroid_scale, size_t d, void *query) {
+    kernels()->sketch_prepare(rotated_query, mean, centroid_scale, d, query);
+}
+
+void nexa_sketch_bounds(
+    const void *query, float centroid_distance, float factor, const uint8_t *sketches, size_t count, const void *ahead,
+    float *bounds) {
+    kernels()->sketch_bounds(query, centroid_distance, factor, sketches, count, ahead ? ahead : sketches, bounds);
 }

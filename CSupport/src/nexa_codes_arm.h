@@ -47,3 +47,26 @@ TARGET static void sums_binary(const uint8_t *table, const uint8_t *codes, size_
     }
     memcpy(out, sums, count * sizeof *out);
 }
+
+/* The table entries of one byte of 16 sketches. */
+TARGET static inline uint8x16_t sketch_entries(const uint8_t *tables, const uint8_t *run) {
+    const uint8x16_t signs = vld1q_u8(run);
+    return vaddq_u8(
+        vqtbl1q_u8(vld1q_u8(tables), vandq_u8(signs, vdupq_n_u8(15))), vqtbl1q_u8(vld1q_u8(tables + 64), vshrq_n_u8(signs, 4)));
+}
+
+TARGET static inline void sums_sketch(const uint8_t *tables, const uint8_t *run, size_t d, const uint8_t *ahead, int32_t *out) {
+    uint16x8_t low = vdupq_n_u16(0), high = low;
+    for (size_t i = 0; i < 2 * d; i += 64, tables += 128) {
+        __builtin_prefetch(ahead + i);
+        for (size_t j = 0; j < 64; j += 32) {
+            const uint8x16_t sum = vaddq_u8(sketch_entries(tables + j, run + i + j), sketch_entries(tables + j + 16, run + i + j + 16));
+            low = vaddw_u8(low, vget_low_u8(sum));
+            high = vaddw_high_u8(high, sum);
+        }
+    }
+    uint16_t sums[NEXA_SKETCH_RUN];
+    vst1q_u16(sums, low);
+    vst1q_u16(sums + 8, high);
+    for (size_t j = 0; j < NEXA_SKETCH_RUN; j++) out[j] = sums[j];
+}

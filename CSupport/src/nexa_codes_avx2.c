@@ -111,5 +111,25 @@ TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t c
     }
 }
 
+/* The table entries of two bytes of 16 sketches. */
+TARGET static inline __m256i sketch_entries(const uint8_t *tables, const uint8_t *run) {
+    const __m256i mask = _mm256_set1_epi8(15), signs = _mm256_loadu_si256((const __m256i *)run);
+    const __m256i low = _mm256_loadu_si256((const __m256i *)tables), high = _mm256_loadu_si256((const __m256i *)(tables + 64));
+    return _mm256_add_epi8(
+        _mm256_shuffle_epi8(low, _mm256_and_si256(signs, mask)),
+        _mm256_shuffle_epi8(high, _mm256_and_si256(_mm256_srli_epi16(signs, 4), mask)));
+}
+
+TARGET static inline void sums_sketch(const uint8_t *tables, const uint8_t *run, size_t d, const uint8_t *ahead, int32_t *out) {
+    __m256i words = _mm256_setzero_si256(), odd = words;
+    for (size_t i = 0; i < 2 * d; i += 64, tables += 128) {
+        __builtin_prefetch(ahead + i);
+        const __m256i sum = _mm256_add_epi8(sketch_entries(tables, run + i), sketch_entries(tables + 32, run + i + 32));
+        words = _mm256_add_epi16(words, sum);
+        odd = _mm256_add_epi16(odd, _mm256_srli_epi16(sum, 8));
+    }
+    store_sketch_sums(words, odd, out);
+}
+
 KERNELS(nexa_codes_avx2);
 #endif

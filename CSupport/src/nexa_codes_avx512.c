@@ -99,5 +99,29 @@ TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t c
     }
 }
 
+/* The table entries of four bytes of 16 sketches. */
+TARGET static inline __m512i sketch_entries(const uint8_t *tables, const uint8_t *run) {
+    const __m512i mask = _mm512_set1_epi8(15), signs = _mm512_loadu_si512(run);
+    return _mm512_add_epi8(
+        _mm512_shuffle_epi8(_mm512_loadu_si512(tables), _mm512_and_si512(signs, mask)),
+        _mm512_shuffle_epi8(_mm512_loadu_si512(tables + 64), _mm512_and_si512(_mm512_srli_epi16(signs, 4), mask)));
+}
+
+TARGET static inline __m256i folded_words(__m512i v) {
+    return _mm256_add_epi16(_mm512_castsi512_si256(v), _mm512_extracti64x4_epi64(v, 1));
+}
+
+TARGET static inline void sums_sketch(const uint8_t *tables, const uint8_t *run, size_t d, const uint8_t *ahead, int32_t *out) {
+    __m512i words = _mm512_setzero_si512(), odd = words;
+    for (size_t i = 0; i < 2 * d; i += 128, tables += 256) {
+        __builtin_prefetch(ahead + i);
+        __builtin_prefetch(ahead + i + 64);
+        const __m512i sum = _mm512_add_epi8(sketch_entries(tables, run + i), sketch_entries(tables + 128, run + i + 64));
+        words = _mm512_add_epi16(words, sum);
+        odd = _mm512_add_epi16(odd, _mm512_srli_epi16(sum, 8));
+    }
+    store_sketch_sums(folded_words(words), folded_words(odd), out);
+}
+
 KERNELS(nexa_codes_avx512);
 #endif

@@ -202,10 +202,26 @@ TARGET static void prepare_binary(const float *v, const int8_t *centroid, float 
     *query = (nexa_codes_query){sum_lanes(squares), step, step * step / 3, (uint32_t)d, 0};
 }
 
+#include "nexa_codes_sketch.h"
+
 /* --- Results --- */
 
 TARGET static void order(const int32_t *dots, const int32_t *squares, size_t count, float ratio, float *out) {
     for (size_t i = 0; i < count; i++) out[i] = (float)squares[i] - ratio * (float)dots[i];
+}
+
+TARGET static size_t select_within(const float *distances, size_t count, float limit, uint32_t *places) {
+    size_t found = 0, i = 0;
+    for (; i + LANES <= count; i += LANES) {
+        float within[LANES];
+        for (size_t j = 0; j < LANES; j++) within[j] = distances[i + j] <= limit ? 1.0f : -1.0f;
+        for (uint32_t bits = SIGNS(within); bits; bits &= bits - 1) places[found++] = (uint32_t)i + (uint32_t)__builtin_ctz(bits);
+    }
+    for (; i < count; i++) {
+        places[found] = (uint32_t)i;
+        found += distances[i] <= limit;
+    }
+    return found;
 }
 
 typedef float unaligned_float __attribute__((aligned(1)));
@@ -249,4 +265,6 @@ TARGET static void distances(
         .make_binary = make_binary, .make_int4 = make_int4, .make_int8 = make_int8, \
         .prepare_binary = prepare_binary, .prepare_int8 = prepare_int8, \
         .estimate_binary = estimate_binary, .estimate_int4 = estimate_int4, .estimate_int8 = estimate_int8, \
+        .select_within = select_within, .centroid_distance = centroid_distance, \
+        .sketch_put = sketch_put, .sketch_prepare = sketch_prepare, .sketch_bounds = sketch_bounds, \
     }

@@ -16,6 +16,13 @@ typedef struct {
     int32_t total; /* sum of the quantised query */
 } nexa_codes_query;
 
+/* A query prepared for sketches. Its tables start at byte 64. */
+typedef struct {
+    float step, total; /* (signs, query - mean) = step * the sum of the table entries - total */
+    float noise;       /* the variance that rounding the entries adds to that */
+    uint32_t d;
+} nexa_sketch_query;
+
 static inline uint8_t *nexa_codes_query_data(const void *query) {
     return (uint8_t *)query + 64;
 }
@@ -37,6 +44,15 @@ typedef struct {
     nexa_codes_make make_binary, make_int4, make_int8;
     nexa_codes_prepare prepare_binary, prepare_int8; /* int4 takes that of int8 */
     nexa_codes_estimate estimate_binary, estimate_int4, estimate_int8;
+    size_t (*select_within)(const float *distances, size_t count, float limit, uint32_t *places);
+    float (*centroid_distance)(const float *v, const int8_t *centroid, float scale, size_t d);
+    void (*sketch_put)(
+        const uint8_t *code, nexa_code_factors factors, const int8_t *centroid, const int8_t *mean, float scale, size_t d,
+        uint8_t *run, size_t lane);
+    void (*sketch_prepare)(const float *v, const int8_t *mean, float scale, size_t d, nexa_sketch_query *query);
+    void (*sketch_bounds)(
+        const nexa_sketch_query *query, float distance, float factor, const uint8_t *runs, size_t count, const uint8_t *ahead,
+        float *bounds);
 } nexa_codes_kernels;
 
 extern const nexa_codes_kernels nexa_codes_portable;

@@ -38,4 +38,12 @@ static void sums_int4(const int8_t *query, const uint8_t *codes, size_t count, s
     }
 }
 
+static inline void sums_sketch(const uint8_t *tables, const uint8_t *run, size_t d, const uint8_t *ahead, int32_t *out) {
+    for (size_t j = 0; j < NEXA_SKETCH_RUN; j++) out[j] = 0;
+    for (size_t i = 0; i < d / 8; i++, run += NEXA_SKETCH_RUN) {
+        const uint8_t *const table = tables + i / 4 * 128 + i % 4 * 16;
+        for (size_t j = 0; j < NEXA_SKETCH_RUN; j++) out[j] += table[run[j] & 15] + table[64 + (run[j] >> 4)];
+    }
+}
+
 KERNELS(nexa_codes_portable);

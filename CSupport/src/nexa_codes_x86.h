@@ -44,3 +44,13 @@ TARGET static inline __m256i load_before(const uint8_t *p, const uint8_t *end) {
     memcpy(part, p, (size_t)(end - p));
     return _mm256_loadu_si256((const __m256i *)part);
 }
+
+/* Finishes the sums of 16 sketches, each half of a register holding a part. `words` has the sums of
+ * pairs of bytes read as 16-bit words, modulo 2^16, and `odd` those of their high bytes. */
+TARGET static inline void store_sketch_sums(__m256i words, __m256i odd, int32_t *out) {
+    const __m128i high = _mm_add_epi16(_mm256_castsi256_si128(odd), _mm256_extracti128_si256(odd, 1));
+    const __m128i both = _mm_add_epi16(_mm256_castsi256_si128(words), _mm256_extracti128_si256(words, 1));
+    const __m128i low = _mm_sub_epi16(both, _mm_slli_epi16(high, 8));
+    _mm256_storeu_si256((__m256i *)out, _mm256_cvtepu16_epi32(_mm_unpacklo_epi16(low, high)));
+    _mm256_storeu_si256((__m256i *)(out + 8), _mm256_cvtepu16_epi32(_mm_unpackhi_epi16(low, high)));
+}

@@ -50,6 +50,8 @@ static void compare_one(void) {
     note(r.dots, 4 * count);
     note(r.distances, 4 * count);
     note(r.bounds, 4 * count);
+    note(r.sketch_bounds, 4 * count);
+    note(r.selected, sizeof r.selected);
     release(&r);
     free(vector);
     free(factors);

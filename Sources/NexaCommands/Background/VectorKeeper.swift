@@ -1,5 +1,5 @@
 /// One thread for the background work on vector indexes: training, building and folding
-/// (`VectorIndexUpkeep`), and on the cache of their searches (`VectorCacheUpkeep`).
+/// (`VectorIndexUpkeep`), and on the cache of their searches (`VectorCache`).
 ///
 /// The first writes, so only a standalone node and a leader do it. What is interrupted, by a
 /// restart or a new leader, goes on from what is in the store. It has a thread of its own, because
@@ -130,7 +130,7 @@ final class VectorKeeper: Sendable {
         var active: Set<UInt32> = []
         var epoch = store.engine.epoch
         var growth = CollectionGrowth(store.engine)
-        let cache = VectorCacheUpkeep(store, self.cache, now: MonotonicClock.nanoseconds())
+        var sweptAt: UInt64 = 0
         var visitedAt: UInt64 = 0
         var isIdle = true
         while true {
@@ -143,6 +143,10 @@ final class VectorKeeper: Sendable {
                 return !isStopping
             }
             guard goesOn else { return }
+            if MonotonicClock.nanoseconds() &- sweptAt >= 2 * Self.restNanoseconds {
+                sweptAt = MonotonicClock.nanoseconds()
+                cache.sweep(now: sweptAt)
+            }
             isIdle = work(cache)
             if epoch != store.engine.epoch || !replicationState.leads { all.removeAll() }
             epoch = store.engine.epoch
@@ -181,14 +185,14 @@ final class VectorKeeper: Sendable {
     }
 
     /// One turn of the cache; true when nothing is left to do.
-    private func work(_ cache: VectorCacheUpkeep) -> Bool {
+    private func work(_ cache: VectorCache) -> Bool {
         let begin = MonotonicClock.nanoseconds()
         do throws(DocumentError) {
-            while try !cache.step(now: MonotonicClock.nanoseconds()) {
+            while try !cache.step() {
                 if MonotonicClock.nanoseconds() &- begin > Self.turnNanoseconds { return false }
             }
         } catch {
-            logger.warning("the matches of a filter were not cached", metadata: ["reason": "\(error.message)"])
+            logger.warning("an index was not cached for vector search filters", metadata: ["reason": "\(error.message)"])
         }
         return true
     }

@@ -2,8 +2,7 @@
 package struct VectorIndexOptions: Sendable {
     /// The minimum number of vectors for training. With fewer, every search is exhaustive.
     package var vectorCountMin = 10_000
-    /// The target mean size of a partition; nil: 512 up to 384 dimensions, else 256. Larger
-    /// partitions need fewer seeks but more comparisons.
+    /// The target mean size of a partition; nil: see `partitionCount(for:)`.
     package var partitionVectorCount: Int?
     /// A partition is folded at this many delta entries, or at a quarter of its block if that is
     /// more.
@@ -19,5 +18,9 @@ package struct VectorIndexOptions: Sendable {
 
     package init() {}
 
-    package func partitionVectorCount(dimensions: Int) -> Int { partitionVectorCount ?? (dimensions <= 384 ? 512 : 256) }
+    /// 4√N partitions of 64 to 512 vectors, which balances ranking centroids against scanning
+    /// partitions.
+    package func partitionCount(for vectorCount: Int) -> Int {
+        vectorCount / (partitionVectorCount ?? min(512, max(64, Int(Double(vectorCount).squareRoot()) / 4)))
+    }
 }

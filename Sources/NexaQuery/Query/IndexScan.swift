@@ -338,6 +338,9 @@ package final class IndexScan: DocumentSource, SourceDocuments {
 
     // MARK: Entries alone
 
+    /// The ascending engine key ranges that the scan reads in each index.
+    package var keyRanges: [(index: Index, ranges: [(lower: [UInt8], upper: [UInt8])])] { runs.map { ($0.index, $0.intervals) } }
+
     /// Counts the entries in the intervals; false: time is up, go on later.
     func countEntries(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd {

@@ -16,7 +16,7 @@ package final class KeyWatch: Sendable {
     private let pipeline: CommitPipeline
     private let token: ObserverToken
 
-    fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping Body) {
+    fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping @Sendable (BatchOperation, LSN) -> Void) {
         self.pipeline = pipeline
         token = pipeline.watches.add { lsn, payload in Self.tell(body, of: payload, under: prefix, at: lsn) }
         start = pipeline.gate.withLock {
@@ -30,15 +30,17 @@ package final class KeyWatch: Sendable {
         pipeline.watches.remove(token)
     }
 
-    private static func tell(_ body: Body, of payload: UnsafeRawBufferPointer, under prefix: UInt32, at lsn: LSN) {
+    private static func tell(
+        _ body: (BatchOperation, LSN) -> Void, of payload: UnsafeRawBufferPointer, under prefix: UInt32, at lsn: LSN
+    ) {
         var cursor = BatchCursor(payload)
         // The payload was applied, so it is a batch.
         while let operation = try? cursor.next() {
             let first = EntryCounting.prefix(of: operation.key)
             if operation.kind != .rangeDelete {
-                if first == prefix { body(operation.key, lsn) }
+                if first == prefix { body(operation, lsn) }
             } else if first ?? 0 <= prefix, EntryCounting.prefix(of: operation.value) ?? .max >= prefix {
-                body(nil, lsn)
+                body(operation, lsn)
             }
         }
     }
@@ -46,5 +48,14 @@ package final class KeyWatch: Sendable {
 
 extension Engine {
     /// `prefix`: the first four bytes of the keys, big-endian.
-    package func watch(prefix: UInt32, _ body: @escaping KeyWatch.Body) -> KeyWatch { KeyWatch(pipeline, prefix: prefix, body) }
+    package func watch(prefix: UInt32, _ body: @escaping KeyWatch.Body) -> KeyWatch {
+        KeyWatch(pipeline, prefix: prefix) { body($0.kind == .rangeDelete ? nil : $0.key, $1) }
+    }
+
+    /// The same with the value of a put, or nil for a delete. Range deletes are not reported.
+    package func watchValues(
+        prefix: UInt32, _ body: @escaping @Sendable (_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?, LSN) -> Void
+    ) -> KeyWatch {
+        KeyWatch(pipeline, prefix: prefix) { if $0.kind != .rangeDelete { body($0.key, $0.kind == .put ? $0.value : nil, $1) } }
+    }
 }

@@ -1,93 +1,163 @@
+import CSupport
+import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import Synchronization
 
-/// Caches each partition that searches have read as one block: its delta entries, then the live
-/// vectors of its stored block. A hit saves a seek and the scan of delta entries and their
-/// tombstones, of which a partition can have a thousand after many writes.
+/// A write-through cache of the partitions that searches have read. It applies each delta entry as
+/// the engine commits it, so writes do not slow searches down. Folds move vectors between keys
+/// without changing a partition's content, and are ignored.
 ///
-/// Invariant: a slot holds a block only while no write to its partition is known after the LSN at
-/// which the block was read. The block is thus valid at every applied LSN from `changedAt` on.
+/// Invariant: a cached partition has the stored content at every applied LSN from `validFrom` on.
 final class PartitionCache: Sendable {
-    private struct Slot {
-        var block: CachedBlock?
+    /// `@unchecked Sendable`: the partition's memory is reachable only under the slot's lock.
+    private struct State: ~Copyable, @unchecked Sendable {
+        var partition: CachedPartition?
+        var validFrom: LSN = 0
         /// The partition has no write after this LSN.
-        var changedAt: LSN
-        /// Whether a search has used the block since the last sweep.
-        var isUsed = false
+        var changedAt: LSN = 0
+        /// Whether a search has used it since the last sweep.
+        var isUsed: Bool = false
     }
 
-    /// Whether all partitions fit in the share. If not, only those that are slow to read are
-    /// cached.
-    let keepsAll: Bool
+    private struct Slot: ~Copyable {
+        let state: Mutex<State> = Mutex(State())
+        /// The addresses of the sketches and hashes, for prefetching only: they may be freed.
+        let sketches: Atomic<Int> = Atomic(0)
+        let hashes: Atomic<Int> = Atomic(0)
+
+        func publish(_ state: borrowing State) {
+            switch state.partition {
+            case .some(let partition):
+                sketches.store(Int(bitPattern: partition.sketches), ordering: .relaxed)
+                hashes.store(Int(bitPattern: partition.hashes), ordering: .relaxed)
+            case .none: break
+            }
+        }
+    }
+
     private let table: CentroidTable
     private let share: CacheShare
-    private let lock = NexaLock()
-    // By partition index, with `CentroidTable.outside` last. Guarded by `lock`.
-    nonisolated(unsafe) private var slots: ContiguousArray<Slot>
+    /// By partition index, with `CentroidTable.outside` last.
+    nonisolated(unsafe) private let slots: UnsafeMutablePointer<Slot>
+    /// Set once, in `init`.
     nonisolated(unsafe) private var watch: KeyWatch?
-    nonisolated(unsafe) private var start = LSN.max
+    nonisolated(unsafe) private var start: LSN = .max
 
     init(_ engine: Engine, id: UInt32, _ table: CentroidTable, _ share: CacheShare) {
         self.table = table
         self.share = share
-        keepsAll = table.trainedCount * (table.codeByteCount + 32) <= share.capacity
-        slots = .init(repeating: Slot(changedAt: 0), count: table.partitionCount + 1)
-        let watch = engine.watch(prefix: id) { [weak self] key, lsn in self?.noteChange(of: key, at: lsn) }
-        lock.withLock { (self.watch, start) = (watch, watch.start) }
+        slots = .allocate(capacity: table.partitionCount + 1)
+        for place in 0...table.partitionCount { (slots + place).initialize(to: Slot()) }
+        let watch: KeyWatch = engine.watchValues(prefix: id) { [weak self] key, value, lsn in
+            if let value { self?.apply(key, value, at: lsn) }
+        }
+        (self.watch, start) = (watch, watch.start)
     }
 
-    /// The partition as it is at `lsn`, which is applied.
-    func block(of partition: UInt32, at lsn: LSN) -> CachedBlock? {
-        let place = place(of: partition)
-        return lock.withLock {
-            guard lsn >= max(start, slots[place].changedAt), let block = slots[place].block else { return nil }
-            slots[place].isUsed = true
-            return block
+    deinit {
+        slots.deinitialize(count: table.partitionCount + 1)
+        slots.deallocate()
+    }
+
+    /// Calls `body` with the partition if it is cached for `lsn`, which is applied, and returns
+    /// whether it was. Writers of the partition wait meanwhile.
+    @inline(__always)
+    func withPartition(at place: Int, lsn: LSN, _ body: (borrowing CachedPartition) -> Void) -> Bool {
+        slots[place].state.withLock { (state: inout sending State) -> Bool in
+            guard lsn >= state.validFrom else { return false }
+            switch state.partition {
+            case .some(let partition): body(partition)
+            case .none: return false
+            }
+            state.isUsed = true
+            return true
         }
+    }
+
+    /// Prefetches the partition's slot.
+    @inline(__always)
+    func expect(_ place: Int) { nexa_codes_prefetch(slots + place, MemoryLayout<Slot>.size) }
+
+    /// An address that a scan of the partition is likely to read first. It must not be dereferenced.
+    @inline(__always)
+    func address(at place: Int, ofHashes: Bool) -> UnsafeRawPointer? {
+        UnsafeRawPointer(
+            bitPattern: ofHashes ? slots[place].hashes.load(ordering: .relaxed) : slots[place].sketches.load(ordering: .relaxed))
     }
 
     /// Whether a partition read at `lsn` is worth copying for `keep`.
-    func wants(_ partition: UInt32, at lsn: LSN) -> Bool {
-        let place = place(of: partition)
-        return !share.isNearlyFull && lock.withLock { lsn >= max(start, slots[place].changedAt) }
+    func wants(_ place: Int, at lsn: LSN) -> Bool {
+        !share.isNearlyFull && slots[place].state.withLock { $0.partition == nil && lsn >= max(start, $0.changedAt) }
     }
 
     /// Caches a partition read at `lsn`, which is applied, if it is unchanged since and fits.
-    func keep(_ writer: borrowing IVFBlockWriter, as partition: UInt32, at lsn: LSN) {
-        guard let block = CachedBlock(writer, share) else { return }
-        let place = place(of: partition)
-        lock.withLock {
-            guard lsn >= max(start, slots[place].changedAt), slots[place].block == nil else { return }
-            (slots[place].block, slots[place].isUsed) = (block, true)
+    func keep(_ vectors: borrowing IVFBlockWriter, at place: Int, lsn: LSN) {
+        let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
+        var copy: CachedPartition? = CachedPartition(format, rowCount: vectors.count, keyByteCount: vectors.keyByteCount, share)
+        vectors.forEach { copy?.append($0, $1, $2, born: 0, format) }
+        let slot: UnsafeMutablePointer<Slot> = slots + place
+        slot.pointee.state.withLock { state in
+            guard state.partition == nil, lsn >= max(start, state.changedAt) else { return }
+            state.partition = copy.take()
+            (state.validFrom, state.isUsed) = (max(start, state.changedAt), true)
+            slot.pointee.publish(state)
         }
     }
 
-    /// Evicts the blocks unused since the last sweep. Returns whether any remain.
+    /// Evicts the partitions unused since the last sweep. Returns whether any remain.
     func sweep() -> Bool {
-        var hasBlocks = false
+        var hasPartitions: Bool = false
         for place in 0...table.partitionCount {
-            // Freed outside the lock.
-            _ = lock.withLock { () -> CachedBlock? in
-                defer { slots[place].isUsed = false }
-                if slots[place].isUsed, slots[place].block != nil { hasBlocks = true }
-                return slots[place].isUsed ? nil : slots[place].block.take()
+            slots[place].state.withLock { state in
+                if !state.isUsed { state.partition = nil }
+                state.isUsed = false
+                if state.partition != nil { hasPartitions = true }
             }
         }
-        return hasBlocks
+        return hasPartitions
     }
 
-    /// A range delete drops all partitions, and no search requests them from its LSN on.
-    private func noteChange(of key: UnsafeRawBufferPointer?, at lsn: LSN) {
-        guard let key, let partition = IVFKey.partition(of: key) else { return }
-        let place = place(of: partition)
-        _ = lock.withLock { () -> CachedBlock? in
-            slots[place].changedAt = max(slots[place].changedAt, lsn)
-            return slots[place].block.take()
+    private func apply(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, at lsn: LSN) {
+        guard let partition: UInt32 = IVFKey.partition(of: key), case .entry(let documentKey) = IVFKey.part(key) else { return }
+        let place: Int = table.place(of: partition) ?? table.partitionCount
+        let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
+        let slot: UnsafeMutablePointer<Slot> = slots + place
+        slot.pointee.state.withLock { state in
+            state.changedAt = max(state.changedAt, lsn)
+            guard let cached = state.partition.take(), let entry = IVFEntry(value, codeByteCount: format.codeByteCount) else {
+                return
+            }
+            var validFrom: LSN = state.validFrom
+            state.partition = Self.applying(entry, of: documentKey, at: lsn, to: cached, format, validFrom: &validFrom)
+            state.validFrom = validFrom
+            slot.pointee.publish(state)
         }
     }
 
-    private func place(of partition: UInt32) -> Int { table.place(of: partition) ?? table.partitionCount }
+    /// Nil evicts the partition: it has outgrown the cache, or the writes of one document arrived out
+    /// of LSN order.
+    private static func applying(
+        _ entry: IVFEntry, of key: UnsafeRawBufferPointer, at lsn: LSN, to partition: consuming CachedPartition,
+        _ format: CachedPartition.Format, validFrom: inout LSN
+    ) -> CachedPartition? {
+        guard lsn >= validFrom else { return nil }
+        var isReplaced: Bool = false
+        if let place: Int = partition.lastPlace(of: key) {
+            let row: CachedPartition.Row = partition.rows[place]
+            guard lsn >= (row.died == .max ? row.born : row.died) else { return nil }
+            isReplaced = row.died == .max
+            if isReplaced { partition.rows[place].died = lsn }
+        }
+        guard case .vector(let factors, let code) = entry else { return isReplaced ? consume partition : nil }
+        if !partition.hasRoom(for: key) {
+            guard let copy = partition.compacted(before: lsn, for: key, format, validFrom: &validFrom) else { return nil }
+            partition = copy
+        }
+        partition.append(key, factors, code, born: lsn, format)
+        return partition
+    }
 }
 
 extension CacheShare {

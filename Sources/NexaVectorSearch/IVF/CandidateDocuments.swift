@@ -34,8 +34,6 @@ final class CandidateDocuments {
     private var place = 0
     /// Set once a lookup has blocked on I/O. Later groups are larger, to block less often.
     private var hasWaited: Bool = false
-    /// The caller is going to look up all candidates of the group.
-    private var isGroupRead: Bool = false
     private static let diskGroupCountMax: Int = 64
 
     init(_ source: VectorSource) {
@@ -59,9 +57,9 @@ final class CandidateDocuments {
         place = 0
     }
 
-    /// The engine key of the next candidate; nil if there is none within `limit`. With
-    /// `prefetches`, the following documents are prefetched into the CPU cache together.
-    func first(upTo limit: Float, prefetches: Bool) -> UnsafeRawBufferPointer? {
+    /// The engine key of the next candidate; nil if there is none within `limit`. The following
+    /// documents are prefetched into the CPU cache together.
+    func first(upTo limit: Float) -> UnsafeRawBufferPointer? {
         if place == group.count {
             group.removeAll(keepingCapacity: true)
             place = 0
@@ -70,14 +68,10 @@ final class CandidateDocuments {
                 group.append(candidate)
             }
             if group.isEmpty { return nil }
-            isGroupRead = prefetches
-            if prefetches { reader.prefetch(min(group.count, DocumentWorker.prefetchCountMax)) { candidates.key(of: group[$0]) } }
+            reader.prefetch(min(group.count, DocumentWorker.prefetchCountMax)) { candidates.key(of: group[$0]) }
         }
         return group[place].bound <= limit ? candidates.key(of: group[place]) : nil
     }
-
-    /// The lower bound of the candidate that `first` returned.
-    var firstBound: Float { group[place].bound }
 
     func pass() { place += 1 }
 
@@ -86,7 +80,6 @@ final class CandidateDocuments {
         -> Verdict
     {
         let found: DocumentView? = try reader.document(key, at: lsn) {
-            guard isGroupRead else { return }
             hasWaited = true
             engine.loadBlocks(group.count - place, at: lsn) { candidates.key(of: group[place + $0]) }
         }

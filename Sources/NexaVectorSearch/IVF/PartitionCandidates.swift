@@ -16,12 +16,22 @@ struct PartitionCandidates: ~Copyable {
         fileprivate var keyByteCount: UInt32
     }
 
-    /// Vectors at or above this bound are rejected.
-    private(set) var boundMax = Float.infinity
-    /// Vectors at or above this bound may have been dropped because of `countMax`; nil if none
-    /// were.
-    private(set) var cutBound: Float?
+    private struct Estimate: Comparable {
+        var distance: Float
+        /// The upper bound.
+        var limit: Float
+
+        static func < (left: Estimate, right: Estimate) -> Bool { (left.distance, left.limit) < (right.distance, right.limit) }
+    }
+
+    /// Vectors with a larger lower bound cannot be results. It changes only between partitions.
+    private(set) var limit: Float = .infinity
+    /// The best guess of the k-th result's squared distance. It changes only between partitions.
+    private(set) var resultDistance: Float = .infinity
     private var countMax: Int?
+    private var nearestCount: Int = 0
+    /// A max-heap of the `nearestCount` smallest estimates.
+    private var nearest: ContiguousArray<Estimate> = []
     private var heap: ContiguousArray<Candidate> = []
     private var keys = ByteArena(capacity: 8 << 10)
     private let prefix: UInt32
@@ -34,7 +44,6 @@ struct PartitionCandidates: ~Copyable {
         heap.reserveCapacity(64)
     }
 
-    var count: Int { heap.count }
     var context: WorkContext { memory.context }
 
     /// Reserves twice the memory of the candidates, which covers the next doubling. Call it after
@@ -44,18 +53,27 @@ struct PartitionCandidates: ~Copyable {
         try memory.grow(to: 2 * (keys.byteCount + heap.count * MemoryLayout<Candidate>.stride))
     }
 
-    /// Starts collecting vectors within `limit`: the nearest `countMax`, or all for nil.
-    mutating func begin(countMax: Int?, limit: Float = .infinity) {
+    /// Starts collecting vectors within `limit`: the nearest `countMax`, or all for nil. If every vector
+    /// matches, `nearestCount` is k, and the estimates tighten the limit.
+    mutating func begin(limit: Float, countMax: Int? = nil, nearestCount: Int? = nil) {
         heap.removeAll(keepingCapacity: true)
+        nearest.removeAll(keepingCapacity: true)
         keys.removeAll()
-        self.countMax = countMax
-        boundMax = limit.nextUp
-        cutBound = nil
+        (self.limit, resultDistance, self.countMax, self.nearestCount) = (limit, limit, countMax, nearestCount ?? 0)
+        nearest.reserveCapacity(self.nearestCount)
     }
 
-    /// Adds a vector whose bound is below `boundMax`.
+    /// Adds a vector whose bound is within `limit`.
     @inline(__always)
-    mutating func add(_ documentKey: UnsafeRawBufferPointer, bound: Float) {
+    mutating func add(_ documentKey: UnsafeRawBufferPointer, bound: Float, estimate: Float) {
+        let estimate: Estimate = Estimate(distance: estimate, limit: 2 * estimate - bound)
+        if nearestCount > 0, nearest.count < nearestCount || estimate < nearest[0] {
+            nearest.insert(estimate, keeping: nearestCount, isAbove: >)
+        }
+        if heap.count == countMax {
+            guard bound <= heap[0].bound else { return }
+            if bound == heap[0].bound, !isBelow(documentKey, DocumentWorker.documentKey(key(of: heap[0]))) { return }
+        }
         let prefix = prefix
         let offset = keys.append(count: Collection.prefixByteCount + documentKey.count) { target in
             target.storeBytes(of: prefix, as: UInt32.self)
@@ -65,8 +83,15 @@ struct PartitionCandidates: ~Copyable {
             bound: bound, offset: UInt32(truncatingIfNeeded: offset),
             keyByteCount: UInt32(truncatingIfNeeded: Collection.prefixByteCount + documentKey.count))
         guard let countMax else { return heap.append(candidate) }
-        heap.insert(candidate, keeping: countMax) { $0.bound > $1.bound }
-        if heap.count == countMax { (boundMax, cutBound) = (heap[0].bound, heap[0].bound) }
+        let keys: UnsafeRawBufferPointer = keys.bytes(at: 0, count: keys.byteCount)
+        heap.insert(candidate, keeping: countMax) { Self.isBefore($1, $0, keys) }
+    }
+
+    @inline(__always)
+    mutating func endPartition() throws(DocumentError) {
+        try reserve()
+        guard nearestCount > 0, nearest.count == nearestCount else { return }
+        (limit, resultDistance) = (min(limit, nearest[0].limit), min(resultDistance, nearest[0].distance))
     }
 
     /// Ends collection, after which `next` pops candidates.

@@ -16,17 +16,20 @@ struct PartitionRanking {
 
     private var keys: ContiguousArray<Key> = []
     private var heap: ContiguousArray<(key: Key, start: Int)> = []
-    private var ordered: ContiguousArray<UInt32> = []
+    private var ordered: ContiguousArray<(place: Int, distance: Float)> = []
+    private var table: CentroidTable?
+    private var orders: UnsafePointer<Float>?
+    private var square: Float = 0
 
+    /// `query` must stay unchanged while the ranking is read.
     mutating func rank(_ table: CentroidTable, _ query: PreparedVector) {
+        let orders: UnsafePointer<Float> = table.orders(of: query)
+        (self.table, self.orders, square) = (table, orders, table.quantisedSquare(of: query))
         let groupCount = (table.partitionCount + Self.groupSize - 1) / Self.groupSize
         keys = ContiguousArray(unsafeUninitializedCapacity: groupCount * Self.groupSize) { all, count in
-            var place = 0
-            table.forEachDistance(query) { partition, distance in
-                all.initializeElement(at: place, to: Self.key(partition, distance))
-                place &+= 1
-            }
-            all[place..<groupCount * Self.groupSize].initialize(repeating: Self.taken)
+            let start: UnsafeMutablePointer<Key> = all.baseAddress!
+            for place in 0..<table.partitionCount { start[place] = Self.key(UInt32(truncatingIfNeeded: place), orders[place]) }
+            all[table.partitionCount..<groupCount * Self.groupSize].initialize(repeating: Self.taken)
             count = groupCount * Self.groupSize
         }
         heap.removeAll(keepingCapacity: true)
@@ -34,13 +37,17 @@ struct PartitionRanking {
         for start in stride(from: 0, to: keys.count, by: Self.groupSize) { heap.append((takeNearest(from: start), start)) }
         heap.makeHeap { $0.key < $1.key }
         ordered.removeAll(keepingCapacity: true)
+        ordered.reserveCapacity(128)
     }
 
-    /// Rank 0 is the nearest partition. Nil if `rank` is out of range.
-    mutating func partition(at rank: Int) -> UInt32? {
+    /// The index of a partition and its centroid's squared distance. Rank 0 is the nearest. Nil if
+    /// `rank` is out of range.
+    @inline(__always)
+    mutating func partition(at rank: Int) -> (place: Int, distance: Float)? {
         while ordered.count <= rank {
             guard let nearest = heap.first, nearest.key != Self.taken else { return nil }
-            ordered.append(UInt32(truncatingIfNeeded: nearest.key))
+            let place: Int = Int(UInt32(truncatingIfNeeded: nearest.key))
+            ordered.append((place, table!.distance(order: orders![place], square: square)))
             heap[0].key = takeNearest(from: nearest.start)
             heap.siftDown { $0.key < $1.key }
         }

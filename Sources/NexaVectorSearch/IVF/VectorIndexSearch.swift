@@ -7,20 +7,18 @@ import NexaWire
 
 /// Approximate nearest neighbour search in an IVF index, one query vector at a time:
 ///
-///     rank partitions ──► estimate selectivity ──► scan partitions ──► rescore ──► done
-///                                 │                    ▲                  │
-///                                 │                    └─ too few matches ┤
-///                                 └───────────────────────────────────────┴─► exact search
+///     rank partitions ──► scan partitions ──► rescore ──► `StoppingRule` ──► done
+///                               ▲                            │      │
+///                               └──────── next round ────────┘      └─ too few matches ─► exact search
 ///
 /// Distances are estimated as in RaBitQ (Gao and Long, 2024), from quantised residuals of randomly
 /// rotated vectors, with an error bound. Candidates are then rescored from their documents, nearest
-/// first and at one snapshot. The fewer documents match the filter, the farther the nearest matches
-/// are and the more partitions are read; `SelectivityEstimator` measures this. If too few match,
-/// the search falls back to scoring them all.
+/// first and at one snapshot. Without a filter the estimates tell the distance of the k-th result, and
+/// one round is usually enough. With a filter only rescoring tells it, so rounds grow geometrically.
 ///
-/// Invariant: the partitions read and the matches fetched do not depend on how non-matches are
-/// excluded: by their documents, by `FilterKeys` or by `CachedMatches`. Confined to one thread at a
-/// time.
+/// Invariant: the partitions read and the matches fetched depend only on the matches. They are the
+/// same whether documents or `FilterKeys` exclude the others, a choice that may differ between nodes.
+/// Confined to one thread at a time.
 final class VectorIndexSearch {
     enum Outcome {
         case done, paused
@@ -28,61 +26,52 @@ final class VectorIndexSearch {
         case leftToScan(VectorSearchChoice.Reason)
     }
 
-    private enum Phase { case start, estimate, partitions, documents }
+    private enum Phase { case start, partitions, documents }
 
-    /// The work done for the current target since its selectivity estimate.
+    /// The work done for the current target.
     private struct Progress {
-        /// `partitions.vectorCount` and `documents.matchedCount` at its start.
-        var vectorStart = 0
-        var matchedStart = 0
-        /// The partitions read so far, and the number to read before rescoring.
-        var depth = 0
-        var depthWanted = 0
-        var hasReadOutside = false
+        /// `documents.matchedCount` at its start.
+        var matchedStart: Int = 0
+        /// The partitions read so far, and the most to read before rescoring.
+        var depth: Int = 0
+        var roundEnd: Int = 0
+        var hasReadOutside: Bool = false
     }
 
-    /// The number of partitions that are read in distance order.
-    private static let orderedPartitionCount = 4
-    /// Beyond this many candidates, keeping all is cheaper than selecting the nearest.
-    private static let boundedCountMax = 3_000
+    /// The factor by which the depth grows in a round with a filter.
+    private static let roundGrowth: Int = 3
     /// With a filter, rescoring runs after about this many vectors, which bounds the candidates'
     /// memory.
-    private static let roundVectorCount = 200_000
+    private static let roundVectorCount: Int = 200_000
 
     private let table: CentroidTable
     private let metric: VectorMetric
     private let choice: VectorSearchChoice
-    private let effort: SearchEffort
     private let targets: [VectorTarget]
     private let isWhole: Bool
-    /// Whether `selection` is exactly the matches.
-    private let isSelectionExact: Bool
     private let keys: FilterKeys?
-    private let selection: PartitionReader.Selection
     private let partitions: PartitionReader
     let documents: CandidateDocuments
     /// The number of candidates to keep if all of them match.
     private let candidateCount: Int
+    /// The calibrated fixed depth, and the depth below which the rule is not consulted.
+    private let depthExpected: Int
+    private let depthMin: Int
+    /// Nil: the search stops at `depthMin` if it has enough results.
+    private let rule: StoppingRule?
 
-    private var phase = Phase.start
-    private var target = 0
+    private var phase: Phase = .start
+    private var target: Int = 0
     /// Vectors for which the partitions cannot be ranked.
     private var odd: [VectorTarget] = []
-    private let query = PreparedVector()
-    private var ranking = PartitionRanking()
-    /// The partitions that are read next.
-    private var near: ContiguousArray<UInt32> = []
-    private var nearPlace = 0
-    private var estimator = SelectivityEstimator()
-    private var own = Progress()
-    /// The minimum depth for the current target.
-    private var depthMin = 0
-    /// The expected selectivity of the filter among the candidates.
-    private var expectedShare = 1.0
+    private let query: PreparedVector = PreparedVector()
+    private var ranking: PartitionRanking = PartitionRanking()
+    private var own: Progress = Progress()
 
-    var entryCount: Int { keys?.count ?? 0 }
+    var entryCount: Int { keys?.entryCount ?? 0 }
+    var isFilterSummarised: Bool { choice.isSummarised }
     var partitionCount: Int { partitions.partitionCount }
-    var vectorCount: Int { partitions.vectorCount }
+    var vectorCount: Int { partitions.scanner.vectorCount }
     /// The number of partitions in the index.
     var partitionsTotal: Int { table.partitionCount }
 
@@ -92,34 +81,41 @@ final class VectorIndexSearch {
     ) {
         self.keys = keys
         self.targets = targets
-        self.effort = effort
         choice = plan.choice
         isWhole = source.isWhole
-        isSelectionExact = plan.cachedMatches(.codes) != nil || (keys != nil && plan.isCountable)
-        selection = plan.cachedMatches(.codes).map { .matches($0) } ?? keys.map { .among($0) } ?? .all
         table = found.table
         metric = found.index.definition.metric
-        let isCoarse = found.index.definition.precision == .binary
-        candidateCount = isCoarse ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
+        candidateCount = found.index.definition.precision == .binary ? 10 * choice.wantedCount + 100 : 2 * choice.wantedCount + 20
+        // Deletions move the nearest vectors farther away.
+        let thinning: Double = max(1, Double(table.trainedCount) / Double(max(1, choice.documentCount)))
+        depthExpected = table.header.depths.depth(
+            effort, wanted: Double(choice.wantedCount) * thinning, vectorCount: table.trainedCount,
+            partitionCount: table.partitionCount)
+        if case .percentage = effort {
+            (depthMin, rule) = (depthExpected, nil)
+        } else if let rules: StoppingRules = table.header.rules {
+            (depthMin, rule) = (max(effort.depthMin, depthExpected / 4), rules.rules[effort.level])
+        } else {
+            // Uncalibrated until the index is retrained: a reach that errs towards reading more.
+            (depthMin, rule) = (depthExpected, StoppingRule(exponent: 6, reach: 4 * Float(depthExpected)))
+        }
+        let keyShare: Double = Double(choice.filteredCount ?? choice.documentCount) / Double(max(1, choice.documentCount))
         partitions = PartitionReader(
-            table, found.partitions.id, source.store.engine.makeReader(mayBlock: source.mayBlock), at: source.snapshot.lsn,
-            plan.partitionCache, deviationFactor: isCoarse || effort == .thorough ? 2 : 1.5)
+            found, source.store.engine.makeReader(mayBlock: source.mayBlock), at: source.snapshot.lsn, plan.partitionCache,
+            PartitionScanner(table, keys, keyShare: keyShare, effort))
         documents = CandidateDocuments(source)
     }
 
     /// The vectors whose results are not complete.
     var unfinished: [VectorTarget] { odd + targets[target...] }
 
-    /// The estimated code bytes and documents read per query vector; nil if that depends on the
-    /// filter.
+    /// The estimated bytes scanned and documents read per query vector; nil if the filter's
+    /// selectivity is unknown.
     var expectedWork: (codeByteCount: Int, documentCount: Int)? {
-        var count = table.trainedCount
-        if case .matches(let matches) = selection { count = min(count, matches.count) } else if !isWhole { return nil }
-        return (depth(among: count) * count / table.partitionCount * table.codeByteCount, candidateCount)
+        let byteCount: Int = vectorCount(in: depthExpected) * table.codeByteCount / (table.hasSketches ? 3 : 1)
+        if isWhole { return (byteCount, candidateCount) }
+        return choice.filterCost.map { (2 * byteCount, $0) }
     }
-
-    /// The number of matches according to the last selectivity estimate.
-    var expectedMatchCount: Int { Int(Double(choice.documentCount) * estimator.share) }
 
     func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Outcome {
         defer {
@@ -128,26 +124,11 @@ final class VectorIndexSearch {
         }
         if let keys {
             guard try keys.read(&clock, context) else { return .paused }
-            if keys.count <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
+            if !choice.isSummarised, keys.entryCount <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
         }
         while target < targets.count {
             switch phase {
             case .start: begin(targets[target])
-            case .estimate:
-                let parts = SelectivityEstimator.Parts(
-                    choice: choice, query: query, selection: selection, isSelectionExact: isSelectionExact,
-                    partitions: partitions,
-                    documents: documents)
-                switch try estimator.step(parts, &ranking, &clock, context) {
-                case .paused: return .paused
-                case .rare: return .leftToScan(.rareMatches)
-                case .done: break
-                }
-                depthMin = max(2 * estimator.depth, depth(forNearest: Double(choice.wantedCount) / estimator.share))
-                // A safety margin: the estimate may be wrong, and dropped candidates cost a second
-                // pass.
-                expectedShare = estimator.selectedShare < 1 ? 0.75 * estimator.selectedShare : 1
-                beginPartitions()
             case .partitions:
                 guard try readPartitions(&clock, context) else { return .paused }
                 documents.order()
@@ -167,107 +148,74 @@ final class VectorIndexSearch {
             return
         }
         ranking.rank(table, query)
-        guard isWhole else {
-            (estimator, phase) = (SelectivityEstimator(), .estimate)
-            return
-        }
-        depthMin = depth(among: choice.documentCount)
-        beginPartitions()
+        partitions.scanner.begin(query: query.rotated)
+        own = Progress(matchedStart: documents.matchedCount)
+        beginRound(target)
     }
 
-    // MARK: Depth
-
-    /// The depth that finds the nearest of `matchCount` matches.
-    private func depth(among matchCount: Int) -> Int {
-        depth(forNearest: Double(choice.wantedCount) * Double(choice.documentCount) / Double(max(1, matchCount)))
-    }
-
-    /// The depth that finds the nearest `wanted` of all vectors. Deletions move these farther away.
-    private func depth(forNearest wanted: Double) -> Int {
-        let thinning = max(1, Double(table.trainedCount) / Double(max(1, choice.documentCount)))
-        return table.header.depths.depth(
-            effort, wanted: wanted * thinning, vectorCount: table.trainedCount, partitionCount: table.partitionCount)
-    }
+    // MARK: Partitions
 
     /// The mean number of vectors in `depth` partitions.
     private func vectorCount(in depth: Int) -> Int {
         depth * min(table.trainedCount, choice.documentCount) / table.partitionCount
     }
 
-    // MARK: Partitions
-
-    private func beginPartitions() {
-        own = Progress(vectorStart: partitions.vectorCount, matchedStart: documents.matchedCount)
-        beginRound(upTo: depthMin, limit: .infinity)
+    /// Starts a round: scanning partitions, then rescoring.
+    private func beginRound(_ target: VectorTarget) {
+        phase = .partitions
+        guard !isWhole else {
+            own.roundEnd = .max
+            let nearestCount: Int? = own.depth == 0 ? target.offerCountMax : nil
+            return documents.candidates.begin(limit: limit(of: target), countMax: candidateCount, nearestCount: nearestCount)
+        }
+        let wanted: Int = max(Self.roundGrowth * own.depth, rule == nil ? min(depthMin, 16) : depthMin)
+        own.roundEnd = min(wanted, own.depth + max(1, Self.roundVectorCount * table.partitionCount / max(1, table.trainedCount)))
+        documents.candidates.begin(limit: limit(of: target))
     }
 
-    /// Starts a round: scanning partitions, then rescoring.
-    private func beginRound(upTo depth: Int, limit: Float) {
-        let countMax = isWhole ? .max : max(1, Self.roundVectorCount * table.partitionCount / max(1, table.trainedCount))
-        own.depthWanted = own.depth + min(min(depth, table.partitionCount) - own.depth, countMax)
-        let count = Double(candidateCount) / expectedShare
-        documents.candidates.begin(countMax: isWhole || count < Double(Self.boundedCountMax) ? Int(count) : nil, limit: limit)
-        near.removeAll(keepingCapacity: true)
-        nearPlace = 0
-        phase = .partitions
+    /// Whether the next partition may hold a vector within the squared distance of the k-th result.
+    @inline(__always)
+    private func needsPartition(within distance: Float) -> Bool {
+        guard let next = ranking.partition(at: own.depth) else { return false }
+        if own.depth < depthMin || distance == .infinity { return true }
+        return rule?.reads(rank: own.depth + 1, centroidDistance: next.distance, resultDistance: distance) ?? false
     }
 
     /// Returns false if the step's time budget is spent.
     private func readPartitions(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
-        while own.depth < own.depthWanted {
-            if nearPlace == near.count { takeNearest() }
-            if nearPlace + 1 < near.count { partitions.prefetch(near[nearPlace + 1], selection) }
-            let byteCount = try partitions.read(near[nearPlace], query.rotated, selection, &documents.candidates)
-            nearPlace += 1
+        while own.depth < own.roundEnd, needsPartition(within: documents.candidates.resultDistance),
+            let place: Int = ranking.partition(at: own.depth)?.place
+        {
             own.depth += 1
+            if let later = ranking.partition(at: own.depth + 1) { partitions.expect(later.place) }
+            let byteCount: Int = try partitions.read(place, next: ranking.partition(at: own.depth)?.place, &documents.candidates)
             if try clock.isTimeUp(after: byteCount, context) { return false }
         }
         return true
     }
 
-    /// Selects the next partitions. The nearest come first, because they tighten the limit for all
-    /// others. The rest come in key order, since many are adjacent in the store.
-    private func takeNearest() {
-        let count = min(own.depthWanted - own.depth, own.depth == 0 ? Self.orderedPartitionCount : 256)
-        near.removeAll(keepingCapacity: true)
-        nearPlace = 0
-        while near.count < count, let next = ranking.partition(at: own.depth + near.count) { near.append(next) }
-        if own.depth > 0 { near.sort() }
-    }
-
     /// Decides what follows a round of rescoring. Returns false if an exact search is cheaper than
     /// continuing.
     private func goOn(_ target: VectorTarget) throws(DocumentError) -> Bool {
-        let limit = limit(of: target)
-        if !isWhole, let cut = documents.candidates.cutBound, cut <= limit {
-            // Some dropped candidates may be results.
-            expectedShare /= 4
-            target.restart()
-            beginPartitions()
-        } else if own.depth < table.partitionCount, !own.hasReadOutside, own.depth < depthMin || hasTooFew(target) {
+        let limit: Float = limit(of: target)
+        if !own.hasReadOutside, needsPartition(within: limit) {
             // Without a limit every match in the partitions was looked up.
-            let matchedCount = documents.matchedCount - own.matchedStart
+            let matchedCount: Int = documents.matchedCount - own.matchedStart
             if !isWhole, limit == .infinity, choice.isRare(matchedCount: matchedCount, among: vectorCount(in: own.depth)) {
                 return false
             }
-            beginRound(upTo: own.depth < depthMin ? depthMin : 2 * own.depth + 1, limit: limit)
+            beginRound(target)
         } else if !own.hasReadOutside, metric != .cosine || target.scoreNeeded <= 0 {
             // Zero vectors have cosine 0 with every vector.
             own.hasReadOutside = true
-            documents.candidates.begin(countMax: nil)
-            _ = try partitions.read(CentroidTable.outside, query.rotated, selection, &documents.candidates)
+            documents.candidates.begin(limit: .infinity)
+            _ = try partitions.read(table.partitionCount, next: nil, &documents.candidates)
             documents.order()
         } else {
             self.target += 1
             phase = .start
         }
         return true
-    }
-
-    /// Whether the results are incomplete, or the partitions read have lost most of their vectors,
-    /// so that the nearest may be elsewhere. With a filter, the selectivity estimate covers this.
-    private func hasTooFew(_ target: VectorTarget) -> Bool {
-        target.scoreNeeded == -.infinity || (isWhole && partitions.vectorCount - own.vectorStart < vectorCount(in: depthMin) / 2)
     }
 
     // MARK: Documents
@@ -291,7 +239,7 @@ final class VectorIndexSearch {
         -> Bool
     {
         var limit = limit(of: target)
-        while let key = documents.first(upTo: limit, prefetches: true) {
+        while let key = documents.first(upTo: limit) {
             switch try documents.judge(key, &clock, context) {
             case .paused: return false
             case .noMatch: break

@@ -26,9 +26,11 @@ package struct VectorSearchChoice {
     static let lookUpCost = 5.0
     /// The cost of reading an index entry, relative to a lookup.
     private static let entryShare = 0.12
+    /// The same for a key from an `IndexSummary`.
+    private static let summaryShare: Double = 0.001
     /// The relative cost of rejecting a near vector by its key, including the farther vectors
     /// compared on the way.
-    private static let keyCheckShare = 0.06
+    private static let keyCheckShare = 0.01
 
     package var isExact = false
     package var index = IndexState.ready
@@ -42,6 +44,9 @@ package struct VectorSearchChoice {
     /// Whether `filteredCount` is an estimate. Estimates differ between nodes, so they never select
     /// an exact search: the entries are read instead.
     package var isEstimated = false
+
+    /// Whether an `IndexSummary` has the filter's entries.
+    package var isSummarised: Bool = false
 
     package init(documentCount: Int) { self.documentCount = documentCount }
 
@@ -70,18 +75,26 @@ package struct VectorSearchChoice {
     /// that they save.
     package var readsFilterKeys: Bool { isFilterIndexed && filteredCount ?? .max <= countMax(atCost: Self.entryShare) }
 
+    /// Whether to pre-filter from an `IndexSummary`, if there is one.
+    package var wantsSummary: Bool {
+        guard isFilterIndexed, let filteredCount else { return false }
+        return filteredCount > narrowCountMax / 2 && filteredCount <= min(documentCount / 2, countMax(atCost: Self.summaryShare))
+    }
+
     /// The number of filtered documents that, at `cost` lookups each, cost as much as
     /// `documentsRead`.
     private func countMax(atCost cost: Double) -> Int {
         Int((3 * Double(max(wantedCount, 1)) * Double(documentCount) / cost).squareRoot())
     }
 
-    /// The cost of reading these documents and entries, in lookups.
-    static func cost(documents: Int, entries: Int) -> Int { documents + Int(Double(entries) * entryShare) }
-
-    /// The cost of caching the matches, in lookups: each document is read and each match is
-    /// encoded.
-    func cachingCost(matchCount: Int) -> Int { (filteredCount ?? Int(Double(documentCount) / Self.lookUpCost)) + matchCount }
+    /// The expected cost of the filter in an IVF search, in lookups; nil if its selectivity is unknown.
+    var filterCost: Int? {
+        guard let filteredCount else { return nil }
+        if isSummarised || readsFilterKeys {
+            return 2 * wantedCount + Int(Double(filteredCount) * (isSummarised ? Self.summaryShare : Self.entryShare))
+        }
+        return Self.documentsRead(wantedCount, share: Double(filteredCount) / Double(max(1, documentCount)))
+    }
 
     /// The expected number of documents to fetch in distance order to find the nearest matches, at
     /// selectivity `share`.

@@ -19,28 +19,22 @@ struct VectorSearchPlan {
     /// An index on the field whose metric or dimensions differ from those of the search.
     private(set) var unusable: VectorIndex?
     private(set) var partitionCache: PartitionCache?
-    /// Nil: the matches of this filter are never cached.
-    private(set) var cachedFilter: CachedFilter?
-    /// The cached matches at the search's LSN.
-    private(set) var cachedMatches: CachedMatches?
-    /// The filter's plan without the vector index; nil if it was not planned.
-    private(set) var filterPlan: QueryPlan?
-    /// Whether the entries of a secondary index are exactly the matches.
-    private(set) var isCountable = false
+    /// The filter's index entries, if they are summarised.
+    private var summarised: IndexSummary.Selection?
     /// The unstarted scan of `filterPlan`.
     private var scan: MatchScan?
 
-    init(_ source: VectorSource, _ spec: VectorSearchSpec) throws(DocumentError) {
+    init(_ source: VectorSource, wantedCount: Int) throws(DocumentError) {
         let (engine, collection, lsn) = (source.store.engine, source.collection, source.snapshot.lsn)
         let documentCount = engine.entryCount(under: collection.id, at: lsn)?.count
         choice = VectorSearchChoice(documentCount: documentCount ?? .max)
         choice.documentCountMin = source.store.vectorOptions.vectorCountMin
-        choice.isExact = spec.isExact
-        choice.wantedCount = spec.limit + spec.skip
+        choice.isExact = source.isExact
+        choice.wantedCount = wantedCount
         choice.index = .missing
-        guard !spec.isExact else { return }
+        guard !source.isExact else { return }
         let reader: VectorReader = source.vectorReader
-        guard let index = collection.vectorIndexes.first(where: { $0.serves(reader, spec.metric) }) else {
+        guard let index = collection.vectorIndexes.first(where: { $0.serves(reader, source.metric) }) else {
             let onField: [VectorIndex] = collection.vectorIndexes.filter { $0.definition.path == reader.path }
             let fitting: VectorIndex? = onField.first { $0.definition.dimensions == reader.dimensions }
             unusable = fitting ?? onField.first
@@ -49,52 +43,33 @@ struct VectorSearchPlan {
         }
         choice.index = .unbuilt
         guard let partitions = index.current else { return }
-        try MatchScan.waitUntilApplied(lsn, in: engine, mayBlock: spec.mayBlock)
-        guard let table = try partitions.centroids(engine, engine.makeReader(mayBlock: spec.mayBlock), at: lsn) else { return }
+        try MatchScan.waitUntilApplied(lsn, in: engine, mayBlock: source.mayBlock)
+        guard let table = try partitions.centroids(engine, engine.makeReader(mayBlock: source.mayBlock), at: lsn) else { return }
         let found = FoundIndex(index: index, partitions: partitions, table: table)
         self.found = found
         choice.index = .ready
         choice.documentCount = documentCount ?? table.trainedCount
         guard choice.reason == .index else { return }
-        let cache: VectorCache? = lsn <= engine.appliedLSN ? source.cache : nil
-        partitionCache = cache?.partitions(of: found, in: collection)
-        guard !source.filter.matchesEverything else { return }
-        // With a TTL index, documents stop matching without a write.
-        if let cache, source.presence == nil {
-            cachedFilter = cache.filter(spec.filter, source.filter, of: found, in: collection)
-        }
-        try planFilter(source)
+        if lsn <= engine.appliedLSN { partitionCache = source.cache?.partitions(of: found, in: collection) }
+        if !source.filter.matchesEverything { try planFilter(source) }
     }
 
     private mutating func planFilter(_ source: VectorSource) throws(DocumentError) {
-        let (engine, lsn) = (source.store.engine, source.snapshot.lsn)
-        let cached = try cachedFilter?.matches(at: lsn, engine, mayBlock: source.mayBlock)
-        cachedMatches = cached?.matches
-        let indexIDs = cached == nil ? [] : source.collection.indexes.filter { $0.usableFrom <= lsn }.map(\.id)
-        if let known = cached?.plan, known.indexIDs == indexIDs {
-            (filterPlan, isCountable, choice.isFilterIndexed) = (known.plan, true, true)
-        } else {
-            let scan = try source.makeScan()
-            self.scan = scan
-            (filterPlan, choice.isFilterIndexed) = (scan.plan, scan.indexScan != nil)
-            isCountable = scan.indexScan?.mayRepeat == false && !scan.plan.isFiltered && source.presence == nil
-            guard isCountable, let cachedMatches else {
-                choice.filteredCount = try scan.documentCount(engine, source.collection, mayBlock: source.mayBlock)
-                choice.isEstimated = choice.isFilterIndexed
-                if choice.readsFilterKeys, try scan.hasFewEntries() {
-                    choice.filteredCount = min(choice.filteredCount ?? 0, IndexBatch.countMax)
-                    choice.isEstimated = false
-                }
-                return
-            }
-            cachedFilter?.remember(CachedFilter.CountingPlan(plan: scan.plan, indexIDs: indexIDs), for: cachedMatches)
+        let scan: MatchScan = try source.makeScan()
+        self.scan = scan
+        choice.isFilterIndexed = scan.indexScan != nil
+        choice.isEstimated = choice.isFilterIndexed
+        choice.filteredCount = try scan.documentCount(source.store.engine, source.collection, mayBlock: source.mayBlock)
+        if let entries: IndexScan = scan.indexScan, partitionCache != nil, choice.wantsSummary {
+            summarised = source.cache?.summaries.select(entries, in: source.collection, at: source.snapshot.lsn)
+            // Whether the filter is narrow must not depend on the cache, so in doubt the entries decide.
+            if summarised?.countMin ?? 0 <= choice.narrowCountMax { summarised = nil }
+            choice.isSummarised = summarised != nil
         }
-        choice.filteredCount = cachedMatches?.count
-    }
-
-    /// The matches, if they are cached in this form.
-    func cachedMatches(_ form: CachedMatches.Forms) -> CachedMatches? {
-        cachedMatches?.forms.contains(form) ?? false ? cachedMatches : nil
+        if !choice.isSummarised, choice.readsFilterKeys, try scan.hasFewEntries() {
+            choice.filteredCount = min(choice.filteredCount ?? 0, IndexBatch.countMax)
+            choice.isEstimated = false
+        }
     }
 
     /// Returns the cheapest scan of the filter's matches.
@@ -102,13 +77,11 @@ struct VectorSearchPlan {
         if let scan = scan.take() { scan } else { try source.makeScan() }
     }
 
-    /// For an IVF search. With cached codes, the entries only decide whether the filter is
-    /// selective.
+    /// For an IVF search.
     mutating func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
-        let hasCodes = cachedMatches(.codes) != nil
-        guard choice.readsFilterKeys, !hasCodes || choice.isEstimated else { return nil }
-        let countMax = hasCodes ? choice.narrowCountMax + 1 : .max
-        return try takeScan(source).indexScan.map { FilterKeys($0, countMax: countMax, source.context) }
+        if let summarised { return FilterKeys(.summary(summarised), source.context) }
+        guard choice.readsFilterKeys else { return nil }
+        return try takeScan(source).indexScan.map { FilterKeys(.entries($0), source.context) }
     }
 }
 

@@ -14,8 +14,9 @@ struct VectorResults: ~Copyable {
         var slot: Int
     }
 
-    let capacity: Int
-    private let memory: ResultMemory
+    /// May be set while there are no results.
+    var capacity: Int
+    let memory: ResultMemory
     private var documents = HeldDocuments()
     private var heap: ContiguousArray<Entry> = []
 
@@ -112,6 +113,12 @@ final class ResultMemory {
     /// Reserves the memory of the targets themselves.
     func reserve(targetCount: Int, dimensions: Int) throws(DocumentError) {
         queryByteCount = targetCount * (4 * dimensions + Self.targetByteCount)
+        try reserve()
+    }
+
+    /// Reserves memory that the request holds until its end.
+    func reserve(byteCount: Int) throws(DocumentError) {
+        queryByteCount += byteCount
         try reserve()
     }
 

@@ -24,11 +24,10 @@ package final class VectorSearch {
     package var unusableIndex: VectorIndex? { plan.unusable }
 
     private static let shortCodeByteCountMax = 3 << 20
-    private static let shortDocumentCountMax = 256
+    private static let shortDocumentCountMax = 400
 
     private enum Way {
         case exact(ExactVectorSearch)
-        case cached(CachedExactSearch, QueryPlan)
         case index(VectorIndexSearch, name: String)
     }
 
@@ -36,13 +35,14 @@ package final class VectorSearch {
     private let shape: DocumentShape
     private let deadline: UInt64?
     private let limit: Int
-    private let skip: Int
+    private let effort: SearchEffort
+    private var tiers: PageTiers
     private let targets: [VectorTarget]
     private var plan: VectorSearchPlan
     private var reason: VectorSearchChoice.Reason
     private var way: Way
-    /// The IVF search that preceded a fallback to an exact search.
-    private var abandoned: VectorIndexSearch?
+    /// The work of earlier tiers, and of an IVF search before its fallback to an exact search.
+    private var earlier: Report?
     /// Targets whose results are sorted; nil while documents are scored.
     private var sortedCount: Int?
     private var filterMemory: MemoryReservation
@@ -74,30 +74,38 @@ package final class VectorSearch {
         }
         source = VectorSource(
             store: store, collection: collection, filter: filter, presence: presence, snapshot: snapshot, vectorReader: reader,
-            mayBlock: spec.mayBlock, context: context, cache: spec.cache)
+            metric: spec.metric, isExact: spec.isExact, mayBlock: spec.mayBlock, context: context, cache: spec.cache)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
         limit = spec.limit
-        skip = spec.skip
-        var plan = try VectorSearchPlan(source, spec)
+        effort = spec.effort
+        var tiers: PageTiers = PageTiers(skip: spec.skip, limit: spec.limit)
+        (plan, way) = try Self.begin(&tiers, source, targets, effort)
+        self.tiers = tiers
         reason = plan.choice.reason
-        if reason == .index, let found = plan.found {
-            let keys = try plan.takeFilterKeys(source)
-            way = .index(VectorIndexSearch(source, plan, found, keys, targets, spec.effort), name: found.index.definition.name)
-        } else {
-            way = try Self.exactWay(source, &plan, targets)
-        }
-        self.plan = plan
         if reason == .index, spec.mayBlock || isShort { plan.found?.index.noteUse(at: WallClock.system.microseconds()) }
     }
 
-    private static func exactWay(
-        _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget]
-    ) throws(DocumentError) -> Way {
-        if let matches = plan.cachedMatches(.floats), let filterPlan = plan.filterPlan {
-            return .cached(CachedExactSearch(source, matches, targets), filterPlan)
+    /// Plans the search of a tier.
+    private static func begin(
+        _ tiers: inout PageTiers, _ source: VectorSource, _ targets: [VectorTarget], _ effort: SearchEffort
+    ) throws(DocumentError) -> (VectorSearchPlan, Way) {
+        var plan: VectorSearchPlan = try VectorSearchPlan(source, wantedCount: tiers.ranks.upperBound)
+        guard plan.choice.reason == .index, let found: VectorSearchPlan.FoundIndex = plan.found else {
+            tiers.makeLast()
+            let way: Way = try exactWay(source, &plan, targets, capacity: tiers.ranks.count)
+            return (plan, way)
         }
+        for target in targets { target.restart(capacity: tiers.ranks.count) }
+        let keys: FilterKeys? = try plan.takeFilterKeys(source)
+        return (plan, .index(VectorIndexSearch(source, plan, found, keys, targets, effort), name: found.index.definition.name))
+    }
+
+    private static func exactWay(
+        _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
+    ) throws(DocumentError) -> Way {
+        for target in targets { target.restart(capacity: capacity) }
         return .exact(ExactVectorSearch(source.store.engine, try plan.takeScan(source), source.vectorReader, targets))
     }
 
@@ -106,10 +114,10 @@ package final class VectorSearch {
         let work: (codeByteCount: Int, documentCount: Int)
         switch way {
         case .exact: work = (0, plan.choice.filteredCount ?? .max)
-        case .cached(let search, _): work = (search.byteCount, limit + skip)
         case .index(let search, _): work = search.expectedWork ?? (0, plan.choice.filteredCount ?? .max)
         }
-        return work.codeByteCount <= Self.shortCodeByteCountMax && work.documentCount <= Self.shortDocumentCountMax
+        return tiers.isLast && work.codeByteCount <= Self.shortCodeByteCountMax
+            && work.documentCount <= Self.shortDocumentCountMax
     }
 
     /// Runs one step within the time budget. Never returns `full`.
@@ -117,60 +125,39 @@ package final class VectorSearch {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(context)
         if limit == 0 { return .done }
-        if sortedCount == nil {
-            guard try step(&clock) == .done else { return .paused }
-            noteMiss()
-            sortedCount = 0
+        while true {
+            if sortedCount == nil {
+                guard try step(&clock) == .done else { return .paused }
+                sortedCount = 0
+            }
+            while let next: Int = sortedCount, next < targets.count {
+                try targets[next].finish(tiers, limit: limit)
+                sortedCount = next + 1
+                if next + 1 < targets.count, try clock.look(context) { return .paused }
+            }
+            if tiers.isLast { return .done }
+            (earlier, sortedCount) = (report, nil)
+            tiers.advance()
+            (plan, way) = try Self.begin(&tiers, source, targets, effort)
+            reason = plan.choice.reason
         }
-        while let next: Int = sortedCount, next < targets.count {
-            targets[next].finish()
-            sortedCount = next + 1
-            if next + 1 < targets.count, try clock.look(context) { return .paused }
-        }
-        return .done
     }
 
     private func step(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {
         switch way {
         case .exact(let search): return try search.step(&clock, context)
-        case .cached(let search, _): return try search.step(&clock, context)
         case .index(let search, _):
             switch try search.step(&clock, context) {
             case .done: return .done
             case .paused: return .paused
             case .leftToScan(let reason):
                 self.reason = reason
-                abandoned = search
-                let unfinished = search.unfinished
-                for target in unfinished { target.restart() }
-                way = try Self.exactWay(source, &plan, unfinished)
+                earlier = report
+                let unfinished: [VectorTarget] = search.unfinished
+                if unfinished.count == targets.count { tiers.makeLast() }
+                way = try Self.exactWay(source, &plan, unfinished, capacity: tiers.ranks.count)
                 return try step(&clock)
             }
-        }
-    }
-
-    /// Reports to the cache what the filter's cached matches would have saved.
-    private func noteMiss() {
-        guard let filter = plan.cachedFilter else { return }
-        func note(_ form: CachedMatches.Forms, documents: Int, entries: Int, matchCount: Int) {
-            // A filter that adds no more than the results cost is not worth its memory.
-            let saving = VectorSearchChoice.cost(documents: documents, entries: entries) - 2 * targets.count * (limit + skip)
-            guard plan.cachedMatches(form) == nil, saving > 0,
-                filter.noteMiss(of: form, saving: saving, buildCost: plan.choice.cachingCost(matchCount: matchCount))
-            else { return }
-            source.cache?.noteDue(filter)
-        }
-        func noteCodes(_ search: VectorIndexSearch) {
-            let documents = search.documents.readCount - search.documents.matchedCount
-            note(.codes, documents: documents, entries: search.entryCount, matchCount: search.expectedMatchCount)
-        }
-        switch way {
-        case .index(let search, _): noteCodes(search)
-        case .cached: if reason == .rareMatches, let abandoned { noteCodes(abandoned) }
-        case .exact(let search):
-            let fits = 4 * source.vectorReader.dimensions * search.matchedCount <= CachedMatches.floatsByteCountMax / 2
-            guard reason != .oddVector, fits else { return }
-            note(.floats, documents: search.scannedCount, entries: search.entryCount, matchCount: search.matchedCount)
         }
     }
 
@@ -180,24 +167,20 @@ package final class VectorSearch {
     package var targetCount: Int { targets.count }
     /// The number of results for one query vector, once a step has returned `done`. They are best
     /// first.
-    package func resultCount(of target: Int) -> Int { max(0, targets[target].results.count - skip) }
+    package func resultCount(of target: Int) -> Int { targets[target].page.count }
     /// Results for the first vector.
     package var resultCount: Int { resultCount(of: 0) }
     /// Key of a result; valid while the search lives.
-    package func key(at index: Int, of target: Int = 0) -> UnsafeRawBufferPointer {
-        targets[target].results.document(at: skip + index).key
-    }
+    package func key(at index: Int, of target: Int = 0) -> UnsafeRawBufferPointer { document(at: index, of: target).key }
     /// The larger, the nearer: see `VectorMetric`.
-    package func score(at index: Int, of target: Int = 0) -> Double { targets[target].results.score(at: skip + index) }
+    package func score(at index: Int, of target: Int = 0) -> Double { targets[target].score(at: index) }
     /// A result as stored; valid while the search lives.
-    package func document(at index: Int, of target: Int) -> DocumentView { targets[target].results.document(at: skip + index) }
+    package func document(at index: Int, of target: Int) -> DocumentView { targets[target].document(at: index) }
     /// Bytes of a result's document as stored.
-    package func documentByteCount(at index: Int, of target: Int) -> Int {
-        targets[target].results.document(at: skip + index).bytes.count
-    }
+    package func documentByteCount(at index: Int, of target: Int) -> Int { document(at: index, of: target).bytes.count }
     /// Appends the document of a result in the shape of the spec.
     package func appendDocument(at index: Int, of target: Int = 0, to output: OutputBytes) {
-        targets[target].results.document(at: skip + index).append(to: output, shape: shape)
+        document(at: index, of: target).append(to: output, shape: shape)
     }
 
     // MARK: What it did
@@ -221,38 +204,31 @@ package final class VectorSearch {
         /// Documents that were read, and those of them that match the filter.
         package var documentsRead = 0
         package var documentsMatched = 0
-        /// The matches of the filter came from the cache.
+        /// The filter's index entries came from an `IndexSummary`.
         package var isFilterCached = false
     }
 
     package var report: Report {
         var report: Report
-        var searches: [VectorIndexSearch] = []
         switch way {
         case .exact(let search):
             report = Report(access: .documents(search.plan), reason: reason)
             report.entriesRead = search.entryCount
             report.documentsRead = search.scannedCount
             report.documentsMatched = search.matchedCount
-        case .cached(let search, let filterPlan):
-            report = Report(access: .documents(filterPlan), reason: reason)
-            report.vectorsCompared = search.vectorCount
-            (report.documentsRead, report.documentsMatched) = (search.readCount, search.readCount)
-            report.isFilterCached = true
         case .index(let search, let name):
             report = Report(access: .vectorIndex(name: name), reason: reason)
-            report.documentsMatched = search.documents.matchedCount
-            report.isFilterCached = plan.cachedMatches(.codes) != nil
-            searches.append(search)
+            (report.partitionsRead, report.partitionsTotal) = (search.partitionCount, search.partitionsTotal)
+            (report.entriesRead, report.vectorsCompared) = (search.entryCount, search.vectorCount)
+            report.isFilterCached = search.isFilterSummarised
+            (report.documentsRead, report.documentsMatched) = (search.documents.readCount, search.documents.matchedCount)
         }
-        if let abandoned { searches.append(abandoned) }
-        for search in searches {
-            report.partitionsRead += search.partitionCount
-            report.partitionsTotal = search.partitionsTotal
-            report.entriesRead += search.entryCount
-            report.vectorsCompared += search.vectorCount
-            report.documentsRead += search.documents.readCount
-        }
+        guard let earlier else { return report }
+        report.partitionsRead += earlier.partitionsRead
+        report.partitionsTotal = earlier.partitionsTotal
+        report.entriesRead += earlier.entriesRead
+        report.vectorsCompared += earlier.vectorsCompared
+        report.documentsRead += earlier.documentsRead
         return report
     }
 

@@ -11,6 +11,9 @@ struct VectorSource {
     let presence: Presence?
     let snapshot: Snapshot
     let vectorReader: VectorReader
+    let metric: VectorMetric
+    /// No vector index is read.
+    let isExact: Bool
     /// Whether the search may block on I/O. If not, it throws `wouldBlock` instead.
     let mayBlock: Bool
     let context: WorkContext

@@ -15,7 +15,7 @@ extension VectorTarget {
     ) throws(DocumentError) -> [VectorTarget] {
         let memory = ResultMemory(byteCountMax: spec.resultByteCountMax, context)
         func target(_ query: VectorQuery, ownKey: [UInt8]? = nil) -> VectorTarget {
-            let results = VectorResults(capacity: spec.limit + (spec.limit > 0 ? spec.skip : 0), memory)
+            let results = VectorResults(capacity: spec.limit, memory)
             return VectorTarget(query, results, scoreMin: spec.scoreMin, ownKey: ownKey)
         }
         switch spec.wanted {

@@ -3,9 +3,9 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 
-/// Calibrates `SearchDepths` for new centroids. A sample of stored vectors serves as queries: their
-/// true neighbours are found by brute force, and those neighbours' partitions are ranked as a
-/// search would rank them.
+/// Calibrates `SearchDepths` and `StoppingRules` for new centroids. A sample of stored vectors serves
+/// as queries: their true neighbours are found by brute force, and those neighbours' partitions are
+/// ranked as a search would rank them.
 ///
 /// Costs one int8 dot product per query and vector, and 8 KB per query. Confined to one thread.
 final class DepthCalibration {
@@ -72,23 +72,27 @@ final class DepthCalibration {
         return heap.count == countMax ? heap[0].distance : .infinity
     }
 
-    /// The depths, once all vectors are compared. The result is invalid once `isStopped`.
-    func depths(unless isStopped: () -> Bool) -> SearchDepths {
+    /// The result, once all vectors are compared. It is invalid once `isStopped`.
+    func result(unless isStopped: () -> Bool) -> (SearchDepths, StoppingRules?) {
         var counts = SearchDepths.neighbourCounts.map { _ in [Int](repeating: 0, count: table.partitionCount) }
         var ranks = [Int](repeating: 0, count: table.partitionCount)
-        var distances: [Float] = []
+        var fit: StoppingFit = StoppingFit()
         for (query, found) in zip(queries, neighbours) where table.prepareQuery(query.floats, into: vector) {
-            if isStopped() { return .unmeasured }
-            distances.removeAll(keepingCapacity: true)
-            table.forEachDistance(vector) { distances.append($1) }
-            for (rank, place) in distances.indices.sorted(by: { distances[$0] < distances[$1] }).enumerated() {
-                ranks[place] = rank
-            }
+            if isStopped() { return (.unmeasured, nil) }
+            let square: Float = table.quantisedSquare(of: vector)
+            let orders: UnsafePointer<Float> = table.orders(of: vector)
+            let ranked: [Int] = (0..<table.partitionCount).sorted { orders[$0] < orders[$1] }
+            for (rank, place) in ranked.enumerated() { ranks[place] = rank }
+            let distances: [Float] = ranked.map { table.distance(order: orders[$0], square: square) }
             let nearest = found.sorted { $0.distance < $1.distance }
             for (column, count) in SearchDepths.neighbourCounts.enumerated() {
-                for neighbour in nearest.prefix(count) { counts[column][ranks[table.place(of: neighbour.partition)!]] += 1 }
+                let found: [Int] = nearest.prefix(count).map { ranks[table.place(of: $0.partition)!] }
+                for rank in found { counts[column][rank] += 1 }
+                guard let last: Neighbour = nearest.prefix(count).last else { continue }
+                fit.add(
+                    column: column, neighbourRanks: found, centroidDistances: distances, resultDistance: last.distance + square)
             }
         }
-        return SearchDepths(ranks: counts)
+        return (SearchDepths(ranks: counts), fit.rules)
     }
 }

@@ -7,11 +7,13 @@ import NexaWire
 
 /// Trains the centroids of an IVF index by two-level hierarchical k-means.
 ///
-///     sample ──► page centroids ──► partition centroids within each page ──► search depths
+///     sample ──► page centroids ──► partition centroids within each page
+///            ──► `CentroidRefinement` ──► `DepthCalibration`
 ///
 /// Its memory is the sample plus the centroids (`TrainingPlan`). Confined to one thread.
 final class IVFTraining {
     private static let roundCount = 10
+    private static let refinementCount: Int = 4
 
     /// Caps a page's partitions at this multiple of the others', which bounds the time of a step.
     private static let pagePartitionFactor = 8
@@ -20,6 +22,7 @@ final class IVFTraining {
         case sampling(VectorScan)
         /// `done` pages are clustered.
         case pages(done: Int)
+        case refining(CentroidRefinement, round: Int)
         case calibrating(VectorScan, DepthCalibration)
     }
 
@@ -33,6 +36,7 @@ final class IVFTraining {
     private var random: TrainingRandom
     private var phase: Phase
     private var depths = SearchDepths.unmeasured
+    private var rules: StoppingRules?
     private var partitionCount = 0
     /// The sample's rows grouped by page, and the start of each page.
     private var members: ContiguousArray<Int32> = []
@@ -90,23 +94,37 @@ final class IVFTraining {
             phase = .pages(done: done + 1)
             return false
         case .pages:
-            sample.freeRows()
             members = []
-            let (header, pages) = result()
-            guard let table = CentroidTable(header, pages: pages) else { preconditionFailure("every page has a cluster") }
-            phase = .calibrating(VectorScan(store, collection, definition), DepthCalibration(table, sample.queries))
+            centres.removeAll { $0.count <= sample.dimensions }
+            phase = .refining(CentroidRefinement(makeTable(), sample), round: 1)
+            return false
+        case .refining(let refinement, let round):
+            guard refinement.step() else { return false }
+            refinement.move(&centres)
+            if round < Self.refinementCount {
+                phase = .refining(CentroidRefinement(makeTable(), sample), round: round + 1)
+            } else {
+                sample.freeRows()
+                phase = .calibrating(VectorScan(store, collection, definition), DepthCalibration(makeTable(), sample.queries))
+            }
             return false
         case .calibrating(let scan, let calibration):
             let before: Int = scan.documentCount
             defer { scannedCount += scan.documentCount - before }
             guard try scan.step(calibration.take) else { return false }
-            depths = calibration.depths(unless: isStopped)
+            (depths, rules) = calibration.result(unless: isStopped)
             return !isStopped()
         }
     }
 
+    private func makeTable() -> CentroidTable {
+        let (header, pages) = result()
+        guard let table = CentroidTable(header, pages: pages) else { preconditionFailure("every page has a partition") }
+        return table
+    }
+
     private func makePages(unless isStopped: () -> Bool) {
-        let wanted = vectorCount / options.partitionVectorCount(dimensions: definition.dimensions)
+        let wanted = options.partitionCount(for: vectorCount)
         partitionCount = max(1, min(wanted, plan.partitionCountMax, sample.count))
         let pageCount = max(1, Int(Double(partitionCount).squareRoot().rounded()))
         let all = ContiguousArray((0..<Int32(sample.count)))
@@ -148,11 +166,12 @@ final class IVFTraining {
     /// The header, and the pages as bytes.
     func result() -> (header: CentroidTable.Header, pages: [[UInt8]]) {
         let dimensions = sample.dimensions
-        let pages = centres.filter { $0.count > dimensions }
+        let pages: [ContiguousArray<Float>] = centres
         let scale = Self.scale(of: pages, dimensions)
         let header = CentroidTable.Header(
             seed: seed, scale: scale, dimensions: definition.dimensions, metric: definition.metric,
-            precision: definition.precision, norm: sample.norm, trainedCount: vectorCount, pageCount: pages.count, depths: depths)
+            precision: definition.precision, norm: sample.norm, trainedCount: vectorCount, pageCount: pages.count, depths: depths,
+            rules: rules)
         let bytes = pages.map { page in
             [UInt8](unsafeUninitializedCapacity: page.count) { target, count in
                 page.withUnsafeBufferPointer { page in

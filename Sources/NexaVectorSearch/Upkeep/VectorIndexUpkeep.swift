@@ -99,7 +99,7 @@ package final class VectorIndexUpkeep {
             if try training.work.step(unless: isDropped) { try finish(training.work, since: training.begin) }
             return false
         }
-        guard mayTrain, let documentCount = wantedTraining() else { return rest() }
+        guard mayTrain, let documentCount = try wantedTraining() else { return rest() }
         let plan: TrainingPlan = TrainingPlan(
             index.definition, store.vectorOptions, documentCount: documentCount,
             byteCountMax: store.memory.policy.requestByteCountMax)
@@ -184,7 +184,7 @@ package final class VectorIndexUpkeep {
     }
 
     /// The collection's document count if the index needs training or retraining; otherwise nil.
-    private func wantedTraining() -> Int? {
+    private func wantedTraining() throws(DocumentError) -> Int? {
         guard let documentCount = index.documentsForPartitions(store, collection) else { return nil }
         guard let current = index.current, let sizes = current.sizes else { return documentCount }
         // The counts include rejected writes.
@@ -193,6 +193,7 @@ package final class VectorIndexUpkeep {
         let isCrowded = sizes.crowdedShare > current.crowdedShare + 100
         let hasChanged = rebuild.isDue(
             changeCount: sizes.changeCount, vectorCount: current.vectorCount, now: MonotonicClock.nanoseconds())
-        return hasGrown || isCrowded || hasChanged ? documentCount : nil
+        let isOutdated: Bool = try current.centroids(store.engine.makeReader()).header.rules == nil
+        return isOutdated || hasGrown || isCrowded || hasChanged ? documentCount : nil
     }
 }

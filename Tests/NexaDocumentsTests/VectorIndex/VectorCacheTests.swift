@@ -20,11 +20,10 @@ struct VectorCacheTests {
         let metric: VectorMetric
         var vectors: ClusteredVectors
         private let index: VectorIndex
-        private let upkeep: VectorCacheUpkeep
         private var now: UInt64 = 0
 
         init(
-            metric: VectorMetric = .cosine, precision: VectorPrecision? = nil, cacheByteCount: Int? = nil,
+            metric: VectorMetric = .cosine, precision: VectorPrecision = .int4, cacheByteCount: Int? = nil,
             seed defaultSeed: UInt64
         ) throws {
             seed = SeededGenerator.seed(default: defaultSeed)
@@ -37,7 +36,6 @@ struct VectorCacheTests {
             engine.cacheByteCount = cacheByteCount
             test = try TestStore(options: engine, vectors: options)
             things = try test.collection()
-            upkeep = VectorCacheUpkeep(test.store, test.vectorCache, now: 0)
             index = try test.createVectorIndex(on: things, dimensions: 24, metric: metric, precision: precision)
             _ = try test.batch(documents: (0..<Self.count).map { document($0) }, in: things)
             try test.build(test.createIndex(["a": 1], on: things))
@@ -79,7 +77,8 @@ struct VectorCacheTests {
         /// Does the cache's background work, so many seconds later.
         func tend(after seconds: UInt64 = 0) throws {
             now += seconds * 1_000_000_000
-            while try !upkeep.step(now: now) {}
+            cache.sweep(now: now)
+            while try !cache.step() {}
         }
 
         /// Expects the same of a search with the cache and one without it, at one position.
@@ -103,7 +102,7 @@ struct VectorCacheTests {
             return cached.report
         }
 
-        /// Searches until the matches of the filter are cached.
+        /// Searches until the index of the filter is summarised.
         func warm(_ filter: MessagePackValue, sourceLocation: SourceLocation = #_sourceLocation) throws {
             for _ in 0..<500 {
                 if try compare(nil, filter).isFilterCached { return }
@@ -122,7 +121,7 @@ struct VectorCacheTests {
     @Test(arguments: [(VectorMetric.cosine, VectorPrecision.int4), (.l2, .int8), (.dot, .binary), (.cosine, .float32)])
     func resultsAreTheSameWithoutTheCache(_ metric: VectorMetric, _ precision: VectorPrecision) throws {
         let fixture = try Fixture(metric: metric, precision: precision, seed: 51)
-        for filter in Self.filters { try fixture.warm(filter) }
+        try fixture.warm(Self.filters[0])
         var cachedCount = 0
         for round in 0..<40 {
             try fixture.write([0, 1, 5, 30, 100][round % 5])
@@ -149,24 +148,24 @@ struct VectorCacheTests {
         #expect(fixture.cache.partitionMemory.byteCount > Fixture.count * 8)
     }
 
-    @Test func cachedMatchesSaveTheReadsAndFollowEachWrite() throws {
+    @Test func aSummarySavesTheReadsOfNewFiltersAndFollowsEachWrite() throws {
         let fixture = try Fixture(seed: 52)
         let (test, things) = (fixture.test, fixture.things)
-        for (number, filter) in Self.filters.prefix(3).enumerated() {
-            let first = try fixture.compare(nil, filter)
-            #expect(!first.isFilterCached, "a filter is not cached for one search")
-            try fixture.warm(filter)
+        #expect(try !fixture.compare(nil, Self.filters[0]).isFilterCached)
+        try fixture.warm(Self.filters[0])
+        for (number, lower) in [0, 300, 850].enumerated() {
+            let filter: MessagePackValue = ["a": ["$gte": .int(Int64(lower)), "$lt": .int(Int64(lower + 60))]]
             let (key, vector) = ("new\(number)", MessagePackValue.floats(fixture.vectors.next()))
             func nearest() throws -> String? {
                 var report: VectorSearch.Report?
                 let hits = try test.search(.vector(vector), filter: filter, in: things, report: &report)
                 #expect(report?.isFilterCached == true && report?.entriesRead == 0, "seed \(fixture.seed), \(filter)")
-                #expect(report?.documentsRead ?? .max < 30, "seed \(fixture.seed), \(filter)")
+                #expect(report?.documentsRead ?? .max < 60, "seed \(fixture.seed), \(filter)")
                 return hits.first?.id
             }
             try test.create(["_id": .string(key), "a": 999, "vector": vector], in: things)
             #expect(try nearest() != key)
-            _ = try test.update(key, ["a": 1], in: things)
+            _ = try test.update(key, ["a": .int(Int64(lower))], in: things)
             #expect(try nearest() == key)
             #expect(try fixture.compare(.like(key), filter).isFilterCached)
             _ = try test.update(key, ["vector": .null], in: things)
@@ -178,67 +177,85 @@ struct VectorCacheTests {
         }
     }
 
-    @Test func aSearchAtAnOlderPositionDoesNotSeeNewerMatches() throws {
+    @Test func aSummaryHasTheWritesMadeDuringItsBuild() throws {
+        let fixture = try Fixture(seed: 59)
+        for _ in 0..<3 { try fixture.compare(nil, Self.filters[0]) }
+        #expect(try !fixture.cache.step(), "the build has its snapshot")
+        let vector = MessagePackValue.floats(fixture.vectors.next())
+        try fixture.test.create(["_id": "late", "a": 70, "vector": vector], in: fixture.things)
+        try fixture.tend()
+        var report: VectorSearch.Report?
+        #expect(
+            try fixture.test.search(.vector(vector), filter: Self.filters[0], in: fixture.things, report: &report)[0].id == "late"
+        )
+        #expect(report?.isFilterCached == true)
+    }
+
+    @Test func aFilterThatDeletesHaveMadeNarrowIsExactWithASummaryToo() throws {
+        let fixture = try Fixture(seed: 60)
+        let filter: MessagePackValue = ["a": ["$lt": 50]]
+        try fixture.warm(filter)
+        let matches = try fixture.test.search(.vector(.floats(fixture.vectors.next())), filter: filter, in: fixture.things) {
+            ($0.limit, $0.isExact) = (1_000, true)
+        }
+        for hit in matches.dropFirst(40) { #expect(try fixture.test.delete(hit.id, in: fixture.things)) }
+        #expect(try fixture.compare(nil, filter).reason == .narrowFilter)
+    }
+
+    @Test func aSearchAtAnOlderPositionSeesNoLaterWrite() throws {
         let fixture = try Fixture(seed: 53)
-        for filter in Self.filters.prefix(3) {
-            try fixture.warm(filter)
+        try fixture.warm(Self.filters[0])
+        for filter in Self.filters.prefix(3) + [.null] {
             let vector = MessagePackValue.floats(fixture.vectors.next())
             let old = try fixture.test.makeSearch(.vector(vector), in: fixture.things)
-            for hit in try fixture.test.search(.vector(vector), filter: filter, in: fixture.things) {
-                #expect(try fixture.test.delete(hit.id, in: fixture.things))
+            let expected = try fixture.test.search(.vector(vector), filter: filter, in: fixture.things)
+            for hit in expected { #expect(try fixture.test.delete(hit.id, in: fixture.things)) }
+            // Enough rows for the nearest partition to be compacted.
+            for copies in [0, 3, 100] {
+                for _ in 0..<copies { try fixture.test.create(["a": 1, "vector": vector], in: fixture.things) }
+                try fixture.compare(.vector(vector), filter)
+                let search = try fixture.test.makeSearch(.vector(vector), filter: filter, in: fixture.things, at: old)
+                while try search.step(budget: StepBudget()) != .done {}
+                #expect(TestStore.hits(of: search)[0] == expected, "seed \(fixture.seed), \(filter), \(copies)")
             }
-            #expect(try fixture.compare(.vector(vector), filter).isFilterCached)
-            #expect(try !fixture.compare(.vector(vector), filter, at: old).isFilterCached)
-            try fixture.compare(.vector(vector), .null, at: old)
         }
     }
 
-    @Test func matchesComeBackAfterMoreWritesThanAreRemembered() throws {
+    @Test func writesAndFoldsLeavePartitionsCached() throws {
+        let fixture = try Fixture(seed: 61)
+        try fixture.compare(nil, .null) { $0.effort = .percentage(100) }
+        let before = fixture.cache.partitionMemory.byteCount
+        try fixture.write(3_000)
+        try fixture.fold()
+        #expect((before..<2 * before).contains(fixture.cache.partitionMemory.byteCount), "seed \(fixture.seed)")
+        for _ in 0..<20 { try fixture.compare(nil, .null) }
+    }
+
+    @Test func aStaleSummaryIsRebuilt() throws {
         let fixture = try Fixture(seed: 54)
-        for count in [500, 9_000] {
-            try fixture.warm(Self.filters[0])
-            let operations = (0..<count).map { _ -> MessagePackValue in
+        try fixture.warm(Self.filters[0])
+        for _ in 0..<8 {
+            let operations = (0..<250).map { _ -> MessagePackValue in
                 let updates: MessagePackValue = ["a": .int(Int64(fixture.vectors.below(1_000)))]
                 return ["op": "update", "key": .string("k\(fixture.vectors.below(Fixture.count))"), "updates": updates]
             }
-            for start in stride(from: 0, to: count, by: 250) {
-                _ = try fixture.test.batch(operations: Array(operations[start..<start + 250]), in: fixture.things)
-            }
-            #expect(try !fixture.compare(nil, Self.filters[0]).isFilterCached)
+            _ = try fixture.test.batch(operations: operations, in: fixture.things)
         }
-        try fixture.warm(Self.filters[0])
-    }
-
-    @Test func filtersThatNeverComeAgainDoNotKeepOthersOut() throws {
-        let fixture = try Fixture(seed: 58)
-        try fixture.warm(Self.filters[1])
-        for number in 0..<4_200 {
-            let filter: MessagePackValue = ["a": .int(Int64(-number))]
-            _ = try fixture.test.search(.vector(.floats(fixture.vectors.next())), filter: filter, in: fixture.things)
-        }
-        try fixture.tend(after: 1)
-        #expect(try fixture.compare(nil, Self.filters[1]).isFilterCached)
-        try fixture.warm(Self.filters[2])
-    }
-
-    @Test func documentsThatExpireAreNotCached() throws {
-        let fixture = try Fixture(seed: 55)
-        try fixture.warm(Self.filters[0])
-        try fixture.test.build(fixture.test.createIndex(["end": 1], on: fixture.things, expireAfter: 0))
         #expect(try !fixture.compare(nil, Self.filters[0]).isFilterCached)
+        try fixture.warm(Self.filters[0])
     }
 
     @Test func memoryIsBoundedAndGivenBack() throws {
-        let fixture = try Fixture(cacheByteCount: 1 << 20, seed: 56)
+        let fixture = try Fixture(cacheByteCount: 3 << 19, seed: 56)
         let (partitions, filters) = (fixture.cache.partitionMemory, fixture.cache.filterMemory)
-        try fixture.write(1_500)
-        // All of them need several times the share.
-        for round in 0..<400 {
-            try fixture.compare(nil, round % 5 == 4 ? .null : ["a": ["$lt": .int(Int64(100 + round % 5))]])
+        // All partitions need more than their share.
+        for round in 0..<200 {
+            try fixture.write(5)
+            try fixture.compare(nil, round % 5 == 4 ? .null : ["a": ["$lt": .int(Int64(100 + round))]])
             try fixture.tend()
-            #expect(partitions.byteCount <= (1 << 20) / 4 && filters.byteCount <= (1 << 20) / 8)
+            #expect(partitions.byteCount <= 1 << 19 && filters.byteCount <= 3 << 15)
         }
-        #expect(partitions.byteCount > (1 << 20) / 8 && filters.byteCount > 0, "seed \(fixture.seed)")
+        #expect(partitions.byteCount > 3 << 17 && filters.byteCount > 0, "seed \(fixture.seed)")
         for _ in 0..<2 { try fixture.tend(after: 300) }
         #expect(partitions.byteCount == 0 && filters.byteCount == 0, "what is not used is dropped")
         try fixture.warm(Self.filters[1])
@@ -270,7 +287,7 @@ struct VectorCacheTests {
 
     @Test func resultsAreTheSameWhileOtherThreadsWrite() throws {
         let fixture = try Fixture(seed: 57)
-        for filter in Self.filters.prefix(3) { try fixture.warm(filter) }
+        try fixture.warm(Self.filters[0])
         let (store, things, seed, writer) = (fixture.test.store, fixture.things, fixture.seed, Writer())
         let threads = (1...2).map { number in
             NexaThread(name: "writer") { writer.run(store, things, seed: seed &+ UInt64(number)) }

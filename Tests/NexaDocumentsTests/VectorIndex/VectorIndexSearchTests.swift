@@ -126,6 +126,57 @@ struct VectorIndexSearchTests {
         #expect(try fixture.test.checkVectorIndexes(of: fixture.things) == 1)
     }
 
+    /// Unclustered vectors at the least effort: deeper searches often find what earlier pages missed.
+    @Test(arguments: [MessagePackValue.null, ["n": ["$mod": [4, 1]]]])
+    func pagesNeverRepeatADocument(_ filter: MessagePackValue) throws {
+        let fixture = try Fixture(4_000, dimensions: 100, groupCount: 1, seed: 44)
+        var lateCount = 0
+        for round in 0..<12 {
+            let query = round % 4 == 3 ? WantedVectors.like("k\(round)") : .vector(.floats(fixture.vectors.next()))
+            let (limit, pageCount) = [(10, 9), (3, 12), (150, 5)][round % 3]
+            func page(_ skip: Int) throws -> [VectorHit] {
+                try fixture.test.search(query, filter: filter, in: fixture.things) {
+                    ($0.limit, $0.skip, $0.effort) = (limit, skip, .fast)
+                }
+            }
+            let pages = try (0..<pageCount).map { try page($0 * limit) }
+            #expect(Set(pages.joined().map(\.id)).count == limit * pageCount, "seed \(fixture.seed), round \(round)")
+            #expect(pages.allSatisfy { $0.map(\.score) == $0.map(\.score).sorted(by: >) })
+            lateCount += zip(pages, pages.dropFirst()).count { $1[0].score > $0[limit - 1].score }
+            // A page across two tiers has the end of one and the start of the other.
+            #expect(Set(try page(limit + 2).map(\.id)) == Set((pages[1].dropFirst(2) + pages[2].prefix(2)).map(\.id)))
+        }
+        #expect(lateCount > 0, "seed \(fixture.seed): no page had a result that an earlier one missed")
+    }
+
+    @Test func aQueryWithNearNeighboursStopsEarly() throws {
+        let fixture = try Fixture(6_000, dimensions: 100, groupCount: 1, seed: 45)
+        let vector = fixture.vectors.next()
+        func depth() throws -> Int {
+            var report: VectorSearch.Report?
+            _ = try fixture.test.search(.vector(.floats(vector)), in: fixture.things, report: &report)
+            return try #require(report).partitionsRead
+        }
+        let far = try depth()
+        for _ in 0..<10 {
+            try fixture.test.create(
+                ["vector": .floats(zip(vector, fixture.vectors.next()).map { $0 + $1 / 10 })], in: fixture.things)
+        }
+        #expect(try depth() <= far / 3, "seed \(fixture.seed)")
+    }
+
+    @Test func manyEqualVectorsCostFewDocuments() throws {
+        let fixture = try Fixture(2_000, dimensions: 100, seed: 46)
+        let vector = MessagePackValue.floats(fixture.vectors.next())
+        _ = try fixture.test.batch(
+            documents: (1_000..<1_900).map { ["_id": .string("e\($0)"), "vector": vector] }, in: fixture.things)
+        var report: VectorSearch.Report?
+        for _ in 0..<2 {
+            let hits = try fixture.test.search(.vector(vector), in: fixture.things, report: &report)
+            #expect(hits.map(\.id) == (1_000..<1_010).map { "e\($0)" } && report?.documentsRead ?? .max <= 50)
+        }
+    }
+
     @Test func productsAreFoundForVectorsOfAnyLength() throws {
         let fixture = try Fixture(6_000, dimensions: 96, metric: .dot, seed: 38)
         for length: Float in [1e-9, 0.01, 100, 1e9] {

@@ -6,7 +6,8 @@ import NexaWire
 /// The storage format of the centroids:
 ///
 ///     header    [ 04 ] MessagePack map
-///                      {seed, scale, dimensions, metric, precision, norm, vectors, pages, depths}
+///                      {seed, scale, dimensions, metric, precision, norm, vectors, pages, depths,
+///                       rules?: [[exponent, reach] for each effort]}
 ///     page      [ 04 ][ page centroid: i8 x D ][ centroid of each of its partitions: i8 x D ]
 extension CentroidTable {
     /// Reads the header at `lsn`; nil if there is none.
@@ -66,7 +67,7 @@ extension CentroidTable.Header {
             .init("metric", .string(metric.rawValue)), .init("precision", .string(precision.rawValue)),
             .init("norm", .double(Double(norm))), .init("vectors", .int(Int64(trainedCount))),
             .init("pages", .int(Int64(pageCount))), .init("depths", .array(depths.partitionCounts.map { .int(Int64($0)) })),
-        ]
+        ] + (rules.map { [.init("rules", $0.stored)] } ?? [])
     }
 
     init?(stored map: MessagePackValue) {
@@ -82,6 +83,7 @@ extension CentroidTable.Header {
         self.init(
             seed: UInt64(bitPattern: seed), scale: Float(scale), dimensions: dimensions, metric: metric, precision: precision,
             norm: Float(norm),
-            trainedCount: Int(trainedCount), pageCount: Int(pageCount), depths: depths)
+            trainedCount: Int(trainedCount), pageCount: Int(pageCount), depths: depths,
+            rules: map["rules"].flatMap(StoppingRules.init(stored:)))
     }
 }

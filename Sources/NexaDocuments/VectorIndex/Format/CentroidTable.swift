@@ -31,10 +31,12 @@ package final class CentroidTable: Sendable {
         package var trainedCount: Int
         package var pageCount: Int
         package var depths: SearchDepths
+        /// Nil in generations of release a19e035b, which `VectorIndexUpkeep` retrains.
+        package var rules: StoppingRules?
 
         package init(
             seed: UInt64, scale: Float, dimensions: Int, metric: VectorMetric, precision: VectorPrecision, norm: Float,
-            trainedCount: Int, pageCount: Int, depths: SearchDepths
+            trainedCount: Int, pageCount: Int, depths: SearchDepths, rules: StoppingRules? = nil
         ) {
             self.seed = seed
             self.scale = scale
@@ -45,6 +47,7 @@ package final class CentroidTable: Sendable {
             self.trainedCount = trainedCount
             self.pageCount = pageCount
             self.depths = depths
+            self.rules = rules
         }
     }
 
@@ -57,6 +60,9 @@ package final class CentroidTable: Sendable {
     package var seed: UInt64 { header.seed }
     package var trainedCount: Int { header.trainedCount }
     package let partitionCount: Int
+
+    /// The mean of the centroids, in their scale: the origin of sketches (`nexa_sketch_put`).
+    nonisolated(unsafe) package let mean: UnsafePointer<Int8>
 
     /// The page centroids, followed by the partition centroids page by page.
     nonisolated(unsafe) private let rows: UnsafePointer<Int8>
@@ -95,11 +101,19 @@ package final class CentroidTable: Sendable {
         for row in 0..<rowCount {
             nexa_codes_dots(rows + row * codeDimensions, rows + row * codeDimensions, 1, codeDimensions, squares + row)
         }
+        var sums: [Int] = Array(repeating: 0, count: codeDimensions)
+        for row in pages.count..<rowCount {
+            for place in 0..<codeDimensions { sums[place] += Int(rows[row * codeDimensions + place]) }
+        }
+        let mean: UnsafeMutablePointer<Int8> = .allocate(capacity: codeDimensions)
+        for place in 0..<codeDimensions { mean[place] = Int8(sums[place] / partitionCount) }
+        self.mean = UnsafePointer(mean)
         self.rows = rows
         self.squares = UnsafePointer(squares)
     }
 
     deinit {
+        mean.deallocate()
         rows.deallocate()
         squares.deallocate()
     }
@@ -134,6 +148,10 @@ package final class CentroidTable: Sendable {
     package func centroid(_ partition: UInt32) -> UnsafePointer<Int8> {
         rows + (header.pageCount + pageStarts[Int(partition >> 16)] + Int(partition & 0xFFFF)) * codeDimensions
     }
+
+    /// The centroid of the partition at an index.
+    @inline(__always)
+    package func centroid(at place: Int) -> UnsafePointer<Int8> { rows + (header.pageCount + place) * codeDimensions }
 
     /// The nearest partition of a prepared vector. Ties go to the lower id.
     package func partition(of vector: PreparedVector) -> UInt32 {
@@ -171,14 +189,24 @@ package final class CentroidTable: Sendable {
         nexa_codes_order(vector.dots, squares + first, count, vector.scale, header.scale, vector.orders)
     }
 
-    /// Calls `body` with each partition, in index order, and a value that orders its distance.
+    /// For each partition by index, a value that orders its distance (see `distance`). Valid until
+    /// the next use of `vector`.
+    package func orders(of vector: PreparedVector) -> UnsafePointer<Float> {
+        vector.reserve(dimensions: codeDimensions, rowCount: partitionCount)
+        compare(vector, rows: header.pageCount, count: partitionCount)
+        return UnsafePointer(vector.orders)
+    }
+
+    /// The squared distance that an element of `orders` stands for. `square` is the vector's
+    /// `quantisedSquare`.
     @inline(__always)
-    package func forEachDistance(_ vector: PreparedVector, _ body: (UInt32, Float) -> Void) {
-        for page in 0..<header.pageCount {
-            let pageCount = pageStarts[page + 1] - pageStarts[page]
-            compare(vector, rows: header.pageCount + pageStarts[page], count: pageCount)
-            for place in 0..<pageCount { body(UInt32(page) << 16 | UInt32(place), vector.orders[place]) }
-        }
+    package func distance(order: Float, square: Float) -> Float { max(0, square + order * header.scale * header.scale) }
+
+    /// The squared norm of a prepared vector after quantisation.
+    package func quantisedSquare(of vector: PreparedVector) -> Float {
+        var dot: Int32 = 0
+        nexa_codes_dots(vector.quantised, vector.quantised, 1, codeDimensions, &dot)
+        return Float(dot) * vector.scale * vector.scale
     }
 
     // MARK: Vectors
@@ -187,6 +215,13 @@ package final class CentroidTable: Sendable {
     /// `outside`.
     package func prepare(_ floats: UnsafePointer<Float>, into vector: PreparedVector) -> Bool {
         prepare(floats, into: vector, isQuery: false)
+    }
+
+    /// Prepares a vector that is already rotated and quantised, for `partition(of:)` only.
+    package func prepare(quantised row: UnsafePointer<Int8>, scale: Float, into vector: PreparedVector) {
+        vector.reserve(dimensions: codeDimensions, rowCount: max(header.pageCount, largestPageCount))
+        vector.quantised.update(from: row, count: codeDimensions)
+        vector.scale = scale
     }
 
     /// Prepares a query vector. Returns false if the partitions cannot be ranked for it, so that

@@ -51,9 +51,6 @@ package struct IVFBlock {
         Int(UInt32(bigEndian: ends.loadUnaligned(fromByteOffset: 4 * place, as: UInt32.self)))
     }
 
-    /// The offset of the codes in a block of `count` vectors.
-    package static func codesOffset(count: Int) -> Int { headByteCount + 8 * count }
-
     /// The correction factors of the vector at an index.
     package func factors(at place: Int) -> nexa_code_factors {
         nexa_code_factors(

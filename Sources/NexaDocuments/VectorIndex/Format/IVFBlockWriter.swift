@@ -27,8 +27,20 @@ package struct IVFBlockWriter: ~Copyable {
 
     package var count: Int { ends.count }
 
-    /// Bytes of each code in the block; 0 in the partition `outside`.
-    package var blockCodeByteCount: Int { factors.isEmpty ? 0 : codeByteCount }
+    package var keyByteCount: Int { keys.byteCount }
+
+    /// Calls `body` with the key, factors and code of each vector added.
+    package func forEach(_ body: (UnsafeRawBufferPointer, nexa_code_factors, UnsafeRawPointer?) -> Void) {
+        for place in 0..<count {
+            let start: Int = place == 0 ? 0 : Int(ends[place - 1])
+            let key: UnsafeRawBufferPointer = keys.bytes(at: start, count: Int(ends[place]) - start)
+            if factors.isEmpty {
+                body(key, nexa_code_factors(a: 0, b: 0), nil)
+            } else {
+                body(key, factors[place], codes.bytes(at: place * codeByteCount, count: codeByteCount).baseAddress)
+            }
+        }
+    }
 
     /// Bytes of the block.
     package var byteCount: Int { IVFBlock.headByteCount + 4 * count + factors.count * (8 + codeByteCount) + keys.byteCount }

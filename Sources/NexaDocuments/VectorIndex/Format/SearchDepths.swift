@@ -1,14 +1,14 @@
 import Glibc
 
-/// The search depth (IVF's nprobe) for each effort: how many of the nearest partitions a search
-/// reads. It depends far more on the distribution of the vectors than on their number, so each
-/// training measures it (`DepthCalibration`).
+/// The fixed search depth (IVF's nprobe) that reaches each effort's recall on average. It depends far
+/// more on the distribution of the vectors than on their number, so each training measures it
+/// (`DepthCalibration`). It sets the minimum depth and the expected cost; `StoppingRule` ends a search.
 package struct SearchDepths: Sendable, Equatable {
     /// The values of k at which recall@k is calibrated.
     package static let neighbourCounts = [10, 100, 1_000]
     /// The target recall of `fast`, `balanced` and `thorough`: the fraction of the true neighbours
     /// in the partitions read. Quantisation error loses up to one percent more.
-    static let recalls = [0.91, 0.97, 0.996]
+    package static let recalls = [0.91, 0.97, 0.996]
 
     /// The depth for each of `recalls` and, within that, each of `neighbourCounts`.
     let partitionCounts: [Int]
@@ -44,15 +44,8 @@ package struct SearchDepths: Sendable, Equatable {
     /// The depth that finds the nearest `wanted` of `vectorCount` vectors in `partitionCount`
     /// partitions.
     package func depth(_ effort: SearchEffort, wanted: Double, vectorCount: Int, partitionCount: Int) -> Int {
-        // The minimum depths cover out-of-distribution queries, which the calibration has not seen.
-        let row: Int
-        let least: Int
-        switch effort {
-        case .percentage(let percentage): return Int((Double(partitionCount) * percentage / 100).rounded(.up))
-        case .fast: (row, least) = (0, 3)
-        case .balanced: (row, least) = (1, 4)
-        case .thorough: (row, least) = (2, 8)
-        }
+        if case .percentage(let percentage) = effort { return Int((Double(partitionCount) * percentage / 100).rounded(.up)) }
+        let (row, least): (Int, Int) = (effort.level, effort.depthMin)
         // Log-log interpolation between the measured points; all vectors need all partitions.
         let columnCount = Self.neighbourCounts.count
         func point(_ column: Int) -> (wanted: Double, depth: Double) {
@@ -75,4 +68,16 @@ package enum SearchEffort: Sendable, Equatable {
     case fast, balanced, thorough
     /// The percentage of the partitions, 1 to 100.
     case percentage(Double)
+
+    /// The index in `SearchDepths.recalls`.
+    package var level: Int {
+        switch self {
+        case .fast: 0
+        case .balanced: 1
+        case .thorough, .percentage: 2
+        }
+    }
+
+    /// Covers out-of-distribution queries, which the calibration has not seen.
+    package var depthMin: Int { [3, 4, 8][level] }
 }
