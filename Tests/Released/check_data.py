@@ -14,6 +14,7 @@ from pathlib import Path
 
 import node as nodes
 import wire
+from make_indexed import VECTOR_INDEXES, VECTORS
 from node import Node, Report, extract, tool
 
 if len(sys.argv) != 3:
@@ -22,6 +23,8 @@ RELEASE = Path(sys.argv[2]).resolve()
 CONTENT = json.loads((RELEASE / "content.json").read_text())
 ANN = {"username": "ann", "password": CONTENT["users"]["ann"]["password"]}
 AS_ANN = {"NEXADB_USER": "ann", "NEXADB_PASSWORD": ANN["password"]}
+#: Releases whose vector indexes have no stopping rules, so that a leader retrains them.
+RETRAINED = {"a19e035b"}
 STAGES = [stage["name"] for stage in CONTENT["stages"]]
 
 
@@ -229,18 +232,30 @@ def contains(found, expected) -> bool:
     return type(found) is type(expected) and found == expected
 
 
+def check_probes(report: Report, link: wire.Wire, name: str):
+    for probe in CONTENT["indexed"]:
+        _, response = link.call(probe["type"], wire.Raw(bytes.fromhex(probe["payload"])))
+        response.get("indexes", []).sort(key=lambda index: index["name"])  # their order is unspecified
+        for index in response.get("indexes", []):
+            # `vectors` is the count at the last training, which may follow the probe that deletes one.
+            if index.get("vectors") == VECTORS - 1:
+                index["vectors"] = VECTORS
+        report.check(contains(response, probe["expected"]),
+                     f"{name}: {probe['what']}: {nodes.short(probe['expected'])} is not in {response}")
+
+
 def check_indexed(report: Report, binary: str, folder: Path):
-    """Sends the probes of make_indexed.py after recovery, and again after a clean restart."""
+    """Sends the probes of make_indexed.py after recovery, once the vector indexes are upgraded, and
+    after a clean restart."""
     data = extract(RELEASE / "indexed.tar.gz", folder)
     for name in ("indexed", "indexed, opened again"):
         found = tool(binary, "check", "--quiet", data)
         report.check(found.returncode == 0, f"{name}: nexadb check: {found.stdout[-300:]}{found.stderr[-300:]}")
         with Node(binary, data) as running, wire.Wire(running.port, client="check_data") as link:
-            for probe in CONTENT["indexed"]:
-                _, response = link.call(probe["type"], wire.Raw(bytes.fromhex(probe["payload"])))
-                response.get("indexes", []).sort(key=lambda index: index["name"])  # their order is unspecified
-                report.check(contains(response, probe["expected"]),
-                             f"{name}: {probe['what']}: {nodes.short(probe['expected'])} is not in {response}")
+            check_probes(report, link, name)
+            if name == "indexed" and RELEASE.name in RETRAINED:
+                nodes.wait(lambda: running.log.read_text().count("vector index built") == len(VECTOR_INDEXES), "retraining", 120)
+                check_probes(report, link, f"{name}, upgraded")
             report.equal(running.stop(), 0, f"{name}: exit code")
 
 
