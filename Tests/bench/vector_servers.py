@@ -41,9 +41,7 @@ class Nexa(Node, Engine):
 
     def _index_bytes(self) -> int:
         index = self.describe_index("vector")
-        if "bytes" in index:
-            return index["bytes"]
-        # An older release. An entry is its code, two factors, the end of its key, and the key.
+        # By the format: an entry is its code, two factors, the end of its key, and the key.
         dimensions, bits = -(-index["vector"]["dimensions"] // 64) * 64, int(index["vector"]["precision"].removeprefix("int"))
         return index["vectors"] * (dimensions * bits // 8 + 12 + len(str(index["vectors"] - 1))) + index["clusters"] * dimensions
 

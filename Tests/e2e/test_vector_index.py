@@ -267,19 +267,21 @@ def test_a_follower_with_a_cached_filter_answers_as_its_leader(cluster, cloud, r
         documents = [{"_id": str(number), "part": number % 10, "vector": row} for number, row in enumerate(cloud.rows)]
         assert link.ask(wire.BATCH_WRITE, {"collection": "c", "documents": documents}).type == wire.SUCCESS
         assert link.ask(wire.CREATE_INDEX, {"collection": "c", "keys": "vector", "vector": {}}).value["state"] == "ready"
+        assert link.ask(wire.CREATE_INDEX, {"collection": "c", "keys": "part"}).value["state"] == "ready"
         nodes.wait_caught_up(nodes[1])
 
         def is_cached(where):
             return where.ask(wire.EXPLAIN, {"collection": "c", "vector": cloud.queries[0], "filters": {"part": 3}}).value.get("filter_cached")
 
-        wait_until(lambda: all([is_cached(other) for _ in range(20)]), "follower that has cached the filter")
+        wait_until(lambda: all([is_cached(other) for _ in range(20)]), "follower that has summarised the filter's index")
+        assert not is_cached(link)
         for query in cloud.queries[:5]:
             key = str(rng.randrange(COUNT))
             assert link.ask(wire.UPDATE, {"collection": "c", "key": key, "updates": {"vector": query, "part": 3}}).type == wire.SUCCESS
             nodes.wait_caught_up(nodes[1])
             found = searching(other, filters={"part": 3})(query)
             assert found == searching(link, filters={"part": 3})(query) and found[0][0] == key
-        assert is_cached(other) and not is_cached(link)
+        assert is_cached(other)
     assert 'nexadb_vector_cache_bytes{kind="filters"} 0\n' not in nodes[1].http("/metrics")[1]
 
 
