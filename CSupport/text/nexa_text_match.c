@@ -26,10 +26,19 @@ void nexa_text_matcher_prepare(nexa_text_matcher *m) {
 }
 
 static inline const nexa_text_entry *find(const nexa_text_matcher *m, const nexa_text_token *token) {
-    if (!(m->lengths[token->term[0]] >> (token->len % 32) & 1)) return NULL;
+    /* A stop word's entry ends in a zero byte, which keeps it apart from an equal stem: "will" is not
+     * the stem of "willing". */
+    const size_t len = token->len + (token->kind == NEXA_TEXT_STOP_WORD);
+    if (!(m->lengths[token->term[0]] >> (len % 32) & 1)) return NULL;
+    const uint8_t *term = token->term;
+    uint8_t marked[NEXA_TEXT_TERM_MAX + 1];
+    if (len > token->len) {
+        term = memcpy(marked, token->term, token->len);
+        marked[token->len] = 0;
+    }
     for (uint32_t low = 0, high = m->entry_count; low < high;) {
         const uint32_t middle = (low + high) / 2;
-        const int order = text_compare(token->term, token->len, m->pool + m->entries[middle].offset, m->entries[middle].len);
+        const int order = text_compare(term, len, m->pool + m->entries[middle].offset, m->entries[middle].len);
         if (order == 0) return &m->entries[middle];
         if (order < 0) high = middle;
         else low = middle + 1;

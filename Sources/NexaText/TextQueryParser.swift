@@ -10,7 +10,7 @@
 /// The clauses of a query as terms.
 struct ParsedTextQuery {
     struct Phrase: Equatable {
-        /// One term for each position.
+        /// One term for each position. That of a stop word ends in a zero byte.
         var words: [[UInt8]]
         var isExcluded: Bool
     }
@@ -134,7 +134,7 @@ struct TextQueryParser {
                 query.phrasePositions[token.term, default: 0] |= 1 << (position % 8)
             }
         }
-        let phrase = ParsedTextQuery.Phrase(words: tokens.map(\.term), isExcluded: isExcluded)
+        let phrase = ParsedTextQuery.Phrase(words: tokens.map { $0.kind == .stopWord ? $0.term + [0] : $0.term }, isExcluded: isExcluded)
         if !query.phrases.contains(phrase) { query.phrases.append(phrase) }
     }
 

@@ -23,6 +23,8 @@ import Testing
 
     @Test(arguments: [
         ("cat dog", "Dogs bark", "birds sing"),
+        (#""willing heart""#, "a willing heart", "willing or not, will heart win"),
+        (#""will heart""#, "will heart win", "a willing heart"),
         ("cat -dog", "a cat", "a cat and dogs"),
         ("pre-market", "the market", "stock"),
         ("cat -e-mail", "cat mail", "cat e-mail"),
