@@ -115,9 +115,28 @@ size_t nexa_text_remove_accents(const uint8_t *normal, size_t len, bool is_plain
     return compose(kept, kept_count, term, NEXA_TEXT_TERM_MAX);
 }
 
+/* As in Snowball's German variant, the u of "Quelle" or "Bauer" does not begin a digraph. */
+static size_t contract_digraphs(uint8_t *word, size_t len) {
+    size_t kept = 0;
+    for (size_t i = 0; i < len; i++) {
+        const uint8_t c = word[i];
+        const bool takes_e = c == 'a' || c == 'o' || (c == 'u' && (kept == 0 || memchr("aeiouyq", word[kept - 1], 7) == NULL));
+        word[kept++] = c;
+        while (takes_e && i + 1 < len && word[i + 1] == 'e') i++;
+    }
+    return kept;
+}
+
+size_t nexa_text_respell(uint32_t language, uint8_t *normal, size_t len, bool is_plain) {
+    const uint32_t flags = nexa_text_languages[language].flags;
+    if (flags & LANGUAGE_FOLDS_FIRST) len = nexa_text_remove_accents(normal, len, is_plain, normal);
+    return flags & LANGUAGE_DIGRAPHS ? contract_digraphs(normal, len) : len;
+}
+
 size_t nexa_text_fold(uint32_t language, const void *word, size_t len, uint8_t *term) {
     uint8_t normal[NORMAL_MAX];
-    return nexa_text_remove_accents(normal, nexa_text_normalize(language, word, len, false, normal), false, term);
+    len = nexa_text_respell(language, normal, nexa_text_normalize(language, word, len, false, normal), false);
+    return nexa_text_remove_accents(normal, len, false, term);
 }
 
 const char *nexa_text_unicode_version(void) { return utf8proc_unicode_version(); }

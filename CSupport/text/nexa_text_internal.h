@@ -24,9 +24,11 @@ typedef enum {
 text_class nexa_text_class(int32_t code_point);
 
 enum {
-    LANGUAGE_ELIDES = 1,      /* an apostrophe separates words: l'avion, İzmir'de */
-    LANGUAGE_FOLDS_FIRST = 2, /* the stemmer knows no accents, so they are removed before it */
-    LANGUAGE_DOTLESS_I = 4    /* I is the capital of ı, and İ that of i */
+    LANGUAGE_ELIDES = 1,        /* an apostrophe separates words: l'avion, İzmir'de */
+    LANGUAGE_FOLDS_FIRST = 2,   /* accents are removed first, so the term cannot depend on them */
+    LANGUAGE_DOTLESS_I = 4,     /* I is the capital of ı, and İ that of i */
+    LANGUAGE_DIGRAPHS = 8,      /* ae, oe and ue spell ä, ö and ü */
+    LANGUAGE_DROPS_FINAL_I = 16 /* a stem loses the i that -ía and -ió leave without their accents */
 };
 
 typedef struct {
@@ -49,7 +51,13 @@ size_t nexa_text_normalize(uint32_t language, const uint8_t *word, size_t len, b
  * and may be `normal`. */
 size_t nexa_text_remove_accents(const uint8_t *normal, size_t len, bool is_plain, uint8_t *term);
 
-/* Whether a word in normal form is a stop word. */
+/* If the language folds first, removes the accents and digraphs of a word in normal form, in place. */
+size_t nexa_text_respell(uint32_t language, uint8_t *normal, size_t len, bool is_plain);
+
+/* Gives a respelled word the accents of its suffix, in place. It grows by at most 2 bytes. */
+size_t nexa_text_restore_suffix(uint32_t language, uint8_t *word, size_t len);
+
+/* Whether a respelled word is a stop word. */
 bool nexa_text_is_stop_word(uint32_t language, const uint8_t *normal, size_t len);
 
 typedef struct text_thread text_thread;

@@ -1,21 +1,25 @@
 /* The languages and their stop words.
  *
  * The lists are the Snowball project's, as PostgreSQL 15 distributes them; NOTICE has the credits and
- * licences. They are compiled in because they are part of the index format. */
+ * licences. They are compiled in because they are part of the index format.
+ *
+ * Where accents are removed first, these are omitted because they would hide another word: French
+ * mais, ne, sur (maïs, né, sûr); German andern (ändern); Italian farò, sarà (faro, Sara); Portuguese
+ * no, seria (nó, séria); Spanish te, una, sería, serías (té, uña, seria, serias). */
 #include "nexa_text_internal.h"
 
 const text_language nexa_text_languages[LANGUAGE_COUNT] = {
     {"none", 0, ""},
     {"arabic", 0, ""},
     {"armenian", 0, ""},
-    {"basque", 0, ""},
-    {"catalan", LANGUAGE_ELIDES, ""},
+    {"basque", LANGUAGE_FOLDS_FIRST, ""},
+    {"catalan", LANGUAGE_ELIDES | LANGUAGE_FOLDS_FIRST, ""},
     {"danish", 0,
      "og i jeg det at en den til er som på de med han af for ikke der var mig sig men et har om vi min havde ham hun nu "
      "over da fra du ud sin dem os op man hans hvor eller hvad skal selv her alle vil blev kunne ind når være dog noget "
      "ville jo deres efter ned skulle denne end dette mit også under have dig anden hende mine alt meget sit sine vor mod "
      "disse hvis din nogle hos blive mange ad bliver hendes været thi jer sådan"},
-    {"dutch", 0,
+    {"dutch", LANGUAGE_FOLDS_FIRST,
      "de en van ik te dat die in een hij het niet zijn is was op aan met als voor had er maar om hem dan zou of wat mijn "
      "men dit zo door over ze zich bij ook tot je mij uit der daar haar naar heb hoe heeft hebben deze u want nog zal me "
      "zij nu ge geen omdat iets worden toch al waren veel meer doen toen moet ben zonder kan hun dus alles onder ja eens "
@@ -41,16 +45,16 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "missä mistä mihin millä miltä mille miksi mitkä joka jonka jota jossa josta johon jolla jolta jolle jona joksi jotka "
      "joiden joita joissa joista joihin joilla joilta joille joina joiksi että ja jos koska kuin mutta niin sekä tai vaan "
      "vai vaikka kanssa mukaan noin poikki yli kun nyt itse"},
-    {"french", LANGUAGE_ELIDES,
-     "au aux avec ce ces dans de des du elle en et eux il je la le leur lui ma mais me même mes moi mon ne nos notre nous "
-     "on ou par pas pour qu que qui sa se ses son sur ta te tes toi ton tu un une vos votre vous c d j l à m n s t y été "
+    {"french", LANGUAGE_ELIDES | LANGUAGE_FOLDS_FIRST,
+     "au aux avec ce ces dans de des du elle en et eux il je la le leur lui ma me même mes moi mon nos notre nous "
+     "on ou par pas pour qu que qui sa se ses son ta te tes toi ton tu un une vos votre vous c d j l à m n s t y été "
      "étée étées étés étant étante étants étantes suis es est sommes êtes sont serai seras sera serons serez seront serais "
      "serait serions seriez seraient étais était étions étiez étaient fus fut fûmes fûtes furent sois soit soyons soyez "
      "soient fusse fusses fût fussions fussiez fussent ayant ayante ayantes ayants eu eue eues eus ai as avons avez ont "
      "aurai auras aura aurons aurez auront aurais aurait aurions auriez auraient avais avait avions aviez avaient eut "
      "eûmes eûtes eurent aie aies ait ayons ayez aient eusse eusses eût eussions eussiez eussent"},
-    {"german", 0,
-     "aber alle allem allen aller alles als also am an ander andere anderem anderen anderer anderes anderm andern anderr "
+    {"german", LANGUAGE_FOLDS_FIRST | LANGUAGE_DIGRAPHS,
+     "aber alle allem allen aller alles als also am an ander andere anderem anderen anderer anderes anderm anderr "
      "anders auch auf aus bei bin bis bist da damit dann der den des dem die das daß derselbe derselben denselben "
      "desselben demselben dieselbe dieselben dasselbe dazu dein deine deinem deinen deiner deines denn derer dessen dich "
      "dir du dies diese diesem diesen dieser dieses doch dort durch ein eine einem einen einer eines einig einige einigem "
@@ -62,7 +66,7 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "solchem solchen solcher solches soll sollte sondern sonst über um und uns unse unsem unsen unser unses unter viel "
      "vom von vor während war waren warst was weg weil weiter welche welchem welchen welcher welches wenn werde werden wie "
      "wieder will wir wird wirst wo wollen wollte würde würden zu zum zur zwar zwischen"},
-    {"greek", 0, ""},
+    {"greek", LANGUAGE_FOLDS_FIRST, ""},
     {"hindi", 0, ""},
     {"hungarian", 0,
      "a ahogy ahol aki akik akkor alatt által általában amely amelyek amelyekben amelyeket amelyet amelynek ami amit "
@@ -78,7 +82,7 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "vele viszont volna"},
     {"indonesian", LANGUAGE_FOLDS_FIRST, ""},
     {"irish", 0, ""},
-    {"italian", LANGUAGE_ELIDES,
+    {"italian", LANGUAGE_ELIDES | LANGUAGE_FOLDS_FIRST,
      "ad al allo ai agli all agl alla alle con col coi da dal dallo dai dagli dall dagl dalla dalle di del dello dei degli "
      "dell degl della delle in nel nello nei negli nell negl nella nelle su sul sullo sui sugli sull sugl sulla sulle per "
      "tra contro io tu lui lei noi voi loro mio mia miei mie tuo tua tuoi tue suo sua suoi sue nostro nostra nostri nostre "
@@ -87,9 +91,9 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "a c e i l o ho hai ha abbiamo avete hanno abbia abbiate abbiano avrò avrai avrà avremo avrete avranno avrei avresti "
      "avrebbe avremmo avreste avrebbero avevo avevi aveva avevamo avevate avevano ebbi avesti ebbe avemmo aveste ebbero "
      "avessi avesse avessimo avessero avendo avuto avuta avuti avute sono sei è siamo siete sia siate siano sarò sarai "
-     "sarà saremo sarete saranno sarei saresti sarebbe saremmo sareste sarebbero ero eri era eravamo eravate erano fui "
+     "saremo sarete saranno sarei saresti sarebbe saremmo sareste sarebbero ero eri era eravamo eravate erano fui "
      "fosti fu fummo foste furono fossi fosse fossimo fossero essendo faccio fai facciamo fanno faccia facciate facciano "
-     "farò farai farà faremo farete faranno farei faresti farebbe faremmo fareste farebbero facevo facevi faceva facevamo "
+     "farai farà faremo farete faranno farei faresti farebbe faremmo fareste farebbero facevo facevi faceva facevamo "
      "facevate facevano feci facesti fece facemmo faceste fecero facessi facesse facessimo facessero facendo sto stai sta "
      "stiamo stanno stia stiate stiano starò starai starà staremo starete staranno starei staresti starebbe staremmo "
      "stareste starebbero stavo stavi stava stavamo stavate stavano stetti stesti stette stemmo steste stettero stessi "
@@ -120,8 +124,8 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "eitt elles honom hjå ho hoe henne hennar hennes hoss hossen ingi inkje korleis korso kva kvar kvarhelst kven kvi "
      "kvifor me medan mi mine mykje no nokon noka nokor noko nokre sia sidan so somt somme um upp vere vore verte vort "
      "varte vart"},
-    {"portuguese", 0,
-     "de a o que e do da em um para com não uma os no se na por mais as dos como mas ao ele das à seu sua ou quando muito "
+    {"portuguese", LANGUAGE_FOLDS_FIRST,
+     "de a o que e do da em um para com não uma os se na por mais as dos como mas ao ele das à seu sua ou quando muito "
      "nos já eu também só pelo pela até isso ela entre depois sem mesmo aos seus quem nas me esse eles você essa num nem "
      "suas meu às minha numa pelos elas qual nós lhe deles essas esses pelas este dele tu te vocês vos lhes meus minhas "
      "teu tua teus tuas nosso nossa nossos nossas dela delas esta estes estas aquele aquela aqueles aquelas isto aquilo "
@@ -129,11 +133,11 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "estejamos estejam estivesse estivéssemos estivessem estiver estivermos estiverem hei há havemos hão houve houvemos "
      "houveram houvera houvéramos haja hajamos hajam houvesse houvéssemos houvessem houver houvermos houverem houverei "
      "houverá houveremos houverão houveria houveríamos houveriam sou somos são era éramos eram fui foi fomos foram fora "
-     "fôramos seja sejamos sejam fosse fôssemos fossem for formos forem serei será seremos serão seria seríamos seriam "
+     "fôramos seja sejamos sejam fosse fôssemos fossem for formos forem serei será seremos serão seríamos seriam "
      "tenho tem temos tém tinha tínhamos tinham tive teve tivemos tiveram tivera tivéramos tenha tenhamos tenham tivesse "
      "tivéssemos tivessem tiver tivermos tiverem terei terá teremos terão teria teríamos teriam"},
     {"romanian", 0, ""},
-    {"russian", 0,
+    {"russian", LANGUAGE_FOLDS_FIRST,
      "и в во не что он на я с со как а то все она так его но да ты к у же вы за бы по только ее мне было вот от меня еще "
      "нет о из ему теперь когда даже ну вдруг ли если уже или ни быть был него до вас нибудь опять уж вам ведь там потом "
      "себя ничего ей может они тут где есть надо ней для мы тебя их чем была сам чтоб без будто чего раз тоже себе под "
@@ -142,11 +146,11 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "разве три эту моя впрочем хорошо свою этой перед иногда лучше чуть том нельзя такой им более всегда конечно всю "
      "между"},
     {"serbian", 0, ""},
-    {"spanish", 0,
-     "de la que el en y a los del se las por un para con no una su al lo como más pero sus le ya o este sí porque esta "
+    {"spanish", LANGUAGE_FOLDS_FIRST | LANGUAGE_DROPS_FINAL_I,
+     "de la que el en y a los del se las por un para con no su al lo como más pero sus le ya o este sí porque esta "
      "entre cuando muy sin sobre también me hasta hay donde quien desde todo nos durante todos uno les ni contra otros ese "
      "eso ante ellos e esto mí antes algunos qué unos yo otro otras otra él tanto esa estos mucho quienes nada muchos cual "
-     "poco ella estar estas algunas algo nosotros mi mis tú te ti tu tus ellas nosotras vosostros vosostras os mío mía "
+     "poco ella estar estas algunas algo nosotros mi mis tú ti tu tus ellas nosotras vosostros vosostras os mío mía "
      "míos mías tuyo tuya tuyos tuyas suyo suya suyos suyas nuestro nuestra nuestros nuestras vuestro vuestra vuestros "
      "vuestras esos esas estoy estás está estamos estáis están esté estés estemos estéis estén estaré estarás estará "
      "estaremos estaréis estarán estaría estarías estaríamos estaríais estarían estaba estabas estábamos estabais estaban "
@@ -155,7 +159,7 @@ const text_language nexa_text_languages[LANGUAGE_COUNT] = {
      "habéis han haya hayas hayamos hayáis hayan habré habrás habrá habremos habréis habrán habría habrías habríamos "
      "habríais habrían había habías habíamos habíais habían hube hubiste hubo hubimos hubisteis hubieron hubiera hubieras "
      "hubiéramos hubierais hubieran hubiese hubieses hubiésemos hubieseis hubiesen habiendo habido habida habidos habidas "
-     "soy eres es somos sois son sea seas seamos seáis sean seré serás será seremos seréis serán sería serías seríamos "
+     "soy eres es somos sois son sea seas seamos seáis sean seré serás será seremos seréis serán seríamos "
      "seríais serían era eras éramos erais eran fui fuiste fue fuimos fuisteis fueron fuera fueras fuéramos fuerais fueran "
      "fuese fueses fuésemos fueseis fuesen sintiendo sentido sentida sentidos sentidas siente sentid tengo tienes tiene "
      "tenemos tenéis tienen tenga tengas tengamos tengáis tengan tendré tendrás tendrá tendremos tendréis tendrán tendría "

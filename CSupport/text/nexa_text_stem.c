@@ -46,39 +46,21 @@ text_thread *nexa_text_thread(void) {
     return thread;
 }
 
-/* Snowball recognizes these suffixes only with their accents, without which they are often typed. */
-static const struct {
-    const char *language, *typed, *spelled;
-} accented_suffixes[] = {
-    {"french", "ee", "ée"},       {"french", "ees", "ées"},       {"portuguese", "cao", "ção"},
-    {"portuguese", "coes", "ções"}, {"spanish", "cion", "ción"},
-};
-
-static size_t restore_accents(const char *language, uint8_t *word, size_t len) {
-    for (size_t i = 0; i < sizeof accented_suffixes / sizeof *accented_suffixes; i++) {
-        if (strcmp(language, accented_suffixes[i].language) != 0) continue;
-        const size_t typed = strlen(accented_suffixes[i].typed), spelled = strlen(accented_suffixes[i].spelled);
-        if (len <= typed || memcmp(word + len - typed, accented_suffixes[i].typed, typed) != 0) continue;
-        memcpy(word + len - typed, accented_suffixes[i].spelled, spelled);
-        return len - typed + spelled;
-    }
-    return len;
-}
-
 static size_t analyze(uint32_t language, const uint8_t *word, size_t len, bool is_plain, uint8_t *term, bool *is_stop_word) {
     const text_language *about = &nexa_text_languages[language];
     uint8_t normal[NORMAL_MAX];
     len = nexa_text_normalize(language, word, len, is_plain, normal);
+    len = nexa_text_respell(language, normal, len, is_plain);
     *is_stop_word = nexa_text_is_stop_word(language, normal, len);
-    if (language == LANGUAGE_NONE || *is_stop_word || len > NEXA_TEXT_TERM_MAX) {
+    if (language == LANGUAGE_NONE || *is_stop_word || len >= NEXA_TEXT_TERM_MAX) {
         return nexa_text_remove_accents(normal, len, is_plain, term);
     }
-    len = about->flags & LANGUAGE_FOLDS_FIRST ? nexa_text_remove_accents(normal, len, is_plain, normal)
-                                              : restore_accents(about->name, normal, len);
+    len = nexa_text_restore_suffix(language, normal, len);
     struct sb_stemmer **stemmer = &nexa_text_thread()->stemmers[language];
     if (*stemmer == NULL) *stemmer = text_allocated(sb_stemmer_new(about->name, "UTF_8"));
     const uint8_t *stem = text_allocated((void *)sb_stemmer_stem(*stemmer, normal, (int)len));
-    const size_t term_len = nexa_text_remove_accents(stem, (size_t)sb_stemmer_length(*stemmer), is_plain, term);
+    size_t term_len = nexa_text_remove_accents(stem, (size_t)sb_stemmer_length(*stemmer), is_plain, term);
+    if (about->flags & LANGUAGE_DROPS_FINAL_I && term_len > 3 && term[term_len - 1] == 'i') term_len--;
     /* Some stemmers reduce a word that is only a suffix to nothing. */
     return term_len != 0 ? term_len : nexa_text_remove_accents(normal, len, is_plain, term);
 }

@@ -1,4 +1,4 @@
-/* The stop words of all languages in normal form, in one hash table that is built at first use. */
+/* The stop words of all languages as respelled, in one hash table that is built at first use. */
 #include <pthread.h>
 
 #include "nexa_text_internal.h"
@@ -30,7 +30,8 @@ static void build(void) {
         for (const char *p = nexa_text_languages[language].stop_words; *p != 0; p += *p == ' ') {
             uint8_t normal[NORMAL_MAX];
             const size_t written = strcspn(p, " ");
-            const size_t len = nexa_text_normalize(language, (const uint8_t *)p, written, false, normal);
+            size_t len = nexa_text_normalize(language, (const uint8_t *)p, written, false, normal);
+            len = nexa_text_respell(language, normal, len, false);
             if (used + len > POOL_SIZE || ++count > SLOT_COUNT / 2) abort();
             memcpy(pool + used, normal, len);
             *find(language, normal, len) = (stop_word){(uint16_t)used, (uint8_t)len, (uint8_t)language};

@@ -36,10 +36,10 @@ extension TextAnalyzer {
     private static let suffixes: [TextLanguage: String] = [
         .english: "ning ted ies ational ization fulness ously ively ement ance ence able ibility icate alism ator ical ent ant",
         .danish: "erne ende heder", .dutch: "heden heid ende ing lijk baar",
-        .french: "ement ation ateur atrice ance ence able isme iste euse ité aient ions",
+        .french: "ement ation ateur atrice ance ence able isme iste euse ité aient ions ière ièrement èrent",
         .german: "ungen heit keit lich isch end ern", .italian: "amente azione atore amento abile ista ando endo ità",
         .norwegian: "ene ende heter", .portuguese: "amente ação ações amento ador idade ista ável ando endo",
         .romanian: "ului ilor elor itate", .russian: "ого ему ыми ами ость ться ать ение",
-        .spanish: "amente ación aciones amiento ador idad ista able ando iendo", .swedish: "arna erna orna ande heter",
+        .spanish: "amente ación aciones amiento ador idad ista able ando iendo ías", .swedish: "arna erna orna ande heter",
     ]
 }

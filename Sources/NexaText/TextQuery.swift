@@ -62,12 +62,9 @@ package final class TextQuery: Sendable {
     /// An estimate of its memory, from above.
     package var byteCount: Int { 2048 + 512 * Int(matcher.compiled.pointee.entry_count) }
 
-    /// Parses UTF-8 `text`. Unbalanced quotes and stray signs are not errors. `language`
-    /// replaces the schema's for the words of the query, but not for those of documents.
-    package init(_ text: UnsafeRawBufferPointer, schema: TextSchema, match: Match = .any, language: TextLanguage? = nil)
-        throws(TextError)
-    {
-        let parsed = try TextQueryParser.parse(text, analyzer: language.map(TextAnalyzer.init) ?? schema.analyzer, match: match)
+    /// Parses UTF-8 `text`. Unbalanced quotes and stray signs are not errors.
+    package init(_ text: UnsafeRawBufferPointer, schema: TextSchema, match: Match = .any) throws(TextError) {
+        let parsed = try TextQueryParser.parse(text, analyzer: schema.analyzer, match: match)
         self.schema = schema
         terms = parsed.terms.map {
             Term(bytes: $0.key, isRequired: $0.value, phrasePositions: parsed.phrasePositions[$0.key] ?? 0)

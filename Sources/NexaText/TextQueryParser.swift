@@ -111,7 +111,11 @@ struct TextQueryParser {
             tokens.removeLast()
             try checkLimits()
         }
-        guard !isExcluded else { return addPhrase(tokens, isExcluded: true) }
+        if isExcluded {
+            // Without quotes, a stop word is ignored after a minus too.
+            if tokens.count > 1 || tokens.first?.kind != .stopWord { addPhrase(tokens, isExcluded: true) }
+            return
+        }
         for term in indexedTerms(of: tokens) {
             query.terms[term] = requiresAll || query.terms[term] == true
             query.words.insert(term)
@@ -127,14 +131,14 @@ struct TextQueryParser {
             for term in terms { query.terms[term] = true }
             if isOneTerm { query.words.insert(terms[0]) }
         }
-        // A stop word alone is ignored here as it is everywhere else.
-        guard !isOneTerm, tokens.count > 1 else { return }
+        guard !isOneTerm, !tokens.isEmpty else { return }
         if !isExcluded, query.phrasePositions.isEmpty {
             for (position, token) in tokens.enumerated() where token.kind != .stopWord {
                 query.phrasePositions[token.term, default: 0] |= 1 << (position % 8)
             }
         }
-        let phrase = ParsedTextQuery.Phrase(words: tokens.map { $0.kind == .stopWord ? $0.term + [0] : $0.term }, isExcluded: isExcluded)
+        let phrase = ParsedTextQuery.Phrase(
+            words: tokens.map { $0.kind == .stopWord ? $0.term + [0] : $0.term }, isExcluded: isExcluded)
         if !query.phrases.contains(phrase) { query.phrases.append(phrase) }
     }
 

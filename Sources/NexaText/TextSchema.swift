@@ -56,6 +56,16 @@ package struct TextSchema: Sendable, Equatable {
 
     private init(withoutFields language: TextLanguage) { (analyzer, fields, paths) = (TextAnalyzer(language), [], []) }
 
+    /// Throws unless `name` is the index's language: the terms of another would silently miss those
+    /// of the documents. The placeholder accepts every known language.
+    package func checkQueryLanguage(_ name: String) throws(TextError) {
+        let language: TextLanguage = try TextLanguage.named(name)
+        guard language != analyzer.language, !fields.isEmpty else { return }
+        throw TextError(
+            "'$language' is '\(language.rawValue)', but the text index's language is '\(analyzer.language.rawValue)': "
+                + "omit '$language', or create the index with that language")
+    }
+
     /// Calls `body` with the UTF-8 of each string at a field of the MessagePack map `document`, until it
     /// returns true. Paths pass through arrays as in filters. Values of other types are skipped.
     package func forEachString(

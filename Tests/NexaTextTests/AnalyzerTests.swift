@@ -40,6 +40,42 @@ import Testing
         #expect(terms(text, language) == expected)
     }
 
+    /// The words of each group, between commas, have one term.
+    @Test(arguments: [
+        (TextLanguage.french, "université universite universités, sécurité securite, première premiere premiers"),
+        (.french, "aimées aimees aimer aimé, envoyé envoyer, vérifiés verifier, maïs mais, sûr sur"),
+        (.spanish, "economía economia economías, tecnología tecnologia, comió comio comer comía, té te"),
+        (.spanish, "necesario necesaria, canción cancion canciones"),
+        (.italian, "qualità qualita, città citta, libero libera, faro fari"),
+        (.portuguese, "informação informacao informações, experiência experiencias, nó no"),
+        (.catalan, "informació informacio informacions"), (.greek, "προϊόν προιον"), (.russian, "ёлка елки"),
+        (.german, "Müller mueller muller, Häuser haeuser Haus, Größe groesse, Bauer Bauern, ändern aendern"),
+    ])
+    func joinsSpellingsAndInflections(language: TextLanguage, groups: String) {
+        for group in groups.split(separator: ",") {
+            let found = terms(String(group), language).split(separator: " ")
+            #expect(found.count == group.split(separator: " ").count && Set(found).count == 1, "\(group): \(found)")
+        }
+    }
+
+    @Test(arguments: [TextLanguage.catalan, .dutch, .english, .french, .german, .italian, .portuguese, .spanish])
+    func accentsNeverChangeATerm(language: TextLanguage) {
+        var generator = SeededGenerator(seed: 31)
+        let pieces = [
+            "a", "á", "ã", "e", "é", "è", "i", "í", "ï", "o", "ó", "ü", "ç", "ñ", "r", "s", "t", "it", "cion", " ", " ",
+        ]
+        let text = (0..<3000).map { _ in pieces.randomElement(using: &generator)! }.joined()
+        let plain = Dictionary(uniqueKeysWithValues: zip("áãéèíïóüçñ", "aaeeiioucn"))
+        for word in text.split(separator: " ") {
+            #expect(terms(String(word), language) == terms(String(word.map { plain[$0] ?? $0 }), language), "\(word)")
+        }
+    }
+
+    @Test func comparesStopWordsWithoutAccents() {
+        #expect(terms("où ou été ete", .french) + terms("sí si también tambien", .spanish) + terms("für fuer", .german) == "")
+        #expect(terms("får for", .swedish) == "far for")
+    }
+
     @Test func givesUnigramsAndBigramsWithOffsetsAndPositions() {
         let expected: [(String, Range<Int>, Int, TextToken.Kind)] = [
             ("the", 0..<3, 0, .stopWord), ("東", 4..<7, 1, .unigram), ("東京", 4..<10, 1, .bigram), ("京", 7..<10, 2, .unigram),

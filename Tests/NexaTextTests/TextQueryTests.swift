@@ -32,6 +32,8 @@ import Testing
         ("“black cat”", "black cats", "cat black"),
         (#""black cat"#, "black black cat", "black dog cat"),
         (#"band "the who""#, "The Who, a band", "the band who"),
+        (#""the who" cat"#, "a cat saw The Who", "The Who"), (#""the who" cat"#, "The Who and cats", "who is the cat"),
+        (#""it" cat"#, "IT cat", "a cat"), (#"cat -"it""#, "a cat", "IT cat"), ("cat -it", "IT cat", "it"),
         ("runni*", "running", "rung"), ("databas*", "databases", "data"), ("database*", "database", "datab"),
         ("happy*", "happy", "hap"), ("organizat*", "organization", "orange"), ("carpe*", "carpets", "car"),
         ("the*", "theory", "the"), ("cat -dog*", "cat", "cat dogma"), ("CAFÉ*", "cafeteria", "cave"),
@@ -41,6 +43,30 @@ import Testing
     func matchesOneTextButNotTheOther(text: String, match: String, other: String) throws {
         #expect(try query(text).matches(body: match))
         #expect(try !query(text).matches(body: other))
+    }
+
+    @Test(arguments: [
+        (TextLanguage.french, "premiè*", "première"), (.french, "lumiè*", "lumière"), (.french, "lumier*", "lumières"),
+        (.spanish, "economí*", "economía"), (.italian, "qualit*", "qualità"), (.german, "muel*", "Müller"),
+    ])
+    func prefixesIgnoreAccents(language: TextLanguage, text: String, word: String) throws {
+        #expect(try query(text, language).matches(body: word))
+    }
+
+    /// The index must return every document with `cat`, at any position, for the matcher to verify.
+    @Test func aPhraseOfStopWordsDoesNotRestrictPostings() throws {
+        let parsed = try query(#""the who" cat"#)
+        #expect(parsed.hasPhrases && parsed.terms.map(\.isRequired) == [false] && parsed.terms.map(\.phrasePositions) == [0])
+        #expect(try query(#""the who" "black cat""#).terms.map(\.phrasePositions) == [1, 2])
+        #expect(try query(#""the who""#, .none).matches(body: "The Who"))
+    }
+
+    @Test func refusesAnotherLanguageThanThatOfTheIndex() throws {
+        let schema = try query("cat").schema
+        try schema.checkQueryLanguage("en")
+        try TextSchema.placeholder.checkQueryLanguage("french")
+        let error = #expect(throws: TextError.self) { try schema.checkQueryLanguage("none") }
+        #expect(error?.message.hasPrefix("'$language' is 'none', but the text index's language is 'english'") == true)
     }
 
     @Test func matchAllRequiresEveryWordInAnyField() throws {

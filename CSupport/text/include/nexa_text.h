@@ -6,11 +6,12 @@
  *   2. Han, kana, Hangul, Thai, Lao, Khmer and Myanmar give a unigram for each character (with its
  *      marks) and a bigram for each two adjacent ones. These are normalized but not stemmed.
  *   3. A word is put in NFKC, case folded, and loses default ignorable code points.
- *   4. It is looked up among the language's stop words, and otherwise stemmed by Snowball.
+ *   4. It is looked up among the language's stop words, and otherwise stemmed by Snowball. In a
+ *      language whose accents are optional, step 5 also comes before this one.
  *   5. Accents are removed. Marks that spell a vowel or a different consonant stay.
  *
- * Only the first NEXA_TEXT_WORD_MAX bytes of a word are read. A word that is longer than
- * NEXA_TEXT_TERM_MAX bytes after step 3 is not stemmed, and its term is cut at a character boundary.
+ * Only the first NEXA_TEXT_WORD_MAX bytes of a word are read. A word that still has
+ * NEXA_TEXT_TERM_MAX bytes or more at step 4 is not stemmed. A term is cut at a character boundary.
  *
  * Any thread may call any function. A thread's first call allocates its cache, and its first word
  * of a language that stemmer; if that fails, the process aborts as it does in Swift. */

@@ -37,8 +37,8 @@ extension FilterCompiler {
         let (search, language) = try textOptions(name, operand)
         let schema = try source.textSchema()
         do throws(TextError) {
-            let language: TextLanguage? = if let language { try TextLanguage.named(language) } else { nil }
-            program.text = TextCondition(query: try TextQuery(search, schema: schema, language: language), isRequired: isRequired)
+            if let language { try schema.checkQueryLanguage(language) }
+            program.text = TextCondition(query: try TextQuery(search, schema: schema), isRequired: isRequired)
         } catch {
             throw refuse(name, "is not valid. \(error.message)")
         }

@@ -27,9 +27,8 @@ struct TextFilterTests {
         #expect(try compile(["$nor": [["n": 1]], "$text": Self.cat]).text?.isRequired == true)
     }
 
-    @Test func languageAppliesToTheQueryOnly() throws {
-        #expect(try !matches(["$text": ["$search": "cats", "$language": "none"]], ["body": "cats"]))
-        #expect(try matches(["$text": ["$search": "cat", "$language": "none", "$caseSensitive": false]], ["body": "CATS"]))
+    @Test func acceptsTheLanguageOfTheIndex() throws {
+        #expect(try matches(["$text": ["$search": "cat", "$language": "en", "$caseSensitive": false]], ["body": "CATS"]))
     }
 
     @Test(
@@ -38,6 +37,7 @@ struct TextFilterTests {
             (["$text": ["$search": "a", "$caseSensitive": true]], "'$caseSensitive'"),
             (["$text": ["$search": "a", "$diacriticSensitive": 0]], "'$diacriticSensitive'"),
             (["$text": ["$search": "a", "$language": "klingon"]], "'klingon'"), (["$text": ["$search": "a", "$x": 1]], "'$x'"),
+            (["$text": ["$search": "a", "$language": "none"]], "'$language' is 'none'"),
             (["$text": ["$search": .string(String(repeating: "a", count: 9000))]], "8192"),
             (["$nor": [["$and": [["$text": cat]]]]], "'$nor'"), (["a": ["$elemMatch": ["$text": cat]]], "'$elemMatch'"),
             (["a": ["$not": ["$text": cat]]], "top-level"), (["$text": cat, "$and": [["$text": cat]]], "only once"),
