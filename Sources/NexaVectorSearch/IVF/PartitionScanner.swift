@@ -50,7 +50,7 @@ struct PartitionScanner: ~Copyable {
         self.keys = keys
         (kind, dimensions, hasSketches) = (table.codeKind, table.codeDimensions, table.hasSketches)
         areKeysFirst = keys != nil && (!hasSketches || keyShare < 0.04)
-        codeDeviation = kind == NEXA_CODE_BINARY || effort == .thorough ? 2 : 1.5
+        codeDeviation = kind == NEXA_CODE_BINARY || effort.level == SearchEffort.thorough.level ? 2 : 1.5
         sketchDeviation = Self.sketchDeviations[effort.level]
         let sizes: (code: Int, sketch: Int) = (
             nexa_code_query_byte_count(kind, dimensions), nexa_sketch_query_byte_count(dimensions)

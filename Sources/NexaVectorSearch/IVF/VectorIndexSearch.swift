@@ -69,7 +69,7 @@ final class VectorIndexSearch {
     private var own: Progress = Progress()
 
     var entryCount: Int { keys?.entryCount ?? 0 }
-    var isFilterSummarised: Bool { choice.isSummarised }
+    var isFilterSummarised: Bool { choice.summarisedCount != nil }
     var partitionCount: Int { partitions.partitionCount }
     var vectorCount: Int { partitions.scanner.vectorCount }
     /// The number of partitions in the index.
@@ -99,7 +99,8 @@ final class VectorIndexSearch {
             // Uncalibrated until the index is retrained: a reach that errs towards reading more.
             (depthMin, rule) = (depthExpected, StoppingRule(exponent: 6, reach: 4 * Float(depthExpected)))
         }
-        let keyShare: Double = Double(choice.filteredCount ?? choice.documentCount) / Double(max(1, choice.documentCount))
+        let keyShare: Double =
+            Double(choice.summarisedCount ?? choice.filteredCount ?? choice.documentCount) / Double(max(1, choice.documentCount))
         partitions = PartitionReader(
             found, source.store.engine.makeReader(mayBlock: source.mayBlock), at: source.snapshot.lsn, plan.partitionCache,
             PartitionScanner(table, keys, keyShare: keyShare, effort))
@@ -124,7 +125,7 @@ final class VectorIndexSearch {
         }
         if let keys {
             guard try keys.read(&clock, context) else { return .paused }
-            if !choice.isSummarised, keys.entryCount <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
+            if !isFilterSummarised, keys.entryCount <= choice.narrowCountMax { return .leftToScan(.narrowFilter) }
         }
         while target < targets.count {
             switch phase {

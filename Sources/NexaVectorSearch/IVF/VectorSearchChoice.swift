@@ -45,8 +45,8 @@ package struct VectorSearchChoice {
     /// an exact search: the entries are read instead.
     package var isEstimated = false
 
-    /// Whether an `IndexSummary` has the filter's entries.
-    package var isSummarised: Bool = false
+    /// The number of keys that an `IndexSummary` yields for the filter; nil: none is used.
+    package var summarisedCount: Int?
 
     package init(documentCount: Int) { self.documentCount = documentCount }
 
@@ -75,10 +75,9 @@ package struct VectorSearchChoice {
     /// that they save.
     package var readsFilterKeys: Bool { isFilterIndexed && filteredCount ?? .max <= countMax(atCost: Self.entryShare) }
 
-    /// Whether to pre-filter from an `IndexSummary`, if there is one.
-    package var wantsSummary: Bool {
-        guard isFilterIndexed, let filteredCount else { return false }
-        return filteredCount > narrowCountMax / 2 && filteredCount <= min(documentCount / 2, countMax(atCost: Self.summaryShare))
+    /// Whether to pre-filter from an `IndexSummary` that yields about so many keys.
+    package func wantsSummary(of count: Int) -> Bool {
+        count > narrowCountMax / 2 && count <= min(documentCount / 2, countMax(atCost: Self.summaryShare))
     }
 
     /// The number of filtered documents that, at `cost` lookups each, cost as much as
@@ -89,10 +88,9 @@ package struct VectorSearchChoice {
 
     /// The expected cost of the filter in an IVF search, in lookups; nil if its selectivity is unknown.
     var filterCost: Int? {
+        if let summarisedCount { return 2 * wantedCount + Int(Double(summarisedCount) * Self.summaryShare) }
         guard let filteredCount else { return nil }
-        if isSummarised || readsFilterKeys {
-            return 2 * wantedCount + Int(Double(filteredCount) * (isSummarised ? Self.summaryShare : Self.entryShare))
-        }
+        if readsFilterKeys { return 2 * wantedCount + Int(Double(filteredCount) * Self.entryShare) }
         return Self.documentsRead(wantedCount, share: Double(filteredCount) / Double(max(1, documentCount)))
     }
 

@@ -60,16 +60,30 @@ struct VectorSearchPlan {
         choice.isFilterIndexed = scan.indexScan != nil
         choice.isEstimated = choice.isFilterIndexed
         choice.filteredCount = try scan.documentCount(source.store.engine, source.collection, mayBlock: source.mayBlock)
-        if let entries: IndexScan = scan.indexScan, partitionCache != nil, choice.wantsSummary {
-            summarised = source.cache?.summaries.select(entries, in: source.collection, at: source.snapshot.lsn)
+        if partitionCache != nil, let entries: IndexScan = summarisableEntries(scan, source),
+            let found: IndexSummary.Selection = source.cache?.summaries.select(
+                entries, in: source.collection, at: source.snapshot.lsn),
             // Whether the filter is narrow must not depend on the cache, so in doubt the entries decide.
-            if summarised?.countMin ?? 0 <= choice.narrowCountMax { summarised = nil }
-            choice.isSummarised = summarised != nil
+            found.countMin > choice.narrowCountMax
+        {
+            (summarised, choice.summarisedCount) = (found, found.count)
         }
-        if !choice.isSummarised, choice.readsFilterKeys, try scan.hasFewEntries() {
+        if summarised == nil, choice.readsFilterKeys, try scan.hasFewEntries() {
             choice.filteredCount = min(choice.filteredCount ?? 0, IndexBatch.countMax)
             choice.isEstimated = false
         }
+    }
+
+    /// The filter's index entries, if a summary of them would pay. That includes an index that the
+    /// planner rejected: a summary is read without the lookups that made it too expensive.
+    private func summarisableEntries(_ scan: MatchScan, _ source: VectorSource) -> IndexScan? {
+        if let entries: IndexScan = scan.indexScan { return choice.wantsSummary(of: choice.filteredCount ?? 0) ? entries : nil }
+        guard case .collection = scan.plan.access,
+            let best: QueryPlan.Rejected = scan.plan.rejected.min(by: { $0.estimate < $1.estimate }),
+            case .indexes(let uses) = best.access, uses.count == 1, choice.wantsSummary(of: best.estimate)
+        else { return nil }
+        // The hint fails if the index has just been dropped.
+        return try? source.makeScan(hint: uses[0].name).indexScan
     }
 
     /// Returns the cheapest scan of the filter's matches.

@@ -6,7 +6,8 @@ import NexaWire
 /// A uniform reservoir sample of a collection's vectors for training, at one byte per dimension.
 /// Confined to one thread.
 final class TrainingSample {
-    /// The number of vectors in the collection and, for the metric `dot`, their largest norm.
+    /// The number of vectors in the collection and, for the metric `dot`, their largest norm apart
+    /// from outliers (`excludeOutliers`).
     private(set) var vectorCount = 0
     private(set) var norm: Float = 0
     /// Vectors in the sample.
@@ -76,6 +77,7 @@ final class TrainingSample {
 
     /// Maps all vectors into centroid space. The sample is invalid once `isStopped`.
     func rotate(seed: UInt64, unless isStopped: () -> Bool) {
+        if definition.metric == .dot { excludeOutliers() }
         let rotated = UnsafeMutablePointer<Float>.allocate(capacity: dimensions)
         defer { rotated.deallocate() }
         var kept = 0
@@ -94,7 +96,16 @@ final class TrainingSample {
         count = kept
     }
 
-    /// Quantisation error can make a vector longer than `norm`, which no sampled vector was.
+    /// Limits `norm` to 16 times the 99th percentile of the norms. Distances grow with its square, so one
+    /// very long vector would leave the differences between all others below float32's precision.
+    /// Longer vectors go to the partition `outside`, where they are scored exactly.
+    private func excludeOutliers() {
+        let squares: [Double] = queries.map { CentroidTable.square($0.floats, definition.dimensions) }.sorted()
+        guard !squares.isEmpty, case let square = squares[(squares.count - 1) * 99 / 100], square > 0 else { return }
+        norm = min(norm, Float(16 * square.squareRoot()))
+    }
+
+    /// Scales down outliers, and vectors that quantisation error has made longer than `norm`.
     private func shorten(_ floats: UnsafeMutablePointer<Float>) {
         let length = CentroidTable.square(floats, definition.dimensions).squareRoot()
         guard length > Double(norm) else { return }

@@ -184,6 +184,16 @@ struct VectorIndexSearchTests {
         }
     }
 
+    @Test func oneVeryLongVectorLeavesTheProductsOfTheOthers() throws {
+        let fixture = try Fixture(1_000, dimensions: 96, metric: .dot, seed: 47)
+        try fixture.test.create(["vector": .floats(fixture.vectors.next().map { 1e5 * $0 })], in: fixture.things)
+        // Enough for a training that sees it.
+        try fixture.add(1_500)
+        try fixture.settle()
+        #expect(fixture.things.vectorIndexes[0].current?.vectorCount == 2_501)
+        #expect(try fixture.recall(metric: .dot) >= 0.93, "seed \(fixture.seed)")
+    }
+
     @Test func productsWithVectorsLongerThanAllBeforeAreFound() throws {
         let fixture = try Fixture(3_000, dimensions: 96, metric: .dot, seed: 39)
         let query = fixture.vectors.next()
