@@ -58,6 +58,9 @@ package final class SocketLoop: @unchecked Sendable {
     /// Ready sockets that were not read yet.
     private var eventsLeft = 0
     private var hasSpareTime = true
+    /// Whether the last turn ran a search.
+    private var hasSearched: Bool = false
+    private var polling: IdlePolling = IdlePolling()
     /// When the first requests were served since the turn began or paused; 0 before that.
     private var partStart: UInt64 = 0
     /// See `LogSyncPolicy`.
@@ -92,7 +95,7 @@ package final class SocketLoop: @unchecked Sendable {
         if pthread_getcpuclockid(pthread_self(), &own) == 0 { clock.store(own, ordering: .relaxed) }
         threadID.store(UInt(pthread_self()), ordering: .releasing)
         while !isStopping {
-            let count = nexa_poll_wait(pollDescriptor, events, Int32(Self.eventCountMax), sleepNanoseconds())
+            let count: Int32 = hasSearched ? waitAfterSearch() : wait(nanoseconds: sleepNanoseconds())
             isAsleep.store(false, ordering: .relaxed)
             precondition(count >= 0, "epoll_wait failed with \(-count)")
             for index in 0..<Int(count) {
@@ -121,6 +124,26 @@ package final class SocketLoop: @unchecked Sendable {
         }
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
+    }
+
+    @inline(__always)
+    private func wait(nanoseconds: Int64) -> Int32 {
+        nexa_poll_wait(pollDescriptor, events, Int32(Self.eventCountMax), nanoseconds)
+    }
+
+    /// Waits for sockets, at first by polling if `IdlePolling` says so.
+    private func waitAfterSearch() -> Int32 {
+        hasSearched = false
+        defer { polling.woke(at: MonotonicClock.nanoseconds()) }
+        let end: UInt64 = polling.searchEnded(at: MonotonicClock.nanoseconds()) ?? 0
+        while true {
+            let sleep: Int64 = sleepNanoseconds()
+            guard sleep != 0, MonotonicClock.nanoseconds() < end else { return wait(nanoseconds: sleep) }
+            let count: Int32 = wait(nanoseconds: 0)
+            if count != 0 { return count }
+            // Any other thread that is ready on this core runs first.
+            sched_yield()
+        }
     }
 
     /// How long to wait for sockets; negative: for ever.
@@ -211,7 +234,9 @@ package final class SocketLoop: @unchecked Sendable {
     /// its sockets again, and the requests of many clients are spread over all threads.
     func takeSpareTime() -> Bool {
         defer { hasSpareTime = false }
-        return hasSpareTime && read.count == 1 && eventsLeft == 0
+        guard hasSpareTime, read.count == 1, eventsLeft == 0 else { return false }
+        hasSearched = true
+        return true
     }
 
     private func finishPart(upTo count: Int) {
