@@ -55,18 +55,24 @@ struct CachedPartition: ~Copyable {
     private let keyCapacity: Int
     private let byteCount: Int
     private let share: CacheShare
+    /// Nil: the memory is from the heap.
+    private let slab: PartitionSlabs.Slab?
 
     /// An empty partition with room for so many rows and key bytes; nil if that is too large or the
     /// share is full.
-    init?(_ format: Format, rowCount: Int, keyByteCount: Int, _ share: CacheShare) {
+    init?(_ format: Format, rowCount: Int, keyByteCount: Int, _ share: CacheShare, _ slabs: PartitionSlabs? = nil) {
         let run: Int = format.kind == NEXA_CODE_BINARY ? 32 : Int(NEXA_SKETCH_RUN)
         let capacity: Int = (max(1, rowCount) + run - 1) / run * run
         let sketchByteCount: Int = format.hasSketches ? nexa_sketch_byte_count(format.dimensions, capacity) : 0
         let keysStart: Int = sketchByteCount + capacity * (12 + format.codeByteCount + MemoryLayout<Row>.stride)
         let keyCapacity: Int = (keyByteCount + 16) * capacity / max(1, rowCount)
-        guard keysStart + keyCapacity <= Self.byteCountMax, share.reserve(keysStart + keyCapacity) else { return nil }
-        (self.capacity, self.keyCapacity, self.share, byteCount) = (capacity, keyCapacity, share, keysStart + keyCapacity)
-        let memory: UnsafeMutableRawPointer = .allocate(byteCount: byteCount, alignment: 64)
+        let byteCount: Int = keysStart + keyCapacity
+        let placed: (memory: UnsafeMutableRawPointer, slab: PartitionSlabs.Slab)? = slabs?.allocate(byteCount)
+        guard placed != nil || (byteCount <= Self.byteCountMax && share.reserve(byteCount)) else { return nil }
+        (self.capacity, self.keyCapacity, self.share, self.byteCount, slab) = (
+            capacity, keyCapacity, share, byteCount, placed?.slab
+        )
+        let memory: UnsafeMutableRawPointer = placed?.memory ?? .allocate(byteCount: byteCount, alignment: 64)
         // Kernels read whole runs.
         memory.initializeMemory(as: UInt8.self, repeating: 0, count: keysStart)
         sketches = memory.assumingMemoryBound(to: UInt8.self)
@@ -79,6 +85,7 @@ struct CachedPartition: ~Copyable {
     }
 
     deinit {
+        guard slab == nil else { return }
         sketches.deallocate()
         share.release(byteCount)
     }

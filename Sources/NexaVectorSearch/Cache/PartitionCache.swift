@@ -39,6 +39,7 @@ final class PartitionCache: Sendable {
 
     private let table: CentroidTable
     private let share: CacheShare
+    private let slabs: PartitionSlabs
     /// By partition index, with `CentroidTable.outside` last.
     nonisolated(unsafe) private let slots: UnsafeMutablePointer<Slot>
     /// Set once, in `init`.
@@ -48,6 +49,7 @@ final class PartitionCache: Sendable {
     init(_ engine: Engine, id: UInt32, _ table: CentroidTable, _ share: CacheShare) {
         self.table = table
         self.share = share
+        slabs = PartitionSlabs(indexByteCount: table.trainedCount * (table.codeByteCount * 5 / 4 + 96), share)
         slots = .allocate(capacity: table.partitionCount + 1)
         for place in 0...table.partitionCount { (slots + place).initialize(to: Slot()) }
         let watch: KeyWatch = engine.watchValues(prefix: id) { [weak self] key, value, lsn in
@@ -95,7 +97,8 @@ final class PartitionCache: Sendable {
     /// Caches a partition read at `lsn`, which is applied, if it is unchanged since and fits.
     func keep(_ vectors: borrowing IVFBlockWriter, at place: Int, lsn: LSN) {
         let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
-        var copy: CachedPartition? = CachedPartition(format, rowCount: vectors.count, keyByteCount: vectors.keyByteCount, share)
+        var copy: CachedPartition? = CachedPartition(
+            format, rowCount: vectors.count, keyByteCount: vectors.keyByteCount, share, slabs)
         vectors.forEach { copy?.append($0, $1, $2, born: 0, format) }
         let slot: UnsafeMutablePointer<Slot> = slots + place
         slot.pointee.state.withLock { state in

@@ -231,6 +231,27 @@ struct VectorCacheTests {
         for _ in 0..<20 { try fixture.compare(nil, .null) }
     }
 
+    @Test func anIndexInHugePagesFollowsWritesAndGivesThemBack() throws {
+        var (options, engine) = (VectorIndexOptions.small(seed: 62), EngineOptions.documents(memoryByteCount: 256 << 20))
+        (options.partitionVectorCount, engine.cacheByteCount) = (20, 128 << 20)
+        let test = try TestStore(options: engine, vectors: options)
+        let things = try test.collection()
+        let index = try test.createVectorIndex(on: things, dimensions: 2_048, precision: .float32)
+        var random = SeededGenerator(seed: 62)
+        let pool = (0..<4_096).map { _ in Float(random.below(2_001) - 1_000) }.withUnsafeBytes { Array($0) }
+        func vector(_ number: Int) -> MessagePackValue { .binary(Array(pool[4 * number..<4 * (number + 2_048)])) }
+        _ = try test.batch(documents: (0..<900).map { ["_id": .string("k\($0)"), "vector": vector($0)] }, in: things)
+        try test.keep(index, of: things)
+        for number in 900..<960 {
+            try test.create(["_id": .string("k\(number)"), "vector": vector(number)], in: things)
+            let hits = try test.search(.vector(vector(number)), in: things) { $0.effort = .percentage(100) }
+            #expect(hits.first?.id == "k\(number)")
+        }
+        #expect(test.vectorCache.partitionMemory.byteCount > 8 << 20)
+        for seconds: UInt64 in [0, 300, 600] { test.vectorCache.sweep(now: seconds * 1_000_000_000) }
+        #expect(test.vectorCache.partitionMemory.byteCount == 0)
+    }
+
     @Test func aStaleSummaryIsRebuilt() throws {
         let fixture = try Fixture(seed: 54)
         try fixture.warm(Self.filters[0])
