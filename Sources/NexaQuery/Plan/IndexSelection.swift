@@ -85,6 +85,7 @@ extension MatchScan {
             filter.text == nil || (isKeyRead && request.hint == nil)
             ? nil : try TextAccess(store, collection, filter, request, snapshot)
         var rejected: [QueryPlan.Rejected] = []
+        var rejectedRanges: IndexRanges?
         let isTextHinted: Bool = text != nil && request.hint != nil
         if request.behind == nil, !isTextHinted, request.hint != nil || (collection.hasKeptIndexes && !isKeyRead) {
             let bounds: FilterBounds = bounds ?? filter.bounds()
@@ -95,6 +96,7 @@ extension MatchScan {
             }
             var choice = try PlanChoice(
                 engine, collection, filter, bounds, request, snapshot, reader, keyRange, isCovering: presence == nil)
+            rejectedRanges = choice.rejectedRanges
             if let text, !choice.runs.isEmpty {
                 if Planner.prefersText(candidateCount: text.plan.matchCountMax, to: choice.plan, count: request.count) {
                     rejected = [.init(access: choice.plan.access, estimate: choice.plan.estimate ?? 1)]
@@ -133,6 +135,7 @@ extension MatchScan {
             return
         }
         self.init(.collection(CollectionScan(snapshot, reader, collection, range: keyRange)), filter, plan, presence)
+        self.rejectedRanges = rejectedRanges
     }
 
     /// Waits until all writes up to `lsn` are applied. A client can read its own write while
@@ -178,6 +181,8 @@ private struct PlanChoice {
     var isCountable = false
     var isDistinct = false
     var entryCountMax = Int.max
+    /// The narrowest index plan, if a collection scan won.
+    var rejectedRanges: IndexRanges?
 
     /// The maximum number of intervals estimated individually. The rest is extrapolated from them.
     private static let sampleCountMax = 16
@@ -279,7 +284,15 @@ private struct PlanChoice {
             }
         }
         let choice = candidates[best]
-        guard let parts = choice.parts, let chosen = ways[best] else { return }
+        guard let parts = choice.parts, let chosen = ways[best] else {
+            let indexed: [Int] = candidates.indices.filter { place in
+                candidates[place].parts?.allSatisfy { facts[$0.index].contains(.isThere) } ?? false
+            }
+            if let place: Int = indexed.min(by: { candidates[$0].entryCount < candidates[$1].entryCount }) {
+                rejectedRanges = ways[place].map { IndexRanges($0, estimate: candidates[place].entryCount) }
+            }
+            return
+        }
         for part in parts where !facts[part.index].contains(.isThere) { return }
         plan.access = access(choice)
         plan.order = request.order == nil ? .none : choice.isOrdered ? .index : .memory

@@ -64,6 +64,19 @@ struct IndexRun {
     }
 }
 
+/// The entries that an index plan reads.
+package struct IndexRanges {
+    /// The ascending engine key ranges in each index.
+    package let parts: [(index: Index, ranges: [(lower: [UInt8], upper: [UInt8])])]
+    /// About how many entries they have.
+    package let estimate: Int
+
+    init(_ runs: [IndexRun], estimate: Int) {
+        parts = runs.map { ($0.index, $0.intervals) }
+        self.estimate = estimate
+    }
+}
+
 extension ValueCut {
     /// The first key of the engine that may lie behind the cut in this index.
     fileprivate func key(in id: UInt32) -> [UInt8] {

@@ -15,7 +15,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     private let engine: Engine
     private let reader: Reader
     private let collection: Collection
-    private let runs: [IndexRun]
+    let runs: [IndexRun]
     /// For DISTINCT: only the first document with each value of the index's first field is returned.
     private let isDistinct: Bool
 
@@ -337,9 +337,6 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     }
 
     // MARK: Entries alone
-
-    /// The ascending engine key ranges that the scan reads in each index.
-    package var keyRanges: [(index: Index, ranges: [(lower: [UInt8], upper: [UInt8])])] { runs.map { ($0.index, $0.intervals) } }
 
     /// Counts the entries in the intervals; false: time is up, go on later.
     func countEntries(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {

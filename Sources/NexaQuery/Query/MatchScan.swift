@@ -18,6 +18,7 @@ package struct MatchScan {
     /// Which documents are read, and in which order they come. `reconsider` may change it.
     package private(set) var plan: QueryPlan
     var fallback: Fallback?
+    var rejectedRanges: IndexRanges?
     private let presence: Presence?
     /// Every entry of the source is a match, and no document has two of them.
     private let isCountable: Bool
@@ -83,6 +84,12 @@ package struct MatchScan {
     /// Where the documents come from, if that is an index.
     package var indexScan: IndexScan? {
         if case .index(let scan) = source { scan } else { nil }
+    }
+
+    /// Index entries that include all matches: those of the plan or, if a collection scan was cheaper,
+    /// those of the narrowest plan that it beat.
+    package var indexRanges: IndexRanges? {
+        indexScan.map { IndexRanges($0.runs, estimate: plan.estimate ?? 1) } ?? rejectedRanges
     }
 
     /// Index entries that were read so far.

@@ -60,6 +60,8 @@ package final class SocketLoop: @unchecked Sendable {
     private var hasSpareTime = true
     /// Whether the last turn ran a search.
     private var hasSearched: Bool = false
+    /// The CPU time spent polling.
+    private let polled: Atomic<UInt64> = Atomic(0)
     private var polling: IdlePolling = IdlePolling()
     /// When the first requests were served since the turn began or paused; 0 before that.
     private var partStart: UInt64 = 0
@@ -135,7 +137,11 @@ package final class SocketLoop: @unchecked Sendable {
     private func waitAfterSearch() -> Int32 {
         hasSearched = false
         defer { polling.woke(at: MonotonicClock.nanoseconds()) }
-        let end: UInt64 = polling.searchEnded(at: MonotonicClock.nanoseconds()) ?? 0
+        guard let end: UInt64 = polling.searchEnded(at: MonotonicClock.nanoseconds()) else {
+            return wait(nanoseconds: sleepNanoseconds())
+        }
+        let start: UInt64 = MonotonicClock.nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
+        defer { polled.add(MonotonicClock.nanoseconds(of: CLOCK_THREAD_CPUTIME_ID) - start, ordering: .relaxed) }
         while true {
             let sleep: Int64 = sleepNanoseconds()
             guard sleep != 0, MonotonicClock.nanoseconds() < end else { return wait(nanoseconds: sleep) }
@@ -184,7 +190,9 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Processor time that the thread has used. What it waits for the disk in a sync does not count: another loop would wait as well.
     var busyNanoseconds: UInt64 {
-        MonotonicClock.nanoseconds(of: clock.load(ordering: .relaxed))
+        // In this order the difference cannot be negative.
+        let idle: UInt64 = polled.load(ordering: .relaxed)
+        return MonotonicClock.nanoseconds(of: clock.load(ordering: .relaxed)) &- idle
     }
 
     // MARK: Input

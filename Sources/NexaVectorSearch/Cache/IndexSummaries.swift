@@ -33,11 +33,11 @@ final class IndexSummaries: Sendable {
         self.share = share
     }
 
-    /// A superset of the entries that `scan` would read at `lsn`, which is applied; nil if an index has
+    /// A superset of the entries in `wanted` at `lsn`, which is applied; nil if an index has
     /// no summary for it.
-    func select(_ scan: IndexScan, in collection: Collection, at lsn: LSN) -> IndexSummary.Selection? {
+    func select(_ wanted: IndexRanges, in collection: Collection, at lsn: LSN) -> IndexSummary.Selection? {
         var selection: IndexSummary.Selection = IndexSummary.Selection()
-        for (index, ranges) in scan.keyRanges {
+        for (index, ranges) in wanted.parts {
             let summary: IndexSummary? = lock.withLock {
                 entries[index.id, default: Entry(index: index, collection: collection)].isUsed = true
                 return entries[index.id]?.summary

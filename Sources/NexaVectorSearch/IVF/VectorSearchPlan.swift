@@ -60,7 +60,7 @@ struct VectorSearchPlan {
         choice.isFilterIndexed = scan.indexScan != nil
         choice.isEstimated = choice.isFilterIndexed
         choice.filteredCount = try scan.documentCount(source.store.engine, source.collection, mayBlock: source.mayBlock)
-        if partitionCache != nil, let entries: IndexScan = summarisableEntries(scan, source),
+        if partitionCache != nil, let entries: IndexRanges = scan.indexRanges, choice.wantsSummary(of: entries.estimate),
             let found: IndexSummary.Selection = source.cache?.summaries.select(
                 entries, in: source.collection, at: source.snapshot.lsn),
             // Whether the filter is narrow must not depend on the cache, so in doubt the entries decide.
@@ -72,18 +72,6 @@ struct VectorSearchPlan {
             choice.filteredCount = min(choice.filteredCount ?? 0, IndexBatch.countMax)
             choice.isEstimated = false
         }
-    }
-
-    /// The filter's index entries, if a summary of them would pay. That includes an index that the
-    /// planner rejected: a summary is read without the lookups that made it too expensive.
-    private func summarisableEntries(_ scan: MatchScan, _ source: VectorSource) -> IndexScan? {
-        if let entries: IndexScan = scan.indexScan { return choice.wantsSummary(of: choice.filteredCount ?? 0) ? entries : nil }
-        guard case .collection = scan.plan.access,
-            let best: QueryPlan.Rejected = scan.plan.rejected.min(by: { $0.estimate < $1.estimate }),
-            case .indexes(let uses) = best.access, uses.count == 1, choice.wantsSummary(of: best.estimate)
-        else { return nil }
-        // The hint fails if the index has just been dropped.
-        return try? source.makeScan(hint: uses[0].name).indexScan
     }
 
     /// Returns the cheapest scan of the filter's matches.

@@ -22,12 +22,11 @@ struct VectorSource {
     /// Every document of the collection is among them.
     var isWhole: Bool { filter.matchesEverything && presence == nil }
 
-    /// Returns the cheapest scan of these documents, or that by the index named `hint`.
-    func makeScan(hint: String? = nil) throws(DocumentError) -> MatchScan {
+    /// Returns the cheapest scan of these documents.
+    func makeScan() throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
         request.snapshot = snapshot
         request.mayBlock = mayBlock
-        request.hint = hint
         request.context = context
         request.mayUseCachedPlan = false
         return try MatchScan(store, collection, filter, request)
