@@ -93,7 +93,8 @@ void nexa_code_estimate(
     nexa_code_kind kind, const void *query, const uint8_t *codes, const float *a, const float *b, size_t count,
     float *distances);
 
-/* Writes the indexes of the distances that are at most `limit` to `places`, and returns their number. */
+/* Writes the indexes of the distances that are at most `limit` to `places`, and returns their
+ * number. */
 size_t nexa_codes_select(const float *distances, size_t count, float limit, uint32_t *places);
 
 /* Prefetches the cache lines of `count` bytes, which need not be valid memory. */
@@ -113,11 +114,12 @@ float nexa_codes_centroid_distance(const float *rotated, const int8_t *centroid,
 
 /* --- Sketches ---
  *
- * A sketch is the sign bits of an int4 code and two floats: a 1-bit RaBitQ code (Gao and Long, 2024)
- * that rejects most vectors before their codes are read. Sketches are derived in memory and never
- * stored. They are interleaved in runs for FastScan (Andre, Kermarrec and Le Scouarnec, 2015), which
- * sums table entries with in-register shuffles. One set of tables serves all partitions: it is built
- * relative to `mean`, a point near the centre of the data, in the scale of the centroids. */
+ * A sketch is the sign bits of an int4 code and two floats: a 1-bit RaBitQ code (Gao and Long,
+ * 2024) that rejects most vectors before their codes are read. Sketches are derived in memory and
+ * never stored. They are interleaved in runs for FastScan (Andre, Kermarrec and Le Scouarnec,
+ * 2015), which sums table entries with in-register shuffles. One set of tables serves all
+ * partitions: it is built relative to `mean`, a point near the centre of the data, in the scale of
+ * the centroids. */
 
 #define NEXA_SKETCH_RUN 16
 /* The sum of a sketch's table entries must fit in 16 bits. */
@@ -140,9 +142,9 @@ static inline size_t nexa_sketch_query_byte_count(size_t d) {
 
 void nexa_sketch_query_prepare(const float *rotated_query, const int8_t *mean, float centroid_scale, size_t d, void *query);
 
-/* Writes the estimated squared distances of `count` sketches of one partition, less `factor` standard
- * deviations. `count` is rounded up to whole runs. As many bytes as are read are prefetched from
- * `ahead`, which need not be valid and may be NULL. */
+/* Writes the estimated squared distances of `count` sketches of one partition, less `factor`
+ * standard deviations. `count` is rounded up to whole runs. As many bytes as are read are
+ * prefetched from `ahead`, which need not be valid and may be NULL. */
 void nexa_sketch_bounds(
     const void *query, float centroid_distance, float factor, const uint8_t *sketches, size_t count, const void *ahead,
     float *bounds);

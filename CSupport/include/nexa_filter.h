@@ -94,7 +94,8 @@ typedef struct {
     /* Whether an expression matches a text. The caller supplies this function: this library has no engine for regular
      * expressions. */
     bool (*regex_matches)(const void *regex, const uint8_t *text, size_t len);
-    /* The text query of the TEXT node and the function that evaluates it, which the caller supplies too. */
+    /* The text query of the TEXT node and the function that evaluates it, which the caller supplies
+     * too. */
     const void *text;
     bool (*text_matches)(const void *text, const uint8_t *doc, size_t len);
     uint32_t node_count;

@@ -1,4 +1,5 @@
-/* Normalization, case folding and accent folding of one word, by utf8proc into buffers on the stack. */
+/* Normalization, case folding and accent folding of one word, by utf8proc into buffers on the
+ * stack. */
 #include <utf8proc.h>
 
 #include "nexa_text_internal.h"
@@ -66,8 +67,8 @@ size_t nexa_text_normalize(uint32_t language, const uint8_t *word, size_t len, b
     return compose(points, kept, normal, NORMAL_MAX);
 }
 
-/* Whether writers treat the mark as optional after `base`. The marks in the blocks of other scripts,
- * such as Indic vowel signs, Thai tones and kana voicing, are part of the spelling. */
+/* Whether writers treat the mark as optional after `base`. The marks in the blocks of other
+ * scripts, such as Indic vowel signs, Thai tones and kana voicing, are part of the spelling. */
 static bool is_accent(int32_t c, int32_t base) {
     if (c < 0x0300) return false;
     if (c == 0x0640 || c == 0x055B || c == 0x055C || c == 0x055E) return true; /* tatweel, Armenian intonation */

@@ -51,7 +51,8 @@ size_t nexa_text_normalize(uint32_t language, const uint8_t *word, size_t len, b
  * and may be `normal`. */
 size_t nexa_text_remove_accents(const uint8_t *normal, size_t len, bool is_plain, uint8_t *term);
 
-/* If the language folds first, removes the accents and digraphs of a word in normal form, in place. */
+/* If the language folds first, removes the accents and digraphs of a word in normal form, in
+ * place. */
 size_t nexa_text_respell(uint32_t language, uint8_t *normal, size_t len, bool is_plain);
 
 /* Gives a respelled word the accents of its suffix, in place. It grows by at most 2 bytes. */

@@ -1,11 +1,11 @@
 /* The languages and their stop words.
  *
- * The lists are the Snowball project's, as PostgreSQL 15 distributes them; NOTICE has the credits and
- * licences. They are compiled in because they are part of the index format.
+ * The lists are the Snowball project's, as PostgreSQL 15 distributes them; NOTICE has the credits
+ * and licences. They are compiled in because they are part of the index format.
  *
  * Where accents are removed first, these are omitted because they would hide another word: French
- * mais, ne, sur (maïs, né, sûr); German andern (ändern); Italian farò, sarà (faro, Sara); Portuguese
- * no, seria (nó, séria); Spanish te, una, sería, serías (té, uña, seria, serias). */
+ * mais, ne, sur (maïs, né, sûr); German andern (ändern); Italian farò, sarà (faro, Sara);
+ * Portuguese no, seria (nó, séria); Spanish te, una, sería, serías (té, uña, seria, serias). */
 #include "nexa_text_internal.h"
 
 const text_language nexa_text_languages[LANGUAGE_COUNT] = {

@@ -26,8 +26,8 @@ void nexa_text_matcher_prepare(nexa_text_matcher *m) {
 }
 
 static inline const nexa_text_entry *find(const nexa_text_matcher *m, const nexa_text_token *token) {
-    /* A stop word's entry ends in a zero byte, which keeps it apart from an equal stem: "will" is not
-     * the stem of "willing". */
+    /* A stop word's entry ends in a zero byte, which keeps it apart from an equal stem: "will" is
+     * not the stem of "willing". */
     const size_t len = token->len + (token->kind == NEXA_TEXT_STOP_WORD);
     if (!(m->lengths[token->term[0]] >> (len % 32) & 1)) return NULL;
     const uint8_t *term = token->term;
@@ -57,8 +57,8 @@ static inline uint32_t covering(const nexa_text_matcher *m, const nexa_text_toke
     return set;
 }
 
-/* One step of Shift-And. A bigram is a second token at its position, so it does not shift. A bit that
- * is carried from the end of a phrase lands on the start of the next, which is set anyway. */
+/* One step of Shift-And. A bigram is a second token at its position, so it does not shift. A bit
+ * that is carried from the end of a phrase lands on the start of the next, which is set anyway. */
 static inline void advance(nexa_text_match *s, const nexa_text_token *token, const nexa_text_entry *entry) {
     if (token->kind != NEXA_TEXT_BIGRAM) {
         uint64_t carry = 0;

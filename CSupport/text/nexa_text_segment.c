@@ -1,5 +1,6 @@
-/* Word segmentation: rules WB4 to WB13b of UAX #29, and n-grams. The other rules only decide how the
- * text between words is divided. Rule WB7a, a final apostrophe after a Hebrew letter, is left out. */
+/* Word segmentation: rules WB4 to WB13b of UAX #29, and n-grams. The other rules only decide how
+ * the text between words is divided. Rule WB7a, a final apostrophe after a Hebrew letter, is left
+ * out. */
 #include <pthread.h>
 #include <utf8proc.h>
 

@@ -1,8 +1,8 @@
 /* The suffixes that Snowball recognizes only with their accents, longest first.
  *
- * A rule also applies to words that never had the accent, so a suffix is listed only if it joins more
- * inflections than it separates. Italian has none: -erà would separate "libera" from "libero", as
- * Spanish -aría would "necesaria" from "necesario". */
+ * A rule also applies to words that never had the accent, so a suffix is listed only if it joins
+ * more inflections than it separates. Italian has none: -erà would separate "libera" from "libero",
+ * as Spanish -aría would "necesaria" from "necesario". */
 #include "nexa_text_internal.h"
 
 typedef struct {

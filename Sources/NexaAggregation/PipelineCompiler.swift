@@ -4,8 +4,8 @@ import NexaWire
 
 /// The stages of a pipeline, checked and compiled once.
 ///
-/// A `$match` that is the first stage is not among them: it becomes the filter with which the documents are read. Nor is
-/// a `SearchStage`.
+/// A `$match` that is the first stage is not among them: it becomes the filter with which the
+/// documents are read. Nor is a `SearchStage`.
 struct PipelineCompiler {
     static let stageCountMax = 1000
 

@@ -15,8 +15,8 @@ package struct TextToken {
         case bigram
     }
 
-    /// UTF-8 without control characters, 1 to `TextAnalyzer.termByteCountMax` bytes. Borrowed: valid
-    /// only during the call that receives the token.
+    /// UTF-8 without control characters, 1 to `TextAnalyzer.termByteCountMax` bytes. Borrowed:
+    /// valid only during the call that receives the token.
     package let term: UnsafeRawBufferPointer
     /// Byte offsets in the text.
     package let range: Range<Int>

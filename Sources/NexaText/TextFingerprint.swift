@@ -2,8 +2,8 @@
 //
 // The Unicode data is identified by its version. libstemmer has no version at run time, so the
 // fingerprint hashes what it does to a fixed sample: roots in each script, joined to the endings of
-// the language's stop words and to common suffixes. A change to a rule that the sample does not reach
-// goes unnoticed, so increment `version` when the packages move to a new release of Snowball.
+// the language's stop words and to common suffixes. A change to a rule that the sample does not
+// reach goes unnoticed, so increment `version` when the packages move to a new release of Snowball.
 
 import CText
 import Synchronization

@@ -23,16 +23,16 @@ package struct TextHighlight: Sendable, Equatable {
     package let path: String
     /// An exact substring of a string at that path.
     package let text: String
-    /// The matches in `text` in code points, which index Python's `str` and Swift's `unicodeScalars`.
-    /// Ascending, disjoint and not empty.
+    /// The matches in `text` in code points, which index Python's `str` and Swift's
+    /// `unicodeScalars`. Ascending, disjoint and not empty.
     package let matches: [Range<Int>]
     /// The same matches in UTF-16 code units, which index JavaScript's strings.
     package let matchesUTF16: [Range<Int>]
 }
 
 extension TextQuery {
-    /// The best fragments of each field of the MessagePack map `document`: fields in the order of the
-    /// schema, and a field's fragments in the order of the document.
+    /// The best fragments of each field of the MessagePack map `document`: fields in the order of
+    /// the schema, and a field's fragments in the order of the document.
     package func highlights(in document: UnsafeRawBufferPointer, options: TextHighlight.Options = .init()) -> [TextHighlight] {
         schema.fields.indices.flatMap { index in
             var highlighter = TextHighlighter(query: self, options: options)

@@ -1,7 +1,7 @@
 import CText
 
-/// Chooses the fragments of one field. Matches that fit one fragment are grouped from left to right,
-/// and the groups with the most distinct clauses, then the most matches, win.
+/// Chooses the fragments of one field. Matches that fit one fragment are grouped from left to
+/// right, and the groups with the most distinct clauses, then the most matches, win.
 struct TextHighlighter {
     /// Matches of a field beyond this many are not considered, which bounds time and memory.
     static let matchCountMax = 10_000
@@ -93,7 +93,8 @@ struct TextHighlighter {
         return spans.sorted { $0.range.lowerBound < $1.range.lowerBound }
     }
 
-    /// Spends the spare length on context, evenly where possible, and cuts at spaces if there are any.
+    /// Spends the spare length on context, evenly where possible, and cuts at spaces if there are
+    /// any.
     private func fragment(around group: Group, within bounds: Range<Int>) -> Range<Int> {
         let (text, core) = (group.text, group.range)
         let spare = fragmentLength - text.codePointCount(core)

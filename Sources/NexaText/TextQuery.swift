@@ -28,7 +28,8 @@ package final class TextQuery: Sendable {
         package let bytes: [UInt8]
         /// Part of a required phrase, or the query has `match: all`.
         package var isRequired: Bool
-        /// Bit `i` is set if the first required phrase has the term at a position that is `i` modulo 8.
+        /// Bit `i` is set if the first required phrase has the term at a position that is `i`
+        /// modulo 8.
         package var phrasePositions: UInt8 = 0
     }
 
@@ -84,8 +85,8 @@ package final class TextQuery: Sendable {
         try self.init(UnsafeRawBufferPointer(bytes), schema: schema, match: match)
     }
 
-    /// Whether the MessagePack map `document` matches. It analyzes the indexed fields at most once and
-    /// does not allocate.
+    /// Whether the MessagePack map `document` matches. It analyzes the indexed fields at most once
+    /// and does not allocate.
     package func matches(_ document: UnsafeRawBufferPointer) -> Bool {
         guard !matchesNothing else { return false }
         var state = nexa_text_match()

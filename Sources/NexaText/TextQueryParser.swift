@@ -3,9 +3,10 @@
 //     query  = { clause }
 //     clause = [ "-" ] ( '"' text [ '"' ] | chunk [ "*" ] )
 //
-// A chunk runs to the next white space or quote and may hold several words. A hyphen negates only at
-// the start of a clause, so `e-mail` is two words, and `-e-mail` excludes them as a phrase. A phrase
-// without its closing quote runs to the end. A star counts only directly after a chunk's last word.
+// A chunk runs to the next white space or quote and may hold several words. A hyphen negates only
+// at the start of a clause, so `e-mail` is two words, and `-e-mail` excludes them as a phrase. A
+// phrase without its closing quote runs to the end. A star counts only directly after a chunk's
+// last word.
 
 /// The clauses of a query as terms.
 struct ParsedTextQuery {

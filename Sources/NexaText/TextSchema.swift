@@ -66,8 +66,9 @@ package struct TextSchema: Sendable, Equatable {
                 + "omit '$language', or create the index with that language")
     }
 
-    /// Calls `body` with the UTF-8 of each string at a field of the MessagePack map `document`, until it
-    /// returns true. Paths pass through arrays as in filters. Values of other types are skipped.
+    /// Calls `body` with the UTF-8 of each string at a field of the MessagePack map `document`,
+    /// until it returns true. Paths pass through arrays as in filters. Values of other types are
+    /// skipped.
     package func forEachString(
         ofField index: Int, in document: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Bool
     ) {

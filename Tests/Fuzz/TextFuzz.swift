@@ -1,5 +1,5 @@
-// The analyzer, the query parser, the matcher and the highlighter on arbitrary bytes. The fast paths
-// equal the general one, and the matcher agrees with the terms that the index would store.
+// The analyzer, the query parser, the matcher and the highlighter on arbitrary bytes. The fast
+// paths equal the general one, and the matcher agrees with the terms that the index would store.
 
 import NexaText
 import NexaWire

@@ -42,7 +42,8 @@ package struct MatchRequest {
 }
 
 extension MatchScan {
-    /// Chooses the access path: a collection scan, a key range, key lookups, index scans or the text index.
+    /// Chooses the access path: a collection scan, a key range, key lookups, index scans or the
+    /// text index.
     ///
     /// If an order was requested and `isOrdered` is false, the caller must sort the documents.
     package init(_ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest)

@@ -5,12 +5,13 @@ import NexaText
 import NexaTextIndex
 import NexaWire
 
-/// The access path of a filter that requires `$text`: the documents whose keys the text index returns.
+/// The access path of a filter that requires `$text`: the documents whose keys the text index
+/// returns.
 struct TextAccess {
     let plan: TextPlan
 
-    /// Nil if the request must or can only use another path. Those are all correct, because the filter
-    /// can evaluate `$text` on the document.
+    /// Nil if the request must or can only use another path. Those are all correct, because the
+    /// filter can evaluate `$text` on the document.
     init?(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest, _ snapshot: Snapshot
     ) throws(DocumentError) {
@@ -58,7 +59,8 @@ extension Planner {
     static func prefersText(candidateCount: Int, to other: QueryPlan, count: Int?) -> Bool {
         // A plan without an estimate finds a single document.
         var examined = Double(other.estimate ?? 1)
-        // An index that has the requested order stops early, while the text's matches must all be sorted.
+        // An index that has the requested order stops early, while the text's matches must all be
+        // sorted.
         if other.order == .index, let count { examined *= min(1, Double(count) / max(1, min(examined, Double(candidateCount)))) }
         return Double(candidateCount) <= examined * analysisFactor
     }

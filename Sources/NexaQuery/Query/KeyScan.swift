@@ -5,8 +5,8 @@ import NexaSystem
 import NexaTextIndex
 
 /// The documents whose keys a filter names or a text index returns, in key order, at one snapshot.
-/// Each is a point look-up, so Bloom filters apply, and the blocks of the next ones are read together.
-/// Confined to one thread at a time.
+/// Each is a point look-up, so Bloom filters apply, and the blocks of the next ones are read
+/// together. Confined to one thread at a time.
 final class KeyScan: DocumentSource, SourceDocuments {
     /// For `StepClock`: enough to make it read the time.
     private static let searchWork: Int = 256 << 10

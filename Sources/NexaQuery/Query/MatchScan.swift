@@ -86,8 +86,8 @@ package struct MatchScan {
         if case .index(let scan) = source { scan } else { nil }
     }
 
-    /// Index entries that include all matches: those of the plan or, if a collection scan was cheaper,
-    /// those of the narrowest plan that it beat.
+    /// Index entries that include all matches: those of the plan or, if a collection scan was
+    /// cheaper, those of the narrowest plan that it beat.
     package var indexRanges: IndexRanges? {
         indexScan.map { IndexRanges($0.runs, estimate: plan.estimate ?? 1) } ?? rejectedRanges
     }

@@ -1,9 +1,9 @@
 /// Decides when an event loop polls its sockets instead of sleeping (adaptive busy polling).
 ///
 /// Waking a thread on an idle core takes tens of microseconds, and its CPU caches may have been
-/// flushed meanwhile; together that costs as much as a search. So after a search that ran on the loop,
-/// the loop polls briefly, provided that the previous search was followed by a request as soon. A
-/// client that pauses costs one window, and other requests cause no polling.
+/// flushed meanwhile; together that costs as much as a search. So after a search that ran on the
+/// loop, the loop polls briefly, provided that the previous search was followed by a request as
+/// soon. A client that pauses costs one window, and other requests cause no polling.
 package struct IdlePolling {
     package static let windowNanoseconds: UInt64 = 200_000
 

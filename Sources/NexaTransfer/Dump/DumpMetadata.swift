@@ -71,7 +71,8 @@ package struct DumpMetadata {
         return .array(pairs)
     }
 
-    /// MongoDB lists a text index with the key `{_fts: "text", _ftsx: 1}` and its fields in `weights`.
+    /// MongoDB lists a text index with the key `{_fts: "text", _ftsx: 1}` and its fields in
+    /// `weights`.
     private static func textIndex(
         _ specification: MessagePackValue, _ keys: [MessagePackValue.Entry]
     ) throws(RecordProblem) -> [MessagePackValue.Entry] {
@@ -87,7 +88,8 @@ package struct DumpMetadata {
             weights.append(.init(key: field.key, value: .int(weight)))
         }
         guard !weights.isEmpty else { throw RecordProblem("the text index lists no fields in its weights") }
-        // Every text index is sparse. The language of single documents (`language_override`) is ignored.
+        // Every text index is sparse. The language of single documents (`language_override`) is
+        // ignored.
         let handled: [MessagePackValue] = ["weights", "default_language", "language_override", "textIndexVersion", "sparse"]
         let others = try options(.map((specification.mapValue ?? []).filter { !handled.contains($0.key) }))
         if others.contains(where: { $0.value != false }) {

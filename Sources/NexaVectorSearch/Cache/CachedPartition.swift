@@ -128,7 +128,7 @@ struct CachedPartition: ~Copyable {
     }
 
     /// A copy without the rows that died before `lsn`, with room for `key` and a quarter more rows.
-    /// It is complete from the returned LSN on.
+    /// Raises `validFrom` to the first LSN at which the copy is complete.
     func compacted(before lsn: LSN, for key: UnsafeRawBufferPointer, _ format: Format, validFrom: inout LSN) -> CachedPartition? {
         var (rowCount, keyByteCount): (Int, Int) = (1, key.count)
         for place in 0..<count where rows[place].died >= lsn {

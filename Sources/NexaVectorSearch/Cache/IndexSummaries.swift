@@ -4,8 +4,8 @@ import NexaQuery
 import NexaStorage
 import NexaSystem
 
-/// The `IndexSummary` of each secondary index that the filters of vector searches use. A search asks for
-/// one, and a background thread builds it.
+/// The `IndexSummary` of each secondary index that the filters of vector searches use. A search
+/// asks for one, and a background thread builds it.
 final class IndexSummaries: Sendable {
     private struct Entry {
         let index: Index
@@ -16,9 +16,9 @@ final class IndexSummaries: Sendable {
         var isUsed: Bool = true
     }
 
-    /// One miss costs about as much as reading this many entries for a build. A build starts once the
-    /// misses have cost as much as it will (the break-even rule of ski rental), which also bounds the
-    /// cost of rebuilding under heavy writes.
+    /// One miss costs about as much as reading this many entries for a build. A build starts once
+    /// the misses have cost as much as it will (the break-even rule of ski rental), which also
+    /// bounds the cost of rebuilding under heavy writes.
     private static let missEntryCount: Int = 5_000
 
     private let engine: Engine
@@ -66,8 +66,8 @@ final class IndexSummaries: Sendable {
         return true
     }
 
-    /// Evicts stale summaries, those of dropped indexes and, with `dropsUnused`, those unused since the
-    /// last such call.
+    /// Evicts stale summaries, those of dropped indexes and, with `dropsUnused`, those unused since
+    /// the last such call.
     func sweep(dropsUnused: Bool) {
         // Memory is freed when this copy is released, outside the lock.
         for (id, entry) in lock.withLock({ entries }) {

@@ -5,13 +5,14 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// The document key hashes of a secondary index, in index order and divided into equi-depth buckets:
-/// 4 bytes per entry. It yields `FilterKeys` for any key range at about a nanosecond per key, a
-/// fiftieth of reading the entries, so a filter need not recur to be fast.
+/// The document key hashes of a secondary index, in index order and divided into equi-depth
+/// buckets: 4 bytes per entry. It yields `FilterKeys` for any key range at about a nanosecond per
+/// key, a fiftieth of reading the entries, so a filter need not recur to be fast.
 ///
-/// Invariant: for every LSN from `start` on, a range's hashes are a superset of its entries', and its
-/// `countMin` is at most their number. Writes only add to a log and to counts of deletes, so there are
-/// no versions. When writes amount to an eighth of the entries, the summary is stale and is rebuilt.
+/// Invariant: for every LSN from `start` on, a range's hashes are a superset of its entries', and
+/// its `countMin` is at most their number. Writes only add to a log and to counts of deletes, so
+/// there are no versions. When writes amount to an eighth of the entries, the summary is stale and
+/// is rebuilt.
 final class IndexSummary: Sendable {
     private static let bucketCountMax: Int = 4_096
     private static let stepEntryCount: Int = 1 << 15
@@ -50,8 +51,8 @@ final class IndexSummary: Sendable {
         self.share = share
         bucketSize = max(8, count / Self.bucketCountMax + 1)
         writeCountMax = count / 8 + 1_024
-        // The log grows by doubling.
         reservedByteCount = 0
+        // A write takes 4 bytes if the build reads it, and 8 in the log, which grows by doubling.
         guard share.reserve(4 * count + 20 * writeCountMax) else { return nil }
         reservedByteCount = 4 * count + 20 * writeCountMax
         hashes.reserveCapacity(count + writeCountMax)
@@ -71,7 +72,8 @@ final class IndexSummary: Sendable {
 
     // MARK: Build
 
-    /// Reads the next entries. Returns true once the summary is complete or stale. Confined to one thread.
+    /// Reads the next entries. Returns true once the summary is complete or stale. Confined to one
+    /// thread.
     func step() throws(DocumentError) -> Bool {
         guard let (snapshot, entries) = build else { return true }
         let end: Int = hashes.count + Self.stepEntryCount
@@ -143,8 +145,8 @@ final class IndexSummary: Sendable {
         var count: Int { slices.reduce(0) { $0 + $1.count } }
     }
 
-    /// Adds the entries in the ascending, disjoint `ranges` to `selection`. Returns false if the summary
-    /// does not cover `lsn`, which is applied.
+    /// Adds the entries in the ascending, disjoint `ranges` to `selection`. Returns false if the
+    /// summary does not cover `lsn`, which is applied.
     func select(_ ranges: [(lower: [UInt8], upper: [UInt8])], at lsn: LSN, into selection: inout Selection) -> Bool {
         guard lock.withLock({ lsn >= start ?? .max }) else { return false }
         let spans: [ClosedRange<Int>] = ranges.map { range in

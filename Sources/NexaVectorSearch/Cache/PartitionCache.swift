@@ -82,7 +82,8 @@ final class PartitionCache: Sendable {
     @inline(__always)
     func expect(_ place: Int) { nexa_codes_prefetch(slots + place, MemoryLayout<Slot>.size) }
 
-    /// An address that a scan of the partition is likely to read first. It must not be dereferenced.
+    /// An address that a scan of the partition is likely to read first. It must not be
+    /// dereferenced.
     @inline(__always)
     func address(at place: Int, ofHashes: Bool) -> UnsafeRawPointer? {
         UnsafeRawPointer(
@@ -139,8 +140,8 @@ final class PartitionCache: Sendable {
         }
     }
 
-    /// Nil evicts the partition: it has outgrown the cache, or the writes of one document arrived out
-    /// of LSN order.
+    /// Nil evicts the partition: it has outgrown the cache, or the writes of one document arrived
+    /// out of LSN order.
     private static func applying(
         _ entry: IVFEntry, of key: UnsafeRawBufferPointer, at lsn: LSN, to partition: consuming CachedPartition,
         _ format: CachedPartition.Format, validFrom: inout LSN

@@ -5,9 +5,9 @@ import Synchronization
 /// Allocates cached partitions from transparent huge pages. A search touches hundreds of scattered
 /// cache lines, each a TLB miss with 4 KiB pages.
 ///
-/// It is a bump allocator: a slab is freed when all its partitions are. To bound the waste, it serves
-/// only an index that fits the share three times, and only one and a half times that index's size.
-/// Everything else, such as a partition that has grown, comes from the heap.
+/// It is a bump allocator: a slab is freed when all its partitions are. To bound the waste, it
+/// serves only an index that fits the share three times, and only one and a half times that index's
+/// size. Everything else, such as a partition that has grown, comes from the heap.
 final class PartitionSlabs: Sendable {
     /// One huge page, charged to the share. `@unchecked Sendable`: its parts have one owner each.
     final class Slab: @unchecked Sendable {

@@ -3,8 +3,8 @@ import NexaDocuments
 import NexaStorage
 import NexaSystem
 
-/// The caches of vector searches: a `PartitionCache` for each vector index in use, and `IndexSummaries`
-/// for their filters. They are local to a node and charged to the block cache.
+/// The caches of vector searches: a `PartitionCache` for each vector index in use, and
+/// `IndexSummaries` for their filters. They are local to a node and charged to the block cache.
 ///
 /// Invariant: a search returns the same results with and without them.
 package final class VectorCache: Sendable {
@@ -53,12 +53,12 @@ package final class VectorCache: Sendable {
         }
     }
 
-    /// Runs one step of the background builds, always on the same thread. Returns true if there is no
-    /// work now.
+    /// Runs one step of the background builds, always on the same thread. Returns true if there is
+    /// no work now.
     package func step() throws(DocumentError) -> Bool { try summaries.step() }
 
-    /// Evicts what is obsolete and, when that is due, what is unused. Call it about once a second; `now`
-    /// is in `MonotonicClock`.
+    /// Evicts what is obsolete and, when that is due, what is unused. Call it about once a second;
+    /// `now` is in `MonotonicClock`.
     package func sweep(now: UInt64) {
         // Memory is freed when this copy is released, outside the lock.
         let (all, dropsUnused): ([UInt32: Entry], Bool) = lock.withLock {

@@ -5,7 +5,8 @@ import NexaStorage
 
 /// Pre-filtering for a vector search: a blocked Bloom filter of the document keys that secondary
 /// indexes yield for the filter. Other vectors are skipped without a document fetch, which costs a
-/// thousand times as much; a false positive costs only that fetch. Confined to one thread at a time.
+/// thousand times as much; a false positive costs only that fetch. Confined to one thread at a
+/// time.
 final class FilterKeys {
     enum Source {
         case entries(IndexScan)
@@ -54,7 +55,8 @@ final class FilterKeys {
     }
 
     private func insert(_ selection: IndexSummary.Selection, _ context: WorkContext) throws(DocumentError) {
-        // 16 to 32 bits per key, for under 1 % false positives; up to 256 while that fits the L1 cache.
+        // 16 to 32 bits per key, for under 1 % false positives; up to 256 while that fits the L1
+        // cache.
         let scale: Int = 1 << (Int.bitWidth - selection.count.leadingZeroBitCount)
         let wordCount: Int = max(scale / 4, min(2 * scale, 2_048))
         try memory.grow(to: 4 * hashes.capacity + 8 * wordCount)

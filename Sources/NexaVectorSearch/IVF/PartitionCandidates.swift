@@ -53,8 +53,8 @@ struct PartitionCandidates: ~Copyable {
         try memory.grow(to: 2 * (keys.byteCount + heap.count * MemoryLayout<Candidate>.stride))
     }
 
-    /// Starts collecting vectors within `limit`: the nearest `countMax`, or all for nil. If every vector
-    /// matches, `nearestCount` is k, and the estimates tighten the limit.
+    /// Starts collecting vectors within `limit`: the nearest `countMax`, or all for nil. If every
+    /// vector matches, `nearestCount` is k, and the estimates tighten the limit.
     mutating func begin(limit: Float, countMax: Int? = nil, nearestCount: Int? = nil) {
         heap.removeAll(keepingCapacity: true)
         nearest.removeAll(keepingCapacity: true)

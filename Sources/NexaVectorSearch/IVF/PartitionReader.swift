@@ -5,9 +5,9 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Passes partitions of an IVF index to a `PartitionScanner`: from the `PartitionCache`, or from the
-/// store, where one iterator seeks between them and codes are compared in place. Confined to one
-/// thread.
+/// Passes partitions of an IVF index to a `PartitionScanner`: from the `PartitionCache`, or from
+/// the store, where one iterator seeks between them and codes are compared in place. Confined to
+/// one thread.
 final class PartitionReader {
     var scanner: PartitionScanner
     private(set) var partitionCount: Int = 0

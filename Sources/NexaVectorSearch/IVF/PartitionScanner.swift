@@ -6,11 +6,11 @@ import NexaSystem
 
 /// Selects the candidates among the vectors of one partition at a time. Confined to one thread.
 ///
-/// A vector is a candidate if it passes three tests: its key is in `FilterKeys`, and the lower bounds
-/// from its sketch and from its code are within the limit. The limit is fixed during a partition, so
-/// the tests can run in whichever order is cheapest, with the same outcome. A cached partition has
-/// hashes and sketches, which come first; a stored one has only codes, and the few vectors that pass
-/// are sketched on the spot.
+/// A vector is a candidate if it passes three tests: its key is in `FilterKeys`, and the lower
+/// bounds from its sketch and from its code are within the limit. The limit is fixed during a
+/// partition, so the tests can run in whichever order is cheapest, with the same outcome. A cached
+/// partition has hashes and sketches, which come first; a stored one has only codes, and the few
+/// vectors that pass are sketched on the spot.
 struct PartitionScanner: ~Copyable {
     /// The margin of a sketch's bound, in standard deviations, by `SearchEffort.level`.
     private static let sketchDeviations: [Float] = [1.25, 1.5, 2.25]
@@ -89,8 +89,8 @@ struct PartitionScanner: ~Copyable {
         if hasSketches { nexa_sketch_query_prepare(rotated, table.mean, table.scale, dimensions, sketchQuery) }
     }
 
-    /// `place` is `partitionCount` for the partition `outside`. It has no codes, so all its documents
-    /// are candidates.
+    /// `place` is `partitionCount` for the partition `outside`. It has no codes, so all its
+    /// documents are candidates.
     @inline(__always)
     mutating func begin(partition place: Int) {
         centroid = place < table.partitionCount ? table.centroid(at: place) : nil
@@ -150,8 +150,8 @@ struct PartitionScanner: ~Copyable {
         }
     }
 
-    /// A stored block, without the vectors at the ascending indexes `replaced`. Returns false if it is
-    /// corrupt.
+    /// A stored block, without the vectors at the ascending indexes `replaced`. Returns false if it
+    /// is corrupt.
     mutating func scan(_ block: IVFBlock, without replaced: ContiguousArray<Int>, _ candidates: inout PartitionCandidates) -> Bool
     {
         reserve(block.count)

@@ -13,12 +13,13 @@ import NexaWire
 ///
 /// Distances are estimated as in RaBitQ (Gao and Long, 2024), from quantised residuals of randomly
 /// rotated vectors, with an error bound. Candidates are then rescored from their documents, nearest
-/// first and at one snapshot. Without a filter the estimates tell the distance of the k-th result, and
-/// one round is usually enough. With a filter only rescoring tells it, so rounds grow geometrically.
+/// first and at one snapshot. Without a filter the estimates tell the distance of the k-th result,
+/// and one round is usually enough. With a filter only rescoring tells it, so rounds grow
+/// geometrically.
 ///
 /// Invariant: the partitions read and the matches fetched depend only on the matches. They are the
-/// same whether documents or `FilterKeys` exclude the others, a choice that may differ between nodes.
-/// Confined to one thread at a time.
+/// same whether documents or `FilterKeys` exclude the others, a choice that may differ between
+/// nodes. Confined to one thread at a time.
 final class VectorIndexSearch {
     enum Outcome {
         case done, paused

@@ -86,7 +86,8 @@ package struct VectorSearchChoice {
         Int((3 * Double(max(wantedCount, 1)) * Double(documentCount) / cost).squareRoot())
     }
 
-    /// The expected cost of the filter in an IVF search, in lookups; nil if its selectivity is unknown.
+    /// The expected cost of the filter in an IVF search, in lookups; nil if its selectivity is
+    /// unknown.
     var filterCost: Int? {
         if let summarisedCount { return 2 * wantedCount + Int(Double(summarisedCount) * Self.summaryShare) }
         guard let filteredCount else { return nil }

@@ -63,7 +63,8 @@ struct VectorSearchPlan {
         if partitionCache != nil, let entries: IndexRanges = scan.indexRanges, choice.wantsSummary(of: entries.estimate),
             let found: IndexSummary.Selection = source.cache?.summaries.select(
                 entries, in: source.collection, at: source.snapshot.lsn),
-            // Whether the filter is narrow must not depend on the cache, so in doubt the entries decide.
+            // Whether the filter is narrow must not depend on the cache, so in doubt the entries
+            // decide.
             found.countMin > choice.narrowCountMax
         {
             (summarised, choice.summarisedCount) = (found, found.count)

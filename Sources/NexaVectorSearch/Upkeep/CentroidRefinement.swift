@@ -39,7 +39,8 @@ final class CentroidRefinement {
         return end == sample.count
     }
 
-    /// Moves each centroid that has members to their mean. `pages` are laid out as in `CentroidTable`.
+    /// Moves each centroid that has members to their mean. `pages` are laid out as in
+    /// `CentroidTable`.
     func move(_ pages: inout [ContiguousArray<Float>]) {
         let dimensions: Int = sample.dimensions
         var place: Int = 0

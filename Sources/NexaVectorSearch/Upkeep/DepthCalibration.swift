@@ -3,9 +3,9 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 
-/// Calibrates `SearchDepths` and `StoppingRules` for new centroids. A sample of stored vectors serves
-/// as queries: their true neighbours are found by brute force, and those neighbours' partitions are
-/// ranked as a search would rank them.
+/// Calibrates `SearchDepths` and `StoppingRules` for new centroids. A sample of stored vectors
+/// serves as queries: their true neighbours are found by brute force, and those neighbours'
+/// partitions are ranked as a search would rank them.
 ///
 /// Costs one int8 dot product per query and vector, and 8 KB per query. Confined to one thread.
 final class DepthCalibration {

@@ -1,9 +1,10 @@
 import Glibc
 import NexaDocuments
 
-/// Fits `StoppingRules` to queries whose true neighbours are known. For each exponent, the reach is the
-/// smallest at which every k has the effort's recall; the exponent that then reads the fewest partitions
-/// wins. It keeps histograms over the logarithm of `StoppingRule.cost`, so its memory is constant.
+/// Fits `StoppingRules` to queries whose true neighbours are known. For each exponent, the reach is
+/// the smallest at which every k has the effort's recall; the exponent that then reads the fewest
+/// partitions wins. It keeps histograms over the logarithm of `StoppingRule.cost`, so its memory is
+/// constant.
 package struct StoppingFit {
     private static let exponents: [Int] = [0, 2, 3, 4, 5, 6, 8, 11, 16, 22, StoppingRules.exponentMax]
     /// Costs from 2^-24 to 2^40, with 16 buckets per doubling.
@@ -23,8 +24,8 @@ package struct StoppingFit {
 
     package init() {}
 
-    /// Adds a query. `neighbourRanks` are the ranks, from 0, of its true neighbours' partitions, and
-    /// `centroidDistances` ascend.
+    /// Adds a query. `neighbourRanks` are the ranks, from 0, of its true neighbours' partitions,
+    /// and `centroidDistances` ascend.
     package mutating func add(column: Int, neighbourRanks: [Int], centroidDistances: [Float], resultDistance: Float) {
         var neighbourCounts: [Int] = Array(repeating: 0, count: centroidDistances.count)
         for rank in neighbourRanks { neighbourCounts[rank] += 1 }
@@ -61,7 +62,8 @@ package struct StoppingFit {
         return best.rule
     }
 
-    /// The first bucket up to which the histogram has this share of its total; the last if it is empty.
+    /// The first bucket up to which the histogram has this share of its total; the last if it is
+    /// empty.
     private static func bucket(covering share: Double, of histogram: [Int]) -> Int {
         var missing: Double = max(1, share * Double(histogram.reduce(0, +)))
         return histogram.indices.first {

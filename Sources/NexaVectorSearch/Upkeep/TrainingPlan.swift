@@ -7,8 +7,8 @@ struct TrainingPlan {
     private static let partitionSampleCount: Int = 64
     /// A row's scale, and its entries in the lists of members and assignments.
     private static let rowOverheadByteCount: Int = 24
-    /// The peak in units of the stored centroids: floats and their sums, pages, the table and the log
-    /// record.
+    /// The peak in units of the stored centroids: floats and their sums, pages, the table and the
+    /// log record.
     private static let centroidCopyCount: Int = 11
     /// A query's key and its heap of neighbours.
     private static let queryOverheadByteCount: Int = 10 << 10

@@ -96,9 +96,9 @@ final class TrainingSample {
         count = kept
     }
 
-    /// Limits `norm` to 16 times the 99th percentile of the norms. Distances grow with its square, so one
-    /// very long vector would leave the differences between all others below float32's precision.
-    /// Longer vectors go to the partition `outside`, where they are scored exactly.
+    /// Limits `norm` to 16 times the 99th percentile of the norms. Distances grow with its square,
+    /// so one very long vector would leave the differences between all others below float32's
+    /// precision. Longer vectors go to the partition `outside`, where they are scored exactly.
     private func excludeOutliers() {
         let squares: [Double] = queries.map { CentroidTable.square($0.floats, definition.dimensions) }.sorted()
         guard !squares.isEmpty, case let square = squares[(squares.count - 1) * 99 / 100], square > 0 else { return }

@@ -5,7 +5,8 @@ import NexaTextIndex
 import NexaWire
 import Testing
 
-/// Pins the bytes of docs/reference/formats/text-index.md. The expected values follow from that page.
+/// Pins the bytes of docs/reference/formats/text-index.md. The expected values follow from that
+/// page.
 struct TextFormatTests {
     private func hex(_ bytes: some Sequence<UInt8>) -> String {
         bytes.map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined()

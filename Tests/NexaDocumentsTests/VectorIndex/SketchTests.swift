@@ -2,7 +2,8 @@ import CSupport
 import NexaTestKit
 import Testing
 
-/// Sketches against distances computed in double. `Tests/Kernels` compares their kernels bit for bit.
+/// Sketches against distances computed in double. `Tests/Kernels` compares their kernels bit for
+/// bit.
 struct SketchTests {
     @Test(arguments: [128, 384, 4_096])
     func estimatesAreUnbiasedAndTheBoundsMatchTheirError(_ d: Int) {

@@ -13,8 +13,8 @@ struct StoppingRuleTests {
         for exact: Float in [0, -1e-7] { #expect(!rule.reads(rank: 1, centroidDistance: 1, resultDistance: exact)) }
     }
 
-    /// Easy queries have their neighbours in the first 5 partitions and hard ones in the first 80. A
-    /// fixed depth would read 70 or more for both.
+    /// Easy queries have their neighbours in the first 5 partitions and hard ones in the first 80.
+    /// A fixed depth would read 70 or more for both.
     @Test func theFitSeparatesEasyFromHardQueries() {
         var fit = StoppingFit()
         let distances = (0..<200).map { 1 + Float($0) / 200 }

@@ -126,7 +126,8 @@ struct VectorIndexSearchTests {
         #expect(try fixture.test.checkVectorIndexes(of: fixture.things) == 1)
     }
 
-    /// Unclustered vectors at the least effort: deeper searches often find what earlier pages missed.
+    /// Unclustered vectors at the least effort: deeper searches often find what earlier pages
+    /// missed.
     @Test(arguments: [MessagePackValue.null, ["n": ["$mod": [4, 1]]]])
     func pagesNeverRepeatADocument(_ filter: MessagePackValue) throws {
         let fixture = try Fixture(4_000, dimensions: 100, groupCount: 1, seed: 44)

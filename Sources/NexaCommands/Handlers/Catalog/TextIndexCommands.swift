@@ -8,8 +8,8 @@ import NexaStorage
 import NexaWire
 
 extension Executor {
-    /// The definition in a CREATE_INDEX that has the field `text` or a key such as `{title: "text"}`;
-    /// otherwise nil.
+    /// The definition in a CREATE_INDEX that has the field `text` or a key such as `{title:
+    /// "text"}`; otherwise nil.
     func textIndexDefinition(_ payload: Bytes) throws(DocumentError) -> TextIndexDefinition? {
         var options: Bytes?
         var unknown: String?

@@ -1,5 +1,5 @@
-/// Weighted reciprocal rank fusion (Cormack, Clarke and Buettcher, SIGIR 2009) of a text ranking and
-/// a vector ranking:
+/// Weighted reciprocal rank fusion (Cormack, Clarke and Buettcher, SIGIR 2009) of a text ranking
+/// and a vector ranking:
 ///
 ///     score(d) = textWeight / (rankConstant + textRank(d)) + vectorWeight / (rankConstant + vectorRank(d))
 ///
@@ -20,8 +20,8 @@ package struct RankFusion: Equatable, Sendable {
 
     package init() {}
 
-    /// Fuses two rankings of distinct keys, each best first. Equal scores are in key order. A document
-    /// that only a ranking of weight 0 contains is omitted.
+    /// Fuses two rankings of distinct keys, each best first. Equal scores are in key order. A
+    /// document that only a ranking of weight 0 contains is omitted.
     package func fuse(text: [[UInt8]], vector: [[UInt8]]) -> [Result] {
         var results: [[UInt8]: Result] = Dictionary(minimumCapacity: text.count + vector.count)
         for (index, key) in text.enumerated() {

@@ -5,8 +5,8 @@ import NexaSystem
 import NexaTextSearch
 import NexaVectorSearch
 
-/// A stepwise search at one snapshot. Its results, best first, exist once a step has returned `done`
-/// and live as long as the search. Confined to one thread at a time.
+/// A stepwise search at one snapshot. Its results, best first, exist once a step has returned
+/// `done` and live as long as the search. Confined to one thread at a time.
 package protocol RankedSearch: AnyObject {
     var lsn: LSN { get }
     /// Documents read so far.

@@ -51,8 +51,8 @@ struct SearchBuilder {
     private func makeHybrid(_ collection: Collection, _ session: Session) throws(DocumentError) -> SearchResults {
         var text: TextSearchSpec = try textSpec(session)
         var vector: VectorSearchSpec = try vectorSpec(session)
-        // The depth must not depend on `skip`: deeper searches fuse into another ranking, whose pages
-        // would repeat and omit documents.
+        // The depth must not depend on `skip`: deeper searches fuse into another ranking, whose
+        // pages would repeat and omit documents.
         let depth: Int = own.candidateCount ?? max(Self.candidateCountDefault, text.limit)
         let page: Range<Int> = text.skip..<text.skip + text.limit
         guard page.upperBound <= depth else {

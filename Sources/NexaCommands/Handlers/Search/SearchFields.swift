@@ -3,9 +3,9 @@ import NexaText
 import NexaTextSearch
 import NexaWire
 
-/// The fields of a text or hybrid search that `RequestFields` does not index. A field that the search
-/// does not take is refused by name, because a misspelled option would change the ranking unnoticed.
-/// `text` is a slice of the payload.
+/// The fields of a text or hybrid search that `RequestFields` does not index. A field that the
+/// search does not take is refused by name, because a misspelled option would change the ranking
+/// unnoticed. `text` is a slice of the payload.
 struct SearchFields {
     /// The maximum of `limit`, `skip` and `candidates`.
     static let countMax: Int = TextSearchSpec.limitMax

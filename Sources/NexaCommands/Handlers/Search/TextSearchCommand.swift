@@ -1,6 +1,6 @@
 /// TEXT_SEARCH, HYBRID_SEARCH and the search stages of AGGREGATE. They run in the work pool, except
-/// for a short text search on an otherwise idle event loop: the round trip to the pool would take as
-/// long as the search.
+/// for a short text search on an otherwise idle event loop: the round trip to the pool would take
+/// as long as the search.
 
 import NexaAggregation
 import NexaDocumentModel

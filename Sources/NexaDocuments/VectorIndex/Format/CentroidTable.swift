@@ -25,7 +25,7 @@ package final class CentroidTable: Sendable {
         package var dimensions: Int
         package var metric: VectorMetric
         package var precision: VectorPrecision
-        /// For the metric `dot`: the largest vector norm at training time.
+        /// For the metric `dot`: the largest vector norm at training time, apart from outliers.
         package var norm: Float
         /// The number of vectors in the collection at training time.
         package var trainedCount: Int

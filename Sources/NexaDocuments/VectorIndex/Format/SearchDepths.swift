@@ -1,8 +1,9 @@
 import Glibc
 
-/// The fixed search depth (IVF's nprobe) that reaches each effort's recall on average. It depends far
-/// more on the distribution of the vectors than on their number, so each training measures it
-/// (`DepthCalibration`). It sets the minimum depth and the expected cost; `StoppingRule` ends a search.
+/// The fixed search depth (IVF's nprobe) that reaches each effort's recall on average. It depends
+/// far more on the distribution of the vectors than on their number, so each training measures it
+/// (`DepthCalibration`). It sets the minimum depth and the expected cost; `StoppingRule` ends a
+/// search.
 package struct SearchDepths: Sendable, Equatable {
     /// The values of k at which recall@k is calibrated.
     package static let neighbourCounts = [10, 100, 1_000]

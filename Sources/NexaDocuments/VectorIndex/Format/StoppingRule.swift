@@ -4,9 +4,9 @@ import NexaWire
 ///
 ///     r × (D / T)^exponent ≤ reach
 ///
-/// where D is the squared distance of the partition's centroid and T that of the k-th result so far.
-/// A query with near neighbours thus stops early. One rule serves every k and every filter, since
-/// both act through T.
+/// where D is the squared distance of the partition's centroid and T that of the k-th result so
+/// far. A query with near neighbours thus stops early. One rule serves every k and every filter,
+/// since both act through T.
 package struct StoppingRule: Sendable, Equatable {
     package let exponent: Int
     package let reach: Float
