@@ -100,7 +100,7 @@ final class PartitionCache: Sendable {
         let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
         var copy: CachedPartition? = CachedPartition(
             format, rowCount: vectors.count, keyByteCount: vectors.keyByteCount, share, slabs)
-        vectors.forEach { copy?.append($0, $1, $2, born: 0, format) }
+        vectors.forEachVector { copy?.append($0, $1, $2, born: 0, format) }
         let slot: UnsafeMutablePointer<Slot> = slots + place
         slot.pointee.state.withLock { state in
             guard state.partition == nil, lsn >= max(start, state.changedAt) else { return }

@@ -30,7 +30,7 @@ package struct IVFBlockWriter: ~Copyable {
     package var keyByteCount: Int { keys.byteCount }
 
     /// Calls `body` with the key, factors and code of each vector added.
-    package func forEach(_ body: (UnsafeRawBufferPointer, nexa_code_factors, UnsafeRawPointer?) -> Void) {
+    package func forEachVector(_ body: (UnsafeRawBufferPointer, nexa_code_factors, UnsafeRawPointer?) -> Void) {
         for place in 0..<count {
             let start: Int = place == 0 ? 0 : Int(ends[place - 1])
             let key: UnsafeRawBufferPointer = keys.bytes(at: start, count: Int(ends[place]) - start)
