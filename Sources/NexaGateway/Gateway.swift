@@ -185,6 +185,8 @@ extension Exchange {
         case (.users, _): try await listUsers()
         case (.user(let name), .put): try await changeUser(name)
         case (.user(let name), _): try await deleteUser(name)
+        case (.slowQueries, _): try await slowQueries()
+        case (.load, _): try await collectionLoad()
         case (.operations, _): try await listOperations()
         case (.operation(let id), _): try await killOperation(id)
         case (.compactions, _): try await startCompaction()

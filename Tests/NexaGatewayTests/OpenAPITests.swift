@@ -15,6 +15,7 @@ import Testing
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
+            .slowQueries, .load,
         ]
         + [target, targetInDatabase].flatMap { target -> [Route] in
             [.collection(target), .document(target, id: "i"), .index(target, name: "n")]
@@ -41,6 +42,8 @@ import Testing
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"
+        case .slowQueries: "/slow-queries"
+        case .load: "/load"
         case .operations: "/operations"
         case .operation: "/operations/{id}"
         case .compactions: "/compactions"

@@ -427,6 +427,18 @@ extension Request {
         return request
     }
 
+    /// Returns the node's slow-query log.
+    static func slowQueries(limit: Int? = nil) -> Request {
+        var request = Request(.slowQueries)
+        request.add("limit", scalar: limit)
+        return request
+    }
+
+    /// Returns the node's request counters by collection, for the databases that the user may read.
+    static func collectionLoad() -> Request {
+        Request(.collectionLoad)
+    }
+
     /// Starts a manual compaction, or returns its progress.
     static func compact(
         database: String? = nil, collection: String? = nil, operation: Int? = nil

@@ -29,6 +29,8 @@ extension Route {
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"
+        case .slowQueries: "/slow-queries"
+        case .load: "/load"
         case .operations: "/operations"
         case .operation: "/operations/{id}"
         case .compactions: "/compactions"

@@ -50,6 +50,8 @@ package enum Route: Equatable, Sendable {
     case users
     case newUser
     case user(String)
+    case slowQueries
+    case load
     case operations
     case operation(id: String)
     case compactions
@@ -92,6 +94,8 @@ package enum Route: Equatable, Sendable {
         case ("auth", 2) where path[1] == "login": .logIn
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
+        case ("slow-queries", 1): .slowQueries
+        case ("load", 1): .load
         case ("operations", 1): .operations
         case ("operations", 2): .operation(id: path[1])
         case ("compactions", 1): .compactions
@@ -142,6 +146,7 @@ package enum Route: Equatable, Sendable {
         case .databases, .users: [.get, .head, .post]
         case .database, .operation: [.delete]
         case .user: [.put, .delete]
+        case .slowQueries, .load: [.get, .head]
         case .databaseStatistics, .operations, .live, .ready, .health, .metrics, .status, .statistics, .openAPI: [.get, .head]
         }
     }

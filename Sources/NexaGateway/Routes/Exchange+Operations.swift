@@ -1,4 +1,4 @@
-/// The running operations and manual compactions of this node.
+/// The running operations, slow queries, load and manual compactions of this node.
 
 import HTTPTypes
 import NIOCore
@@ -9,6 +9,18 @@ extension Exchange {
     /// GET /operations
     func listOperations() async throws(Problem) -> Answer {
         try await success(try await ask(NodeRequest(.listOperations).frame()))
+    }
+
+    /// GET /slow-queries
+    func slowQueries() async throws(Problem) -> Answer {
+        var request: NodeRequest = NodeRequest(.slowQueries)
+        if let limit = try parameters.count("limit") { request.add("limit", limit) }
+        return try await success(try await ask(request.frame()))
+    }
+
+    /// GET /load
+    func collectionLoad() async throws(Problem) -> Answer {
+        try await success(try await ask(NodeRequest(.collectionLoad).frame()))
     }
 
     /// DELETE /operations/{id}

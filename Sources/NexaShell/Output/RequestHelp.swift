@@ -788,6 +788,22 @@ enum RequestHelp {
                 An id from LIST_OPERATIONS.
             Permission: login.
             """#
+        case "SLOW_QUERIES":
+            #"""
+            SLOW_QUERIES {"limit": 10}
+                Returns the node's slow-query log. Admins see all entries, other users
+                their own.
+            limit?: uint
+                The maximum number of queries, and of shapes. Default: 100.
+            Permission: login.
+            """#
+        case "COLLECTION_LOAD":
+            #"""
+            COLLECTION_LOAD {}
+                Returns the node's request counters by collection, for the databases that
+                the user may read.
+            Permission: login.
+            """#
         case "COMPACT":
             #"""
             COMPACT {"collection": "users"}

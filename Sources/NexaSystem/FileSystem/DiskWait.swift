@@ -16,6 +16,7 @@ package enum DiskWait {
     private final class Slot {
         let observer: any DiskWaitObserver
         var isWaiting: Bool = false
+        var nanoseconds: UInt64 = 0
 
         init(_ observer: any DiskWaitObserver) { self.observer = observer }
     }
@@ -47,12 +48,25 @@ package enum DiskWait {
         guard let slot, !slot.isWaiting else { return try body() }
         slot.isWaiting = true
         slot.observer.diskWaitBegan()
+        let start: UInt64 = MonotonicClock.nanoseconds()
         defer {
+            slot.nanoseconds &+= MonotonicClock.nanoseconds() &- start
             slot.observer.diskWaitEnded()
             slot.isWaiting = false
         }
         return try body()
     }
+
+    /// Runs `body`, a read that is not reported, and adds its time to `nanoseconds`.
+    static func timing<Value, Failure>(_ body: () throws(Failure) -> Value) throws(Failure) -> Value {
+        guard let slot, !slot.isWaiting else { return try body() }
+        let start: UInt64 = MonotonicClock.nanoseconds()
+        defer { slot.nanoseconds &+= MonotonicClock.nanoseconds() &- start }
+        return try body()
+    }
+
+    /// The time that the current thread has waited for reads so far; 0 if it has no observer.
+    package static var nanoseconds: UInt64 { slot?.nanoseconds ?? 0 }
 
     package static func admitLargeBlock() { slot?.observer.admitLargeBlock() }
 }

@@ -26,7 +26,7 @@ package final class PosixFile: File {
 
     package func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
         guard isRandomAccess.load(ordering: .relaxed), buffer.count <= DiskWait.byteCountMax, DiskWait.isObserved else {
-            return try readBlocking(into: buffer, at: offset)
+            return try DiskWait.timing { () throws(StorageError) in try readBlocking(into: buffer, at: offset) }
         }
         if readCached(into: buffer, at: offset) { return buffer.count }
         return try DiskWait.during { () throws(StorageError) in try readBlocking(into: buffer, at: offset) }

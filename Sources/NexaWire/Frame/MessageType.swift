@@ -46,6 +46,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case compact = 0x36
     case textSearch = 0x37
     case hybridSearch = 0x38
+    case slowQueries = 0x39
+    case collectionLoad = 0x3A
     case listDatabases = 0x40
     case createDatabase = 0x41
     case dropDatabase = 0x42

@@ -162,6 +162,12 @@ extension MessageType {
             MessageRow("LIST_OPERATIONS", .login, .loop)
         case .killOperation:
             MessageRow("KILL_OPERATION", .login, .loop)
+        case .slowQueries:
+            MessageRow("SLOW_QUERIES", .login, .loop, fields: [
+                .limit
+            ])
+        case .collectionLoad:
+            MessageRow("COLLECTION_LOAD", .login, .loop)
         case .compact:
             MessageRow("COMPACT", .admin, .pool, fields: [
                 .database, .collection

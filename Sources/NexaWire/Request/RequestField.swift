@@ -50,6 +50,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
     case maxStalenessMilliseconds
     case waitMilliseconds
     case readConcern
+    case traceparent
     case client
     case version
     case username
@@ -117,6 +118,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
         case .maxStalenessMilliseconds: "max_staleness_ms"
         case .waitMilliseconds: "wait_ms"
         case .readConcern: "read_concern"
+        case .traceparent: "traceparent"
         case .client: "client"
         case .version: "version"
         case .username: "username"
@@ -202,6 +204,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
         case (10, 0x74): return field(.timeoutMilliseconds)
         case (11, 0x64): return synonym("document_id", .key)
         case (11, 0x73): return field(.startAfter)
+        case (11, 0x74): return field(.traceparent)
         case (11, 0x77): return field(.writeTimeoutMilliseconds)
         case (12, 0x65): return field(.expireAfter)
         case (12, 0x68): return field(.heartbeatMilliseconds)

@@ -267,6 +267,11 @@ class KillOperationBuilder extends Builder {
   operation(value) { this.writer.value('operation', value); return this; }
 }
 
+/** Returns the node's slow-query log. */
+class SlowQueriesBuilder extends Builder {
+  limit(value) { this.writer.value('limit', value); return this; }
+}
+
 /** Starts a manual compaction, or returns its progress. */
 class CompactBuilder extends Builder {
   operation(value) { this.writer.value('operation', value); return this; }
@@ -347,6 +352,8 @@ const BUILDERS = {
   [Type.STATUS]: Builder,
   [Type.LIST_OPERATIONS]: Builder,
   [Type.KILL_OPERATION]: KillOperationBuilder,
+  [Type.SLOW_QUERIES]: SlowQueriesBuilder,
+  [Type.COLLECTION_LOAD]: Builder,
   [Type.COMPACT]: CompactBuilder,
   [Type.CONNECT]: ConnectBuilder,
   [Type.DISCONNECT]: Builder,

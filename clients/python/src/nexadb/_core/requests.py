@@ -359,6 +359,10 @@ if TYPE_CHECKING:
         "operation": Required[int],
     }, total=False)
 
+    SlowQueriesOptions = TypedDict("SlowQueriesOptions", {
+        "limit": int | None,
+    }, total=False)
+
     CompactOptions = TypedDict("CompactOptions", {
         "collection": str | None,
         "operation": int | None,
@@ -608,6 +612,16 @@ def list_operations() -> Message:
 def kill_operation(options: KillOperationOptions) -> Message:
     """Kills a running operation."""
     return Request.KILL_OPERATION, (), options, ()
+
+
+def slow_queries(options: SlowQueriesOptions | None = None) -> Message:
+    """Returns the node's slow-query log."""
+    return Request.SLOW_QUERIES, (), options, ()
+
+
+def collection_load() -> Message:
+    """Returns the node's request counters by collection, for the databases that the user may read."""
+    return Request.COLLECTION_LOAD, (), None, ()
 
 
 def compact(options: CompactOptions | None = None) -> Message:
