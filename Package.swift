@@ -136,11 +136,12 @@ let server: [Target] = [
     module("NexaReplication", ["NexaStorage", "NexaWire"]),
     module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging]),
     module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
+    module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
     module("NexaWitness", ["NexaSettings"]),
     module(
         "NexaCommands",
         [
-            "NexaAggregation", "NexaCluster", "NexaTextSearch", "NexaVectorSearch",
+            "NexaAggregation", "NexaCluster", "NexaTextSearch", "NexaTracing", "NexaVectorSearch",
             .product(name: "HeapModule", package: "swift-collections"),
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),

@@ -23,7 +23,7 @@ LAYERS: list[set[str]] = [
     {"NexaDocuments", "NexaBackup", "NexaTestKit"},
     {"NexaTextIndex"},
     {"NexaQuery", "NexaSettings"},
-    {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaWitness"},
+    {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaWitness"},
     {"NexaCommands", "NexaBench"},
     {"NexaServer"},
     {"NexaGateway"},

@@ -11,6 +11,7 @@ import NexaSettings
 import NexaStorage
 import NexaSystem
 import NexaTLS
+import NexaTracing
 import Synchronization
 
 package final class NodeContext: Sendable {
@@ -27,6 +28,8 @@ package final class NodeContext: Sendable {
     package let replicationState: ReplicationState
     /// Nil: the port speaks plaintext.
     package let tls: ServerTLS?
+    /// Nil: traces are off.
+    package let tracer: Tracer?
     /// Checks log-ins.
     package let authenticator: Authenticator
     /// Nil on a standalone node.
@@ -61,7 +64,7 @@ package final class NodeContext: Sendable {
     package init(
         configuration: ServerConfiguration, store: DocumentStore, logger: Logger, identity: NodeIdentity,
         replicationState: ReplicationState,
-        replication: ReplicationService?, checkpoints: HeldCheckpoints, tls: ServerTLS?
+        replication: ReplicationService?, checkpoints: HeldCheckpoints, tls: ServerTLS?, tracer: Tracer?
     ) {
         self.configuration = configuration
         durability = configuration.durability
@@ -73,6 +76,7 @@ package final class NodeContext: Sendable {
         self.identity = identity
         self.replicationState = replicationState
         self.tls = tls
+        self.tracer = tracer
         authenticator = Authenticator(
             mode: configuration.authentication, catalog: store.catalog, logger: logger,
             // Each hash takes 19 MiB.

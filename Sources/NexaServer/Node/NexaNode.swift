@@ -18,6 +18,7 @@ import NexaSettings
 import NexaStorage
 import NexaSystem
 import NexaTLS
+import NexaTracing
 import Synchronization
 
 package final class NexaNode: Sendable {
@@ -198,7 +199,8 @@ package final class NexaNode: Sendable {
             return NodeContext(
                 configuration: configuration, store: store, logger: logger, identity: identity,
                 replicationState: replicationState,
-                replication: replication, checkpoints: checkpoints, tls: tls)
+                replication: replication, checkpoints: checkpoints, tls: tls,
+                tracer: configuration.otlpEndpoint.map { _ in Tracer(configuration) })
         } catch {
             try? engine.close()
             throw error

@@ -26,6 +26,10 @@ extension ServerConfiguration {
         if replicationTLSAuthority != nil && !replicationTLS {
             throw ConfigurationError("replication-tls-ca needs replication-tls")
         }
+        if otlpHeadersFile != nil && otlpEndpoint == nil { throw ConfigurationError("otlp-headers-file needs otlp-endpoint") }
+        if otlpTLSAuthority != nil && otlpEndpoint?.usesTLS != true {
+            throw ConfigurationError("otlp-tls-ca needs an otlp-endpoint that starts with https://")
+        }
         try validateCluster()
     }
 

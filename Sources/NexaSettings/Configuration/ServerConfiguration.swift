@@ -226,6 +226,27 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(.limit("lag-refuse-time", "like lag-refuse-bytes, as a duration", \.flowHardLimit))
     package var flowHardLimit: TimeLimit = .seconds(5)
 
+    // MARK: Traces
+
+    @Configured(
+        .optional(
+            "otlp-endpoint", "URL of an OTLP/HTTP receiver for traces, http[s]://HOST[:PORT][/PATH], off: no traces",
+            \.otlpEndpoint, parse: { OTLPEndpoint(parsing: $0) }, show: { $0.text }))
+    package var otlpEndpoint: OTLPEndpoint? = nil
+    @Configured(
+        .optionalText("otlp-headers-file", "file of HTTP headers for the receiver, one NAME: VALUE per line", \.otlpHeadersFile))
+    package var otlpHeadersFile: String? = nil
+    @Configured(.optionalText("otlp-tls-ca", "PEM file of the receiver's CA, off: the system trust store", \.otlpTLSAuthority))
+    package var otlpTLSAuthority: String? = nil
+    @Configured(
+        .value(
+            "trace-sample-ratio", "fraction of the requests without a traceparent that are traced", \.traceSampleRatio,
+            parse: { Double($0).flatMap { (0...1).contains($0) ? $0 : nil } }, show: { "\($0)" },
+            format: "0 to 1, such as 0.01"))
+    package var traceSampleRatio: Double = 0.01
+    @Configured(.text("trace-service-name", "service.name of this node's spans", \.traceServiceName))
+    package var traceServiceName: String = "nexadb"
+
     // MARK: Threads
 
     @Configured(.choice("network", "event loop for plain TCP: epoll (built in) or nio (SwiftNIO)", \.network))
