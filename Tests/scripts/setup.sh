@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the build needs and this machine lacks, and what something else needs besides: "test" (the tests), "cluster" (a cluster on this
 # machine), "package" (packages of all kinds), "debian" (Debian packages, checked), "package-test" (machines on which packages are installed),
-# "arm" (C programs for 64-bit ARM, and an emulator for them).
+# "arm" (C programs for 64-bit ARM, and an emulator for them), "browser" (the console's tests), "lint" (its type check).
 # Does nothing when all is there.
 set -euo pipefail
 want=${1:-build}
@@ -75,7 +75,12 @@ if [ "$want" = debian ] || [ "$want" = package-test ] || [ "$want" = test ]; the
 fi
 if [ "$want" = package-test ]; then
     command -v systemd-nspawn >/dev/null || packages+=(systemd-container)
+fi
+if [ "$want" = package-test ] || [ "$want" = lint ] || [ "$want" = test ]; then
     command -v tsc >/dev/null || packages+=(node-typescript)
+fi
+if [ "$want" = browser ] || [ "$want" = test ]; then
+    command -v chromium >/dev/null || packages+=(chromium)
 fi
 if [ "$want" = arm ]; then
     command -v qemu-aarch64 >/dev/null || packages+=(qemu-user)

@@ -1,0 +1,6 @@
+import { emptyState } from "../ui/layout.js";
+
+/** @param {import("../core/router.js").Page} page */
+export default function ({ root }) {
+  root.append(emptyState("table", "Documents"));
+}

@@ -1,0 +1,21 @@
+// The pages and the tabs of a collection, in the order of their links. All modules load at the
+// start, so that navigation works while the node is down.
+
+/**
+ * @typedef {object} Entry
+ * @property {string} name Its segment of the route.
+ * @property {string} title
+ * @property {import("./ui/icons.js").IconName} icon
+ * @property {Promise<{default: (page: import("./core/router.js").Page) => unknown}>} module
+ * @property {() => boolean} [visible] Whether the user gets a link to it.
+ */
+
+/** @type {Entry[]} */
+export const pages = [
+  { name: "collections", title: "Collections", icon: "database", module: import("./data/collections.js") },
+];
+
+/** @type {Entry[]} */
+export const tabs = [
+  { name: "documents", title: "Documents", icon: "table", module: import("./data/documents.js") },
+];
