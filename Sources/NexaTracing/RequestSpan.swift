@@ -20,7 +20,7 @@ package struct RequestSpan: Sendable {
     package var shape: String? = nil
     package var documentsExamined: Int? = nil
     package var documentsReturned: Int? = nil
-    /// The code of an error response, such as `NOT_FOUND`.
+    /// The code of an error response, such as `TIMEOUT`.
     package var errorCode: String? = nil
 
     package init(parent: TraceContext?, startNanoseconds: UInt64, operation: String) {

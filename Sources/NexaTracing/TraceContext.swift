@@ -10,10 +10,12 @@ package struct TraceContext: Sendable, Equatable {
     /// The first and last eight bytes of the trace id, big-endian. Not both zero.
     package var traceIDHigh: UInt64
     package var traceIDLow: UInt64
-    /// Not zero.
+    /// Zero stands for no span: the trace starts at this node.
     package var spanID: UInt64
     package var flags: UInt8
 
+    /// Sampled (bit 0) and random trace id (bit 1). Other flags must not be passed on.
+    static let knownFlags: UInt8 = 0x03
     private static let byteCount: Int = 55
 
     package init(traceIDHigh: UInt64, traceIDLow: UInt64, spanID: UInt64, flags: UInt8) {

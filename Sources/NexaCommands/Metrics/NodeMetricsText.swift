@@ -6,6 +6,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaSettings
 import NexaStorage
+import NexaTracing
 import NexaWire
 import Synchronization
 
@@ -26,6 +27,7 @@ extension NodeContext {
         writeVectorIndexes(&text)
         writeTextIndexes(&text)
         if configuration.httpAddress != nil { http.write(&text) }
+        tracer?.counters.write(&text)
         ReplicationReport(self)?.write(&text)
         text.family("nexadb_info", "gauge", "Version and identity of the node.")
         text.sample("nexadb_info", "version=\"\(identity.version)\",node_id=\"\(identity.id)\"", 1)

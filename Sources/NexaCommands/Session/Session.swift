@@ -13,8 +13,8 @@ package enum Dialect: String, Sendable {
 
 /// What CONNECT negotiated.
 package struct Features: OptionSet, Sendable {
-    package let rawValue: UInt8
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+    package let rawValue: UInt16
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     package static let requestID = Features(rawValue: 1)
     package static let token = Features(rawValue: 2)
@@ -25,11 +25,13 @@ package struct Features: OptionSet, Sendable {
     package static let opID = Features(rawValue: 64)
     /// The node applies `filters` in the operations of a batch, also for a client that does not ask for this.
     package static let batchGuard = Features(rawValue: 128)
+    /// Every request takes `traceparent`, also those that reject unknown fields.
+    package static let traceparent = Features(rawValue: 256)
 
     /// All that this node knows, by the names of the protocol.
     package static let names: [(name: StaticString, feature: Features)] = [
         ("request_id", .requestID), ("token", .token), ("lz4", .lz4), ("stream", .stream), ("compact", .compact),
-        ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard),
+        ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard), ("traceparent", .traceparent),
     ]
 }
 

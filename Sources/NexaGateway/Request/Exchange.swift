@@ -57,7 +57,7 @@ struct Exchange: Sendable {
     func withNode<Result: Sendable>(
         _ body: (NodeConnection) async throws(Problem) -> Result
     ) async throws(Problem) -> Result {
-        let (connection, giveBack) = try await access.connect(identity, channel, buffers)
+        let (connection, giveBack) = try await access.connect(identity, channel, buffers, traceparent: request.traceparent)
         let departure = await Departure(channel, connection.client)
         do throws(Problem) {
             let result = try await body(connection)

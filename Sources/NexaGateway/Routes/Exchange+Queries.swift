@@ -135,7 +135,7 @@ extension Exchange {
     /// The streamed answer to `request`.
     private func lines(_ request: consuming NodeRequest) async throws(Problem) -> Answer {
         nonisolated(unsafe) let frame = request.frame()
-        let opened = try await access.openStream(of: identity, channel, frame, buffers)
+        let opened = try await access.openStream(of: identity, channel, frame, buffers, traceparent: self.request.traceparent)
         var answer = finish(Answer(status: 200, fields: [.contentType: MediaType.lines]), opened.first)
         answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer

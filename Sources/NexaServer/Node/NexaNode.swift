@@ -74,6 +74,7 @@ package final class NexaNode: Sendable {
         do {
             try configuration.checkExposure(asksForLogIn: context.authenticator.isRequired)
         } catch {
+            context.tracer?.stop()
             context.authenticator.stop()
             try? context.engine.close()
             throw error
@@ -132,6 +133,7 @@ package final class NexaNode: Sendable {
         } catch {
             await context.replication?.stop()
             pools.stop()
+            context.tracer?.stop()
             context.authenticator.stop()
             try? context.engine.close()
             sockets.stop()
@@ -200,7 +202,7 @@ package final class NexaNode: Sendable {
                 configuration: configuration, store: store, logger: logger, identity: identity,
                 replicationState: replicationState,
                 replication: replication, checkpoints: checkpoints, tls: tls,
-                tracer: configuration.otlpEndpoint.map { _ in Tracer(configuration) })
+                tracer: try Tracer(configuration, identity: identity, logger: logger))
         } catch {
             try? engine.close()
             throw error
@@ -254,6 +256,7 @@ package final class NexaNode: Sendable {
         }
         _ = await isShut
         await forEachLoop { $0.stopConnections(isForced: true) }
+        context.tracer?.beginStop()
         await admin?.close()
         await context.replication?.stop()
         context.indexes.stop()
@@ -266,6 +269,7 @@ package final class NexaNode: Sendable {
         let result = Result { try context.engine.close() }
         sockets.stop()
         try? await group.shutdownGracefully()
+        context.tracer?.stop()
         try result.get()
     }
 

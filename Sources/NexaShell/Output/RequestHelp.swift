@@ -833,8 +833,8 @@ enum RequestHelp {
             dialect?: Dialect
                 Default: envelope.
             features?: array<string>
-                Any of request_id, token, lz4, stream, compact, duplicate, op_id and
-                guard.
+                Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard
+                and traceparent.
             database?: string
                 The default database of the connection.
             username?: string

@@ -49,7 +49,7 @@ struct CompactCommand {
         for _ in 0..<((try? reader.readMapHeader()) ?? 0) {
             guard let bytes = try? reader.readStringBytes(), (try? reader.readRawValue()) != nil else { return }
             let name: String = String(decoding: bytes.prefix(64), as: UTF8.self)
-            guard !["database", "collection", "operation", "timeout_ms"].contains(name) else { continue }
+            guard !["database", "collection", "operation", "timeout_ms", "traceparent"].contains(name) else { continue }
             throw DocumentError(
                 .badRequest, "COMPACT takes 'database', 'collection' or 'operation', not '\(name)'",
                 details: [.init("field", .string(name))])

@@ -24,7 +24,7 @@ struct SearchFields {
     /// `type` is TEXT_SEARCH, HYBRID_SEARCH or, for a stage, VECTOR_SEARCH.
     init(_ fields: RequestFields, _ payload: Bytes, of type: MessageType, isStage: Bool = false) throws(DocumentError) {
         for field in Self.indexedFields where fields.has(field) {
-            guard type.takes(field), !isStage || Self.stageFields.contains(field) else {
+            guard type.takes(field) || field == .traceparent, !isStage || Self.stageFields.contains(field) else {
                 throw Self.unknown("\(field.name)", in: type, isStage: isStage)
             }
         }
