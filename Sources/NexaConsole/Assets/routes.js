@@ -13,9 +13,15 @@
 /** @type {Entry[]} */
 export const pages = [
   { name: "collections", title: "Collections", icon: "database", module: import("./data/collections.js") },
+  { name: "overview", title: "Overview", icon: "chart", module: import("./panels/overview.js") },
+  { name: "cluster", title: "Cluster", icon: "cluster", module: import("./panels/cluster.js") },
+  { name: "operations", title: "Operations", icon: "activity", module: import("./panels/operations.js") },
+  { name: "slow", title: "Slow queries", icon: "clock", module: import("./panels/slow.js") },
+  { name: "users", title: "Users", icon: "users", module: import("./panels/users.js") },
 ];
 
 /** @type {Entry[]} */
 export const tabs = [
   { name: "documents", title: "Documents", icon: "table", module: import("./data/documents.js") },
+  { name: "indexes", title: "Indexes", icon: "index", module: import("./panels/indexes.js") },
 ];

@@ -1,0 +1,129 @@
+// The Overview page: this node's request rate, latency, memory, disk and load by collection.
+
+import { fetchJson, fetchText } from "../core/api.js";
+import { h } from "../core/dom.js";
+import {
+  formatBytes, formatCompact, formatCount, formatDuration, formatPercent, plural,
+} from "../core/format.js";
+import { segmented } from "../ui/controls.js";
+import { card, emptyState, loadingState, notice, pageHeader, stat } from "../ui/layout.js";
+import { Chart } from "./chart.js";
+import { History, loadRates } from "./history.js";
+import { keyedTable, live, update } from "./live.js";
+import { collectionLink, meter } from "./parts.js";
+import { parseMetrics, sum } from "./prometheus.js";
+
+const INTERVAL_MS = 2000;
+const LOAD_ROW_COUNT_MAX = 20;
+/** The classes of nexadb_request_seconds. */
+const CLASSES = { All: "all", Reads: "read", Writes: "write", Scans: "scan" };
+
+/** Outlives the page, so that the charts are still there when the user comes back. */
+const history = new History();
+
+/** @param {number | null | undefined} rate */
+const formatRate = (rate) => typeof rate === "number" ? `${formatCompact(rate)}/s` : "–";
+
+/** @param {Record<string, string>} labels */
+const series = (labels) => Object.entries(labels).map(([key, label]) => ({ key, label }));
+
+/** @param {import("../core/router.js").Page} page */
+export default function overview({ root, signal }) {
+  const subtitle = h("span", "This node"), summary = h("div.stack", loadingState());
+  const load = h("div", loadingState("Measuring…"));
+  const [requests, latency, memory, disk] = [
+    { title: "Requests", format: formatRate, floor: 4 },
+    { title: "Latency", format: formatDuration, floor: 0.1 },
+    { title: "Memory", format: formatBytes, floor: 4096, isBinary: true },
+    { title: "Disk", format: formatBytes, floor: 4096, isBinary: true },
+  ].map((options) => new Chart(options, signal));
+  let latencyClass = CLASSES.All;
+  /** @type {import("./history.js").Load | null} */
+  let lastLoad = null;
+
+  function draw() {
+    const { points } = history;
+    requests.show(points, series({ read: "Reads", write: "Writes", scan: "Scans", errors: "Errors" }));
+    latency.show(points, series({ [`${latencyClass}P50`]: "p50", [`${latencyClass}P99`]: "p99" }));
+    memory.show(points,
+      series({ resident: "Resident", cache: "Cache", memtables: "Memtables", work: "Work" }));
+    disk.show(points, series({ tables: "Tables", log: "Log", temporary: "Temporary" }));
+  }
+
+  const { toggle, problem } = live(signal, INTERVAL_MS, summary, async (signal) => {
+    const metrics = parseMetrics(await fetchText("GET", "/metrics", { signal }));
+    history.add(Date.now(), metrics);
+    draw();
+    const { stats } = await fetchJson("GET", "/stats", { signal });
+    update(subtitle, [stats.replication?.name, `NexaDB ${stats.version}`,
+      `up for ${formatDuration(stats.uptime_seconds * 1000)}`].filter(Boolean).join(" · "));
+    update(summary, warnings(stats), figures(stats, metrics));
+    const current = await fetchJson("GET", "/load", { signal });
+    const rates = lastLoad && loadRates(lastLoad, current);
+    lastLoad = current;
+    update(load, rates ? loadTable(rates) : loadingState("Measuring…"));
+  }, () => {
+    history.add(Date.now(), null);
+    lastLoad = null;
+    draw();
+  });
+
+  const choices = /** @type {(keyof typeof CLASSES)[]} */ (Object.keys(CLASSES));
+  const chooser = segmented("Class of requests", choices, "All", (choice) => {
+    latencyClass = CLASSES[choice];
+    draw();
+  });
+  root.append(pageHeader("Overview", subtitle, toggle), problem, summary,
+    h("div.charts",
+      card({ title: "Requests" }, requests.element),
+      card({ title: "Latency", actions: chooser }, latency.element),
+      card({ title: "Memory" }, memory.element),
+      card({ title: "Disk" }, disk.element)),
+    card({ title: "Load by collection" }, load),
+    h("p.muted.small", "The charts show up to 15 minutes, as measured while this page is open. " +
+      "They include the console's own requests."));
+  draw();
+}
+
+/** @param {Record<string, any>} stats */
+const warnings = ({ engine, integrity }) =>
+  [
+    ["Writes are rejected", engine.writes_refused],
+    ["A background job has failed", engine.background_failure],
+    ["A table is damaged", integrity.damage],
+  ].map(([title, reason]) => reason && notice("danger", h("strong", `${title}: `), reason));
+
+/** @param {Record<string, any>} stats @param {import("./prometheus.js").Metrics} metrics */
+function figures(stats, metrics) {
+  const values = history.points.at(-1)?.values ?? {};
+  const free = sum(metrics, "nexadb_filesystem_avail_bytes");
+  const budget = sum(metrics, "nexadb_memory_budget_bytes");
+  const { table_bytes, obsolete_table_bytes, log_bytes, spare_log_bytes } = stats.disk;
+  return h("div.figures",
+    stat("Requests", formatRate(values.all), `Errors: ${formatRate(values.errors)}`),
+    stat("Latency, p99", formatDuration(values.allP99), `p50: ${formatDuration(values.allP50)}`),
+    stat("Memory", formatBytes(values.resident), budget && `Budget: ${formatBytes(budget)}`),
+    stat("Disk", formatBytes(table_bytes + obsolete_table_bytes + log_bytes + spare_log_bytes),
+      free !== null && `Free: ${formatBytes(free)}`),
+    stat("Connections", formatCount(stats.connections),
+      `and ${formatCount(sum(metrics, "nexadb_http_connections"))} over HTTP`),
+    stat("Operations", formatCount(stats.operations), plural(stats.subscriptions, "change stream")));
+}
+
+/** @param {import("./history.js").CollectionLoad[]} rates */
+function loadTable(rates) {
+  if (!rates.length) return emptyState("activity", "Idle", "No collection is being read or written.");
+  const busiest = rates[0].busy_ms;
+  return keyedTable("Load by collection", [
+    { title: "Collection", cell: (row) => collectionLink(row) },
+    { title: "Reads", class: "number", cell: (row) => formatRate(row.reads) },
+    { title: "Writes", class: "number", cell: (row) => formatRate(row.writes) },
+    { title: "Queries", class: "number", cell: (row) => formatRate(row.queries) },
+    { title: "Examined", class: "number wide-only", cell: (row) => formatRate(row.documents_examined) },
+    {
+      title: "Busy, % of a thread",
+      class: "number wide-only",
+      cell: (row) => h("div.gauge", formatPercent(row.busy_ms / 1000), meter(row.busy_ms / busiest)),
+    },
+  ], rates.slice(0, LOAD_ROW_COUNT_MAX), (row) => [row.database, row.collection]);
+}

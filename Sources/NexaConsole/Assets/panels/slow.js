@@ -1,0 +1,224 @@
+// The Slow queries page: the node's slow-query log, by shape and one by one.
+
+import { ApiError } from "../core/api.js";
+import { h } from "../core/dom.js";
+import { clip, formatCompact, formatCount, formatDuration, formatTime } from "../core/format.js";
+import { canWrite, isAdmin } from "../core/session.js";
+import { button, copyButton, segmented } from "../ui/controls.js";
+import { openDialog } from "../ui/dialog.js";
+import { badge, card, emptyState, loadingState, pageHeader } from "../ui/layout.js";
+import { toast } from "../ui/toast.js";
+import { fetchReport, keyedTable, live, update } from "./live.js";
+import { collectionLink, facts, meter, swatch } from "./parts.js";
+import { createSuggestedIndex, findIndex, formatKeys, keyPairs, listIndexes } from "./suggestion.js";
+
+/**
+ * @typedef {{shape_id: string, type: string, database: string | null, collection: string | null,
+ *   shape: string | null, plan: string | null, documents_examined: number | null,
+ *   documents_returned: number | null, suggested_index: import("../core/json.js").Json}} Entry
+ * @typedef {Entry & {count: number, total_ms: number, max_ms: number, last_time: number}} Shape
+ * @typedef {Entry & {id: number, time: number, user: string | null, client: string | null,
+ *   duration_ms: number, queue_ms: number, execute_ms: number, disk_ms: number,
+ *   replication_ms: number, error: string | null, trace_id: string | null,
+ *   request: string | null}} Query
+ * @typedef {{threshold_ms: number | null, total: number, queries: Query[], shapes: Shape[]}} Log
+ * @typedef {import("./suggestion.js").Index} Index
+ */
+
+const INTERVAL_MS = 3000;
+const ROW_COUNT_MAX = 100;
+/** Bounds the requests that find out whether the suggested indexes exist by now. */
+const CHECKED_COLLECTION_COUNT_MAX = 10;
+const PHASES = /** @type {const} */ ([
+  ["execute_ms", "Execution"], ["queue_ms", "Queue"], ["disk_ms", "Disk"],
+  ["replication_ms", "Replication"],
+]);
+
+/** @param {Entry} entry */
+const targetOf = ({ database, collection }) =>
+  ({ database: database ?? "", collection: collection ?? "" });
+/** @param {Entry} entry */
+const keyOf = (entry) => JSON.stringify(targetOf(entry));
+
+/** @param {import("../core/router.js").Page} page */
+export default function slow({ root, signal, parameters }) {
+  const subtitle = h("span", "Requests that exceeded the threshold");
+  const body = h("div.stack", loadingState());
+  let view = parameters.get("view") === "recent" ? "Recent" : "By shape";
+  /** @type {Log | null} */
+  let log = null;
+  /** @type {Map<string, Index[]>} By `keyOf`. */
+  let indexes = new Map();
+  /** @type {Set<string>} Collections in which the user has just created an index. */
+  const touched = new Set();
+
+  /** @param {Entry} entry */
+  function advice(entry) {
+    const keys = entry.suggested_index, target = targetOf(entry);
+    if (!keys) return null;
+    const index = findIndex(indexes.get(keyOf(entry)) ?? [], keys);
+    const text = formatKeys(keyPairs(keys));
+    const create = async () => {
+      const { name, state } = await createSuggestedIndex(target, keys);
+      toast(`${state === "ready" ? "Created" : "Building"} the index ${name}`);
+      touched.add(keyOf(entry));
+      await refresh();
+    };
+    return h("div.row.advice", { "data-key": text },
+      h("span.name", h("span.muted", "Suggested index: "), h("strong", text)),
+      index
+        ? index.state === "ready" ? badge("created", "ok") : badge("building", "warn")
+        : canWrite(target.database)
+        ? button("Create index", create, { icon: "bolt" })
+        : h("span.muted", "(needs write access)"));
+  }
+
+  function render() {
+    if (!log) return;
+    const { threshold_ms: threshold, total, queries, shapes } = log;
+    update(subtitle, threshold === null ? "The slow-query log is off"
+      : `Requests that took at least ${formatDuration(threshold)} on this node. ` +
+        (isAdmin() ? `${formatCount(total)} since it started.` : "You see only your own."));
+    if (!queries.length && !shapes.length) {
+      return update(body, card({}, emptyState("clock", "No slow queries",
+        ["A request appears here when it takes longer than the setting ",
+          h("code", "slow-query-threshold"), "."])));
+    }
+    update(body, view === "Recent"
+      ? card({ title: "Newest first", actions: legend() }, queryTable(queries))
+      : card({ title: "Most total time first" }, shapeTable(shapes.slice(0, ROW_COUNT_MAX), advice)));
+  }
+
+  const { toggle, problem, refresh } = live(signal, INTERVAL_MS, body, async (signal) => {
+    /** @type {Log} */
+    const current = await fetchReport("GET", "/slow-queries",
+      { query: { limit: ROW_COUNT_MAX }, signal });
+    const suggested = new Set(current.shapes.filter((shape) => shape.suggested_index).map(keyOf));
+    const checked = [...suggested].filter((key, rank) =>
+      rank < CHECKED_COLLECTION_COUNT_MAX || touched.has(key));
+    indexes = new Map(await Promise.all(checked.map(async (key) =>
+      /** @type {const} */ ([key, await indexesIfAny(JSON.parse(key), signal)]))));
+    log = current;
+    render();
+  });
+  const chooser = segmented("View", ["By shape", "Recent"], view, (choice) => {
+    view = choice;
+    history.replaceState(null, "", choice === "Recent" ? "#/slow?view=recent" : "#/slow");
+    render();
+  });
+  root.append(pageHeader("Slow queries", subtitle, chooser, toggle), problem, body);
+}
+
+/**
+ * The log outlives a dropped collection and a revoked grant.
+ * @param {import("./suggestion.js").Target} target @param {AbortSignal} signal
+ */
+async function indexesIfAny(target, signal) {
+  try {
+    return await listIndexes(target, signal);
+  } catch (error) {
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
+    throw error;
+  }
+}
+
+/** @param {Entry} entry @param {import("../core/dom.js").Child} [mark] */
+const summary = (entry, mark) => [
+  h("div.row", h("strong", entry.type), collectionLink(entry, "indexes"), mark),
+  entry.shape && h("code.shape.name", clip(entry.shape, 400)),
+];
+
+/** @param {Shape[]} shapes @param {(shape: Shape) => import("../core/dom.js").Child} advice */
+const shapeTable = (shapes, advice) =>
+  keyedTable("Query shapes", [
+    {
+      title: "Shape",
+      cell: (shape) => [
+        summary(shape, shape.plan && h("span.muted.small.name", shape.plan)),
+        h("div.muted.small.narrow-only",
+          `${formatCount(shape.count)} × ${formatDuration(shape.total_ms / shape.count)}`),
+        advice(shape),
+      ],
+    },
+    { title: "Count", class: "number wide-only", cell: (shape) => formatCount(shape.count) },
+    {
+      title: "Mean",
+      class: "number wide-only",
+      cell: (shape) => formatDuration(shape.total_ms / shape.count),
+    },
+    { title: "Max", class: "number wide-only", cell: (shape) => formatDuration(shape.max_ms) },
+    { title: "Examined", class: "number wide-only", cell: (s) => formatCompact(s.documents_examined) },
+    { title: "Returned", class: "number wide-only", cell: (s) => formatCompact(s.documents_returned) },
+    {
+      title: "Total",
+      class: "number",
+      cell: ({ total_ms: total }) =>
+        h("div.gauge", formatDuration(total), meter(total / shapes[0].total_ms)),
+    },
+  ], shapes, (shape) => [shape.shape_id, keyOf(shape)]);
+
+const legend = () =>
+  h("div.legend", PHASES.map(([, name], index) => h("div.reading", swatch(index), name)));
+
+/**
+ * Where the time went.
+ * @param {Query} query @param {number} fullMs The time of a full bar.
+ */
+function phaseBar(query, fullMs) {
+  const text = PHASES.map(([key, name]) => `${name} ${formatDuration(query[key])}`).join(", ");
+  return h("div.phases", { role: "img", "aria-label": text, title: text },
+    PHASES.map(([key], index) => query[key] > 0 && h("span",
+      { class: `series-${index + 1}`, style: { width: `${(100 * query[key]) / fullMs}%` } })));
+}
+
+/** @param {Query[]} queries */
+function queryTable(queries) {
+  const longest = Math.max(...queries.map((query) => query.duration_ms));
+  return keyedTable("Slow queries", [
+    { title: "Time", class: "time wide-only", cell: (query) => formatTime(query.time) },
+    {
+      title: "Request",
+      cell: (query) => [
+        summary(query, query.error && badge(query.error, "danger")),
+        h("div.narrow-only", phaseBar(query, longest)),
+      ],
+    },
+    { title: "Examined", class: "number wide-only", cell: (q) => formatCompact(q.documents_examined) },
+    { title: "Duration", class: "number", cell: (query) => formatDuration(query.duration_ms) },
+    { title: "Where the time went", class: "bar wide-only", cell: (q) => phaseBar(q, longest) },
+    {
+      title: "Actions",
+      class: "actions",
+      cell: (query) =>
+        button("Details", () => showQuery(query), { icon: "right", kind: "ghost", iconOnly: true }),
+    },
+  ], queries, (query) => [query.id, query.time]);
+}
+
+/** @param {Query} query */
+function showQuery(query) {
+  const { request, shape, trace_id: trace, suggested_index: keys } = query;
+  const count = (/** @type {number | null} */ value) => value !== null && formatCount(value);
+  openDialog({
+    title: `${query.type} in ${formatDuration(query.duration_ms)}`,
+    wide: true,
+    body: [
+      h("div.stack.tight", phaseBar(query, query.duration_ms),
+        h("div.legend", PHASES.map(([key, name], index) => h("div.reading",
+          swatch(index), h("span.muted", name), h("strong", formatDuration(query[key])))))),
+      (request ?? shape) && h("pre.code", request ?? shape),
+      h("div.details", facts([
+        ["Time", formatTime(query.time)],
+        ["Collection", query.database && collectionLink(query)],
+        ["User", query.user],
+        ["Client", query.client],
+        ["Plan", query.plan],
+        ["Suggested index", keys && formatKeys(keyPairs(keys))],
+        ["Documents examined", count(query.documents_examined)],
+        ["Documents returned", count(query.documents_returned)],
+        ["Error", query.error],
+        ["Trace", trace && h("span.row", h("code", trace), copyButton(() => trace, "Copy trace ID"))],
+      ])),
+    ],
+  });
+}

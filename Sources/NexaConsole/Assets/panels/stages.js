@@ -1,0 +1,173 @@
+// Turns the response of EXPLAIN into the stages of a diagram. The server reports one access path
+// and a few counters; a count that it does not report is left out, never estimated.
+
+/**
+ * @typedef {object} Plan
+ * @property {string} access
+ * @property {string} [index]
+ * @property {unknown[]} [bounds]
+ * @property {Plan[]} [indexes]
+ * @property {number} [keys]
+ * @property {string} [from]
+ * @property {string} [below]
+ * @property {boolean} [filter]
+ * @property {string} [sort]
+ * @property {number} [estimate]
+ * @property {Plan[]} [rejected]
+ * @property {number} [terms]
+ * @property {number} [postings]
+ * @property {number} [clusters]
+ * @property {Plan} [filter_plan]
+ * @property {string} [reason]
+ */
+/**
+ * @typedef {object} Explanation
+ * @property {Plan} plan
+ * @property {number} documents_examined
+ * @property {number} documents_matched
+ * @property {number} documents_returned
+ * @property {number} milliseconds
+ * @property {number} [keys_examined]
+ * @property {number} [postings_scored]
+ * @property {number} [clusters_read]
+ * @property {number} [codes_compared]
+ * @property {number} [recall]
+ * @property {Explanation} [text]
+ * @property {Explanation} [vector]
+ * @property {import("../core/json.js").Json} [suggested_index]
+ */
+/**
+ * @typedef {object} Stage
+ * @property {string} title
+ * @property {string} [index]
+ * @property {string} [note]
+ * @property {unknown[]} [values] Shown as JSON, one per line.
+ * @property {[string, number | undefined][]} [counts]
+ * @property {number} [output] The number of entries or documents passed to the next stage.
+ * @property {"ok" | "warn" | "muted"} [tone]
+ */
+/** @typedef {{branches: Flow[], stages: Stage[]}} Flow The branches feed the first stage. */
+
+/** @type {Record<string, string>} */
+const ACCESS_TITLES = {
+  collection: "Collection scan",
+  index: "Index scan",
+  indexes: "Index union",
+  keys: "Key lookup",
+  "key range": "Key range scan",
+  "text index": "Text index",
+  "vector index": "Vector index",
+  nothing: "Empty result",
+};
+
+/** @param {Plan} plan */
+export function accessTitle(plan) {
+  return ACCESS_TITLES[plan.access] ?? plan.access;
+}
+
+/**
+ * The server writes the exclusive start "a" as the inclusive start "a\0", and the inclusive end
+ * likewise.
+ * @param {Plan} plan
+ */
+function keyRange({ from, below }) {
+  /** @type {(key: string | undefined, plain: string, padded: string) => object} */
+  const bound = (key, plain, padded) =>
+    key === undefined ? {} : key.endsWith("\0") ? { [padded]: key.slice(0, -1) } : { [plain]: key };
+  return { _id: { ...bound(from, "$gte", "$gt"), ...bound(below, "$lt", "$lte") } };
+}
+
+/**
+ * The stages that find candidate documents.
+ * @param {Plan} plan
+ * @param {Partial<Explanation>} counters
+ * @returns {Flow}
+ */
+function accessFlow(plan, counters) {
+  const branches = (plan.indexes ?? []).map((use) => accessFlow({ ...use, access: "index" }, {}));
+  if (plan.filter_plan) {
+    branches.push(accessFlow(plan.filter_plan, { keys_examined: counters.keys_examined }));
+  }
+  const usesIndex = Boolean(plan.index ?? plan.indexes);
+  /** @type {Stage} */
+  const stage = {
+    title: accessTitle(plan),
+    index: plan.index,
+    values: plan.access === "key range" ? [keyRange(plan)] : plan.bounds,
+    counts: [
+      ["Keys", plan.keys], ["Terms", plan.terms], ["Postings", plan.postings],
+      ["Postings scored", counters.postings_scored],
+    ],
+    output: counters.documents_examined,
+    tone: plan.access !== "collection" ? "ok" : plan.filter ? "warn" : undefined,
+  };
+  if (plan.access === "nothing") stage.note = "No document can match the filter";
+  if (plan.access === "index" || plan.access === "indexes") stage.output = counters.keys_examined;
+  if (plan.access === "vector index") {
+    stage.counts = [
+      ["Clusters", plan.clusters], ["Clusters read", counters.clusters_read],
+      ["Codes compared", counters.codes_compared],
+    ];
+  }
+  const stages = [stage];
+  if (usesIndex && counters.documents_examined !== undefined) {
+    stages.push({ title: "Fetch", note: "Reads the documents", output: counters.documents_examined });
+  }
+  return { branches, stages };
+}
+
+/**
+ * @param {Explanation} explanation
+ * @returns {Flow}
+ */
+function searchFlow(explanation) {
+  const { plan, documents_matched: matched, documents_returned: returned } = explanation;
+  if (explanation.text && explanation.vector) {
+    return {
+      branches: [explanation.text, explanation.vector].map(searchFlow),
+      stages: [{ title: "Fuse", note: "Reciprocal rank fusion", output: returned }],
+    };
+  }
+  const { branches, stages } = accessFlow(plan, explanation);
+  if (plan.filter) stages.push({ title: "Filter", note: "Tests each document", output: matched });
+  if (plan.reason) {
+    stages.push({ title: "Exact search", note: `Because ${plan.reason}`, output: returned });
+  } else if (explanation.postings_scored !== undefined || plan.access === "vector index") {
+    stages.push({ title: "Rank", note: "By score", output: returned });
+  } else if (plan.sort === "memory") {
+    stages.push({ title: "Sort", note: "In memory", output: returned, tone: "warn" });
+  } else if (plan.sort !== "none") {
+    stages[0].note = "Already in the order of the sort";
+  }
+  return { branches, stages };
+}
+
+/**
+ * @param {Explanation} explanation
+ * @param {object[]} [laterStages] The stages of a pipeline that EXPLAIN did not run.
+ * @returns {Flow}
+ */
+export function planFlow(explanation, laterStages = []) {
+  const flow = searchFlow(explanation);
+  for (const stage of laterStages) {
+    flow.stages.push({ title: Object.keys(stage)[0], values: Object.values(stage), tone: "muted" });
+  }
+  if (laterStages.length === 0) {
+    flow.stages.push({ title: "Result", counts: [["Documents", explanation.documents_returned]] });
+  }
+  return flow;
+}
+
+/**
+ * Splits a pipeline into the query that reads its input, and the remaining stages. Only a leading
+ * $match and a $sort directly after it can use an index.
+ * @param {Record<string, unknown>[]} pipeline
+ */
+export function splitPipeline(pipeline) {
+  const rest = [...pipeline];
+  const take = (/** @type {string} */ name) =>
+    rest[0]?.[name] === undefined ? undefined : rest.shift()?.[name];
+  const [filter, sort, limit] = [take("$match"), take("$sort"), take("$limit")];
+  // Without a limit, EXPLAIN would stop after the first page.
+  return { query: { filter, sort, limit: limit ?? Number.MAX_SAFE_INTEGER }, rest };
+}

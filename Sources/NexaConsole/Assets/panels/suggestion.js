@@ -1,0 +1,67 @@
+// Creates the index that the server suggests for a query.
+
+import { collectionPath, fetchJson } from "../core/api.js";
+import { toPlain } from "../core/json.js";
+import { fetchReport } from "./live.js";
+
+/** @typedef {{database: string, collection: string}} Target */
+/** @typedef {import("../core/json.js").Json} Json */
+/**
+ * @typedef {object} Index An entry of GET /collections/C/indexes.
+ * @property {string} name
+ * @property {[string, number][]} keys
+ * @property {"building" | "ready" | "failed"} state
+ * @property {number} disk_bytes
+ * @property {number} uses
+ * @property {boolean} [unique]
+ * @property {boolean} [sparse]
+ * @property {Json} [filters]
+ * @property {number} [expire_after]
+ * @property {{metric: string, dimensions: number, precision: string}} [vector]
+ * @property {{language: string}} [text]
+ * @property {number} [documents_done]
+ * @property {string} [error]
+ * @property {number} [entries]
+ * @property {number} [vectors]
+ * @property {number} [last_used]
+ */
+
+/** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<Index[]>} */
+export const listIndexes = async (target, signal) =>
+  (await fetchReport("GET", collectionPath(target, "indexes"), { signal })).indexes;
+
+/** @param {Json} keys An object or an array of pairs. @returns {[string, number][]} */
+export const keyPairs = (keys) => toPlain(keys instanceof Map ? [...keys] : keys);
+
+/**
+ * `age ↑, name ↓`
+ * @param {[string, number][]} pairs
+ */
+export const formatKeys = (pairs) =>
+  pairs.map(([path, direction]) => `${path}\u00a0${direction < 0 ? "↓" : "↑"}`).join(", ");
+
+/**
+ * The index that has exactly these keys and covers every document, if it is usable or being built.
+ * @param {Index[]} indexes @param {Json} keys
+ */
+export const findIndex = (indexes, keys) =>
+  indexes.find((index) =>
+    !(index.sparse || index.filters || index.vector || index.text || index.state === "failed") &&
+    JSON.stringify(index.keys) === JSON.stringify(keyPairs(keys)));
+
+/**
+ * Starts the build without waiting for it.
+ * @param {Target} target @param {Json} keys
+ * @returns {Promise<Index>}
+ */
+export async function createSuggestedIndex(target, keys) {
+  const indexes = await listIndexes(target);
+  const existing = findIndex(indexes, keys);
+  if (existing) return existing;
+  // A partial, sparse or failed index on the same keys may have the default name.
+  const base = keyPairs(keys).flat().join("_");
+  let name = base;
+  for (let n = 2; indexes.some((index) => index.name === name); n++) name = `${base}_${n}`;
+  const body = { keys, name: name === base ? undefined : name, wait: false };
+  return fetchJson("POST", collectionPath(target, "indexes"), { body });
+}
