@@ -137,11 +137,12 @@ let server: [Target] = [
     module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging]),
     module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
     module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
+    module("NexaProfiling", ["NexaTracing"], inlined),
     module("NexaWitness", ["NexaSettings"]),
     module(
         "NexaCommands",
         [
-            "NexaAggregation", "NexaCluster", "NexaTextSearch", "NexaTracing", "NexaVectorSearch",
+            "NexaAggregation", "NexaCluster", "NexaProfiling", "NexaTextSearch", "NexaVectorSearch",
             .product(name: "HeapModule", package: "swift-collections"),
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),

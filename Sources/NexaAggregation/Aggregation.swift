@@ -35,6 +35,8 @@ package final class Aggregation {
     package var returnedCount: Int { output.count }
     /// Documents read so far.
     package var scannedCount: Int { matches?.scannedCount ?? input?.examinedCount ?? 0 }
+    /// The documents that passed the leading `$match`.
+    package var neededCount: Int { matches?.matchedCount ?? scannedCount }
     /// How it finds its documents; nil without a collection.
     package var searchPlan: QueryPlan? { matches?.plan }
 

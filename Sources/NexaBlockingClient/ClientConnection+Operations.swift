@@ -30,6 +30,14 @@ extension ClientConnection {
         try requestOperations(.killOperation, ["operation": .uint(id)])["killed"]?.boolValue == true
     }
 
+    /// The response to SLOW_QUERIES.
+    package func slowQueries(limit: Int) throws(ClientError) -> MessagePackValue {
+        try requestOperations(.slowQueries, ["limit": .int(Int64(limit))])
+    }
+
+    /// The response to COLLECTION_LOAD.
+    package func collectionLoad() throws(ClientError) -> MessagePackValue { try requestOperations(.collectionLoad, .map([])) }
+
     /// Joins a compaction of the same scope that is already running.
     package func startCompaction(database: String?, collection: String?) throws(ClientError) -> CompactionProgress {
         var entries: [MessagePackValue.Entry] = []
@@ -48,7 +56,13 @@ extension ClientConnection {
             return try request(type, payload).payload
         } catch {
             guard error.code == "UNKNOWN_TYPE" else { throw error }
-            let action: String = type == .compact ? "compact on request" : "list and kill operations"
+            let action: String =
+                switch type {
+                case .compact: "compact on request"
+                case .slowQueries: "log slow queries"
+                case .collectionLoad: "report its load by collection"
+                default: "list and kill operations"
+                }
             let message: String = "The node \(endpoint) is too old to \(action): upgrade it"
             throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
         }

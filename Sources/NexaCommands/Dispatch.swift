@@ -30,6 +30,8 @@ extension Executor {
         case .status: return respond(StatusReport(node: node, engine: engine.metrics()).reply, call, session, output)
         case .listOperations: return respond(operations.list(session), call, session, output)
         case .killOperation: return respond(try operations.kill(payload, session), call, session, output)
+        case .slowQueries: return respond(try profiles.slowQueries(session), call, session, output)
+        case .collectionLoad: return respond(profiles.collectionLoad(session), call, session, output)
         case .compact: return respond(try CompactCommand(node: node, fields: fields).run(payload, session), call, session, output)
         case .cancel: return try cancel()
         case .cursorCredit: return try cursorCredit()
@@ -65,5 +67,6 @@ extension Executor {
 
     private var users: UserCommands { UserCommands(node: node, fields: fields) }
     private var operations: OperationCommands { OperationCommands(node: node, fields: fields) }
+    private var profiles: ProfileCommands { ProfileCommands(node: node, fields: fields) }
     private var subscriptions: SubscriptionCommands { SubscriptionCommands(node: node, fields: fields) }
 }

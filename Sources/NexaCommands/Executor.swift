@@ -1,7 +1,7 @@
 /// Executes requests: on an event loop if the data is in memory, otherwise in the work pool.
 ///
-/// An executor belongs to one thread, with its document worker and scratch memory. It keeps nothing
-/// between requests that a caller must read: `execute` returns everything. A command reads its
+/// An executor belongs to one thread, with its document worker and scratch memory. `execute` returns
+/// all that a caller needs; only profiling reads the state of the last request. A command reads its
 /// fields as slices of the payload and writes its response directly into the connection's output;
 /// PING, READ and CREATE allocate nothing here. A failed command leaves only its ERROR frame.
 /// `Dispatch.swift` lists the handlers.
@@ -9,6 +9,7 @@
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaSettings
 import NexaStorage
@@ -34,6 +35,11 @@ package final class Executor {
     let access: AccessCheck
     let admitter: WriteAdmitter
     let readConcern: ReadConcernCheck
+    package let load: LoadMeter
+    /// The collection of the last request; 0: none.
+    package internal(set) var collectionID: UInt32 = 0
+    /// The error of the last request; nil if it succeeded.
+    package internal(set) var errorCode: ErrorCode?
 
     package init(node: NodeContext, mayBlock: Bool, takeSpareTime: @escaping () -> Bool = { false }) {
         self.node = node
@@ -49,6 +55,7 @@ package final class Executor {
         access = AccessCheck(node: node, fields: fields)
         admitter = WriteAdmitter(node: node, fields: fields)
         readConcern = ReadConcernCheck(node: node, fields: fields)
+        load = node.load.makeMeter(slotCount: mayBlock ? 16 : 256)
     }
 
     /// Executes one request. `payload` is the frame's payload, inflated; `isValidated` says that it
@@ -63,6 +70,8 @@ package final class Executor {
         var call = Call(
             type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: isSlowed, floor: floor, wait: wait)
         let start = output.byteCount
+        (collectionID, errorCode) = (0, nil)
+        var isParsed: Bool = false
         do throws(DocumentError) {
             if case .ping = type {
                 pong(call, output)
@@ -75,11 +84,14 @@ package final class Executor {
             if isValidated || !fields.scan(payload, type: type, acceptsCompact: acceptsCompact) {
                 try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
             }
+            isParsed = true
             try admit(&call, session, task)
             let outcome = try dispatch(&call, payload, &session, principal, output)
             return ExecutionResult(outcome: outcome, concern: call.concern)
         } catch {
             output.truncate(to: start)
+            // The fields may point into the payload of an earlier request.
+            if !isParsed { try? fields.parse(UnsafeRawBufferPointer(start: nil, count: 0), type: type, acceptsCompact: false) }
             let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
             if error.isWouldBlock {
                 return ExecutionResult(outcome: call.pendingWait.map { .wait($0) } ?? .offload, concern: nil)
@@ -138,6 +150,7 @@ package final class Executor {
     /// Responds with an error in the connection's dialect.
     package func fail(_ error: DocumentError, _ session: Session, requestID: UInt32?, into output: OutputBytes) {
         metrics.countError(error.code)
+        errorCode = error.code
         let type: MessageType = error.code == .duplicate && session.takesDuplicateFrames ? .duplicate : .error
         output.writeErrorFrame(error.wireError, requestID: requestID, type: type)
     }

@@ -9,6 +9,7 @@
 
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaSystem
 import NexaVectorSearch
@@ -28,7 +29,7 @@ package final class LongWork {
         case count(QueryCursor, collection: Collection)
         case distinct(DistinctQuery, collection: Collection)
         /// `begin` in `MonotonicClock`.
-        case explain(QueryCursor, collection: Collection, begin: UInt64)
+        case explain(QueryCursor, collection: Collection, begin: UInt64, IndexAdvice?)
         case search(VectorSearch, collection: Collection)
         case explainSearch(ExplainedSearch)
         case textSearch(SearchResponse, collection: Collection)
@@ -112,7 +113,7 @@ package final class LongWork {
         }
         switch kind {
         case .query(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount) { cursor.park() }
-        case .count(let cursor, _), .explain(let cursor, _, _), .vectorIndex(let cursor, _):
+        case .count(let cursor, _), .explain(let cursor, _, _, _), .vectorIndex(let cursor, _):
             if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
         case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
         case .change(let change): if hasAdvanced(to: change.scan?.scannedCount ?? 0) { change.park() }
@@ -144,15 +145,18 @@ package final class LongWork {
         switch kind {
         case .query(let cursor, _, _, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.returnedCount)
+            status.neededCount = cursor.neededCount
             if status.plan == nil { status.plan = cursor.searchPlan }
-        case .count(let cursor, _), .explain(let cursor, _, _), .vectorIndex(let cursor, _):
+        case .count(let cursor, _), .explain(let cursor, _, _, _), .vectorIndex(let cursor, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.matchedCount)
+            status.neededCount = cursor.neededCount
             if status.plan == nil { status.plan = cursor.plan }
         case .distinct(let query, _):
             (status.examinedCount, status.resultCount) = (query.scannedCount, query.valueCount)
+            status.neededCount = query.matchedCount
             if status.plan == nil { status.plan = query.plan }
         case .change(let change):
-            status.resultCount = change.progress.modifiedCount
+            (status.resultCount, status.neededCount) = (change.progress.modifiedCount, change.progress.matchedCount)
             if let scan = change.scan { (status.plan, status.examinedCount) = scan }
         case .search(let search, _): status.examinedCount = search.scoredCount
         case .explainSearch(let explained): status.examinedCount = explained.search.scoredCount
@@ -186,11 +190,11 @@ package final class LongWork {
             guard try query.step(budget: budget) == .done else { return .paused }
             try executor.respondToDistinct(query, collection, call, session, output)
             return .responded(hold: query.lsn)
-        case .explain(let cursor, let collection, let begin):
+        case .explain(let cursor, let collection, let begin, let advice):
             let outcome = try cursor.next(into: page, budget: budget).outcome
             page.removeAll()
             guard outcome == .done else { return .paused }
-            executor.respondToExplain(cursor, collection, begin: begin, call, session, output)
+            executor.respondToExplain(cursor, collection, begin: begin, advice, call, session, output)
             return .responded(hold: cursor.lsn)
         case .search(let search, let collection):
             guard try search.step(budget: budget) == .done else { return .paused }

@@ -53,6 +53,8 @@ struct MessageTableTests {
         36 COMPACT admin pool database collection
         37 TEXT_SEARCH read loop @reading collection limit skip filters projection rev include_vector
         38 HYBRID_SEARCH read pool @reading collection vector limit skip filters field metric projection rev include_vector
+        39 SLOW_QUERIES login loop limit
+        3A COLLECTION_LOAD login loop
         40 LIST_DATABASES read loop @reading
         41 CREATE_DATABASE write pool changes @writing op_id name
         42 DROP_DATABASE admin pool changes @writing op_id name

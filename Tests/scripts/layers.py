@@ -24,6 +24,7 @@ LAYERS: list[set[str]] = [
     {"NexaTextIndex"},
     {"NexaQuery", "NexaSettings"},
     {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaWitness"},
+    {"NexaProfiling"},
     {"NexaCommands", "NexaBench"},
     {"NexaServer"},
     {"NexaGateway"},

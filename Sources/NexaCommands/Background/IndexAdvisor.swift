@@ -1,5 +1,6 @@
 import Logging
 import NexaDocuments
+import NexaProfiling
 import NexaSystem
 import NexaWire
 
@@ -31,10 +32,10 @@ package final class IndexAdvisor: Sendable {
     func consider(
         _ collection: Collection, examined: Int, found: Int, filter: UnsafeRawBufferPointer, sort: UnsafeRawBufferPointer
     ) {
-        guard examined >= Self.documentCountMin, found <= examined / 10,
-            let advice = IndexAdvice(
-                filter: try? MessagePackValue(decoding: filter), sort: try? MessagePackValue(decoding: sort)),
-            !collection.indexes.contains(where: { $0.definition.name == advice.name }),
+        var parts: QueryParts = QueryParts()
+        (parts.filter, parts.sort) = (filter, sort)
+        guard examined >= Self.documentCountMin, IndexAdvice.wouldHelp(examined: examined, needed: found),
+            let advice = collection.unlessIndexed(NormalizedQuery(parts)?.advice),
             mayTell(Told(collection: collection.id, advice: advice), now: MonotonicClock.nanoseconds())
         else { return }
         logger.warning(

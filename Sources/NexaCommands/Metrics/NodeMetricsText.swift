@@ -4,6 +4,7 @@ import Glibc
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaSettings
 import NexaStorage
 import NexaTracing
@@ -72,6 +73,7 @@ extension NodeContext {
     }
 
     private func writeOperations(_ text: inout PrometheusText) {
+        text.counter("nexadb_slow_queries_total", "Entries of the slow-query log.", profiler.slowQueries.count)
         let idempotency = store.idempotency
         text.counter(
             "nexadb_op_id_repeats_total", "Retried writes deduplicated by the idempotency table.", idempotency.repeatCount)

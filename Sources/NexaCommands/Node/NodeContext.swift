@@ -6,6 +6,7 @@ import Logging
 import NIOCore
 import NexaCluster
 import NexaDocuments
+import NexaProfiling
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -45,6 +46,8 @@ package final class NodeContext: Sendable {
     package let changes: ChangeFeed
     package let buffers: BufferBudget
     package let running = RunningOperations()
+    package let profiler: Profiler
+    let load: CollectionLoad
     package let http = HTTPCounters()
     package let startedAt: TimeOfDay
     package let startedNanoseconds: UInt64
@@ -89,6 +92,8 @@ package final class NodeContext: Sendable {
         indexes = IndexKeeper(
             store, replicationState: replicationState, logger: logger, running: running, workerCount: configuration.workerCount)
         indexAdvisor = IndexAdvisor(logger: logger)
+        profiler = Profiler(configuration, tracer: tracer, logger: logger)
+        load = CollectionLoad { [catalog = store.catalog] in catalog.view.collection(id: $0) != nil }
         limits = ConnectionLimits(configuration)
         buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
             engine.lendCache($0)

@@ -41,11 +41,15 @@ extension Executor {
 
     /// Collections are created in the work pool, since that takes a lock and may wait for memory.
     private func findCollection(_ database: Bytes, _ name: Bytes, create: Bool) throws(DocumentError) -> Collection? {
-        if let known = worker.knownCollection(database: database, name: name) { return known }
+        if let known = worker.knownCollection(database: database, name: name) {
+            collectionID = known.id
+            return known
+        }
         if !NameRules.isValidName(name) { throw DocumentError.badName("collection") }
         if !database.isEmpty, !NameRules.isValidName(database) { throw DocumentError.badName("database") }
         let found = try worker.collection(database: database, name: name, create: create && mayBlock)
         if found == nil && create && !mayBlock { throw .wouldBlock }
+        collectionID = found?.id ?? 0
         return found
     }
 }

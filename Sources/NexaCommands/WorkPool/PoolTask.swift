@@ -7,6 +7,7 @@
 import NIOCore
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -46,6 +47,7 @@ package final class PoolTask: @unchecked Sendable {
     package var concern: PendingConcern?
     /// When the request arrived, in `MonotonicClock`.
     package let arrival: UInt64
+    package var meter: TaskMeter = TaskMeter()
     package let output = OutputBytes(capacity: 512)
     package let context: WorkContext
     /// Its entry in LIST_OPERATIONS; nil for a point request.
@@ -88,6 +90,8 @@ package final class PoolTask: @unchecked Sendable {
     package var credit: Int
     /// The task is in the pool or on its way back.
     package var isOffloaded = true
+    /// A pool thread may be using it. Unlike `isOffloaded`, false until it is submitted.
+    package var isInPool: Bool = false
     /// Whether it waits for something other than a thread (`RequestWait`).
     package var isParked = false
     /// It is in the accountant's queue.
@@ -197,6 +201,8 @@ package final class PoolTask: @unchecked Sendable {
     /// On a pool thread: runs until a chunk is full, the request ends, or a time slice ends while
     /// other jobs wait.
     package func turn(_ executor: Executor, othersWait: () -> Bool) -> Turn {
+        let (start, diskStart): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), DiskWait.nanoseconds)
+        executor.errorCode = nil
         let own = executor.worker.context
         executor.worker.context = context
         defer { executor.worker.context = own }
@@ -205,15 +211,17 @@ package final class PoolTask: @unchecked Sendable {
         if pinGeneration == nil { pinGeneration = executor.engine.pinGeneration }
         if let upcoming = upcoming.take(), !isEnding { upcoming.keys.load(into: executor.engine) }
         let turn = run(executor, othersWait: othersWait)
+        operation?.update { status in
+            status.state = turn.state
+            work?.report(to: &status)
+        }
+        measure(turn, executor, start: start, diskStart: diskStart)
+        if case .finished = turn { work = nil }
         if turn != .chunk || othersWait() { releasePins(executor) }
         switch turn {
         case .chunk, .spooled: context.deadline = .max
         case .finished: context.finish()
         case .again, .waiting, .waitingForMemory, .outgrown: break
-        }
-        operation?.update { status in
-            status.state = turn.state
-            work?.report(to: &status)
         }
         return turn
     }
@@ -233,7 +241,6 @@ package final class PoolTask: @unchecked Sendable {
                     guard case .responded(let hold, let count)? = work?.cancelled(executor, call, session, output) else {
                         throw error
                     }
-                    work = nil
                     return .finished(hold: hold, commitCount: count)
                 }
                 guard let work else {
@@ -256,9 +263,7 @@ package final class PoolTask: @unchecked Sendable {
                     try context.settle()
                     context.mode = .committed
                     return spools ? .spooled : .chunk
-                case .responded(let hold, let commitCount):
-                    self.work = nil
-                    return .finished(hold: hold, commitCount: commitCount)
+                case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
                 }
             } catch {
                 output.truncate(to: frameStart)
@@ -268,7 +273,6 @@ package final class PoolTask: @unchecked Sendable {
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
                 if hold > 0 { concern = nil }
-                work = nil
                 executor.fail(error, session, requestID: requestID, into: output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
@@ -323,6 +327,7 @@ package final class PoolTask: @unchecked Sendable {
             isValidated: isValidated, session: &session, floor: floor, wait: wait, task: operation == nil ? nil : self,
             into: output)
         isValidated = true
+        (meter.collectionID, meter.parts) = (executor.collectionID, type == .ping ? QueryParts() : executor.queryParts)
         concern = result.concern
         switch result.outcome {
         case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)

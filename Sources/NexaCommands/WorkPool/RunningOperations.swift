@@ -27,6 +27,8 @@ package final class RunningOperation: Sendable {
         package var examinedCount: Int = 0
         /// Rows returned, or documents modified.
         package var resultCount: Int = 0
+        /// The documents that it would have read with an ideal index.
+        var neededCount: Int = 0
     }
 
     package let id: UInt64
@@ -58,6 +60,8 @@ package final class RunningOperation: Sendable {
     }
 
     package var status: Status { lock.withLock { current } }
+
+    var examinedCount: Int { lock.withLock { current.examinedCount } }
 
     package func update(_ change: (inout Status) -> Void) { lock.withLock { change(&current) } }
 }

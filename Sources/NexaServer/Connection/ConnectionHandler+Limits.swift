@@ -14,7 +14,6 @@ extension ConnectionHandler {
     /// Makes the task visible to LIST_OPERATIONS.
     func register(_ task: PoolTask) {
         let (id, home) = (loop.node.running.takeID(), TaskHome(handler: self, loop: loop))
-        if peer == nil { peer = outlet?.address }
         let operation = RunningOperation(
             id: id, kind: task.type.name, user: session.principal?.user.name, client: peer, task.context
         ) { home.eventLoop.execute { home.handler.value.kill(id) } }

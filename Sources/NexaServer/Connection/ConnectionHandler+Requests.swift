@@ -7,6 +7,7 @@
 import NIOCore
 import NexaCommands
 import NexaDocumentModel
+import NexaProfiling
 import NexaSystem
 import NexaWire
 
@@ -133,6 +134,7 @@ extension ConnectionHandler {
         guard let type = frame.type else {
             return respond(frame.requestID, with: DocumentError.unknownType(frame.header.type))
         }
+        sample = loop.sampler.next()
         let wantsToken = frame.header.flags.contains(.token)
         if let count = frame.inflatedByteCount, count > Self.inlinePayloadByteCountMax {
             if type.place == .connection { return respond(frame.requestID, with: Self.tooLarge(type)) }
@@ -151,6 +153,7 @@ extension ConnectionHandler {
             return offload(type, frame, payload, wantsToken: wantsToken, isValidated: false)
         }
         let start = output.byteCount
+        let startedAt: UInt64 = sample.isEmpty ? 0 : MonotonicClock.nanoseconds()
         let result = executor.execute(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload, session: &session, floor: floor,
             into: output)
@@ -160,11 +163,13 @@ extension ConnectionHandler {
             {
                 return
             }
+            let tag: RequestTag = RequestTag(type: type, collectionID: executor.collectionID)
             let isHeld = self.hold(
                 from: start, until: hold, commitCount: count, concern: result.concern, requestID: frame.requestID,
-                arrival: arrival,
-                executor.messages.isWrite(type) ? .write : .read)
-            if !isHeld { respondedCount += 1 }
+                arrival: arrival, executor.messages.isWrite(type) ? .write : .read, tag: tag)
+            if !isHeld { (respondedCount, respondedTag) = (respondedCount + 1, tag) }
+            executor.countLoad(type, of: tag.collectionID)
+            if startedAt != 0 || executor.hasTraceParent { observe(type, executor, start: startedAt, isHeld: isHeld) }
             if type == .connect { connected() }
         } else {
             carryOut(result.outcome, type, frame, of: frames, payload, wantsToken: wantsToken)

@@ -11,6 +11,7 @@ import NIOCore
 import NexaCluster
 import NexaCommands
 import NexaDocumentModel
+import NexaProfiling
 import NexaStorage
 import NexaSystem
 import NexaWire
@@ -24,13 +25,13 @@ extension ConnectionHandler {
     /// release; nil if more responses to the request follow.
     func hold(
         from start: Int, until lsn: LSN, commitCount count: Int, concern: PendingConcern?, requestID: UInt32?, arrival: UInt64,
-        _ timing: LatencyClass?
+        _ timing: LatencyClass?, tag: RequestTag
     ) -> Bool {
         if let concern = concern?.unmet(at: lsn, requestID: requestID, loop.node) {
-            machine.responses.hold(from: start, until: lsn, arrival: arrival, timing, concern: concern)
+            machine.responses.hold(from: start, until: lsn, arrival: arrival, timing, tag: tag, concern: concern)
             if let deadline = concern.deadline, deadline < nextConcernCheck { scheduleConcernCheck(at: deadline) }
         } else if lsn > 0 {
-            machine.responses.hold(from: start, until: lsn, arrival: arrival, timing)
+            machine.responses.hold(from: start, until: lsn, arrival: arrival, timing, tag: tag)
         } else {
             return false
         }
@@ -55,8 +56,10 @@ extension ConnectionHandler {
         let timing: LatencyClass? = isLast ? (task.type.isWrite ? .write : .scan) : nil
         let isHeld = hold(
             from: start, until: lsn, commitCount: count, concern: concern, requestID: task.requestID, arrival: task.arrival,
-            timing)
-        if isLast && !isHeld { recordLatency(since: task.arrival) }
+            timing, tag: RequestTag(type: task.type, collectionID: task.meter.collectionID))
+        guard isLast else { return }
+        if !isHeld { recordLatency(since: task.arrival) }
+        observe(task, isHeld: isHeld)
     }
 
     /// Records the latency of a request that was not answered at once on the event loop.
@@ -88,8 +91,11 @@ extension ConnectionHandler {
     /// loop and sends the responses.
     func endBurst() {
         let awaitsRound = commitCount > 0 && machine.responses.isHeld
+        let now: UInt64 = respondedCount > 0 || machine.responses.isHeld ? MonotonicClock.nanoseconds() : 0
+        machine.responses.markReady(at: now)
         if respondedCount > 0 {
-            let nanoseconds = MonotonicClock.nanoseconds() &- arrival
+            let nanoseconds = now &- arrival
+            if nanoseconds >= loop.slowNanoseconds { observeBurst(respondedTag, nanoseconds: nanoseconds) }
             loop.metrics.record(nanoseconds: nanoseconds, count: respondedCount, in: .read)
             // A connection that waits for the sync anyway gains nothing if the loop is free during
             // it.
@@ -147,7 +153,7 @@ extension ConnectionHandler {
         let changes = replicationState.changes
         let now = MonotonicClock.nanoseconds()
         var settled: [(requestID: UInt32?, isMet: Bool)] = []
-        machine.responses.settle { concern in
+        machine.responses.settle(acknowledged: loop.node.engine.acknowledgedLSN, now: now) { concern in
             let verdict = replicationState.judge(concern, now: now)
             guard verdict != .wait else { return verdict }
             if concern.isWrite { loop.metrics.record(nanoseconds: now &- min(now, concern.heldAt), count: 1, in: .concernWait) }
@@ -164,10 +170,15 @@ extension ConnectionHandler {
     private func releasableByteCount(_ acknowledged: LSN) -> Int {
         guard machine.responses.isHeld else { return machine.responses.byteCount }
         let now = MonotonicClock.nanoseconds()
-        let metrics = loop.metrics
-        return machine.responses.release(acknowledged) { arrival, latencyClass, requestCount in
-            metrics.record(nanoseconds: now &- arrival, count: requestCount, in: latencyClass)
+        let (metrics, slowNanoseconds): (LoopMetrics, UInt64) = (loop.metrics, loop.slowNanoseconds)
+        var observed: [HeldRequests] = []
+        let count: Int = machine.responses.release(acknowledged) { held in
+            guard let latencyClass = held.latencyClass else { return }
+            metrics.record(nanoseconds: now &- held.arrival, count: held.count, in: latencyClass)
+            if now &- held.arrival >= slowNanoseconds || held.profileCount > 0 { observed.append(held) }
         }
+        for held in observed { observe(held, at: now) }
+        return count
     }
 
     /// The bytes with which every frame begins.
@@ -238,6 +249,7 @@ extension ConnectionHandler {
         if loop.node.logHasFailed {
             flush()
             if machine.responses.isHeld {
+                observeAbandoned(.storageFailed)
                 machine.responses.dropHeld()
                 endHeldStreams()
                 let reason = loop.node.engine.metrics().refusal.map { " (\($0))" } ?? ""

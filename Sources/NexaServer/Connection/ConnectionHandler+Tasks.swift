@@ -11,6 +11,7 @@ import NexaCluster
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -36,6 +37,7 @@ extension ConnectionHandler {
             streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory,
             storage: large != nil && isInPlace ? frameStorage : nil)
         task.inputClaim = large?.claim
+        task.meter.isSampled = sample.contains(.traced)
         (task.upcoming, task.upcomingCount) = (upcoming, upcoming?.keys.count ?? 0)
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         machine.offload(holds: task.holdsConnection, byteCount: task.payloadByteCount)
@@ -65,6 +67,11 @@ extension ConnectionHandler {
         }
         task.isParked = true
         task.parkedAt = MonotonicClock.nanoseconds()
+        if case .indexBuilt = wait.event {
+            task.meter.beginWait(for: .indexBuild)
+        } else {
+            task.meter.beginWait(for: .replication)
+        }
         if task.wait.since == 0 { task.wait.since = task.parkedAt }
         let home = TaskHome(handler: self, loop: loop)
         switch wait.event {
@@ -105,6 +112,7 @@ extension ConnectionHandler {
     func unpark(_ task: PoolTask) {
         guard machine.phase != .closed, task.isParked else { return }
         task.isParked = false
+        task.meter.endWait()
         if !task.type.isWrite {
             loop.metrics.record(nanoseconds: MonotonicClock.nanoseconds() &- task.parkedAt, count: 1, in: .readWait)
         }
@@ -135,6 +143,7 @@ extension ConnectionHandler {
 
     func submit(_ task: PoolTask) {
         task.isOffloaded = true
+        task.meter.endWait()
         if task.submittedAt == 0 { task.submittedAt = MonotonicClock.nanoseconds() }
         task.operation?.update { $0.state = .queued }
         loop.metrics.add(to: .jobs)
@@ -144,6 +153,7 @@ extension ConnectionHandler {
         {
             return end(task, DocumentError(.overloaded, "Too many scans and searches are queued"))
         }
+        task.isInPool = true
         poolCount += 1
     }
 
@@ -162,7 +172,9 @@ extension ConnectionHandler {
             if case .finished(_, let commitCount) = turn, commitCount > 0 {
                 // A pool thread may block on I/O, so it syncs the WAL itself. The response can then
                 // be sent as soon as the task is back on its loop.
+                let syncStart: UInt64 = MonotonicClock.nanoseconds()
                 executor.engine.flushLogInline()
+                task.meter.times.disk &+= MonotonicClock.nanoseconds() &- syncStart
             }
             if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
             home.eventLoop.execute { home.handler.value.returned(task, turn, admission) }
@@ -170,10 +182,11 @@ extension ConnectionHandler {
     }
 
     private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
-        task.isOffloaded = false
+        (task.isOffloaded, task.isInPool) = (false, false)
         poolCount -= 1
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
+            if case .finished = turn { observe(task) } else { observe(task, error: .cancelled) }
             (task.inputClaim, task.outputClaim) = (nil, nil)
             _ = loop.pools.work.submit { _ in task.discard() }
             return
@@ -200,6 +213,7 @@ extension ConnectionHandler {
         case .spooled:
             task.spools = false
             task.park()
+            task.meter.beginWait(for: .client)
         case .again:
             // The pool has stopped, so it did not take the task for its next turn.
             end(task, DocumentError(.shuttingDown, "The node is shutting down"))
@@ -219,6 +233,7 @@ extension ConnectionHandler {
             }
             task.credit -= 1
             task.chunkAt = loop.now
+            task.meter.beginWait(for: .client)
             let concernCount = machine.responses.concernCount
             enqueue(task, hold: 0, commitCount: 0, isLast: false)
             task.isHeldForOthers = machine.responses.concernCount > concernCount
@@ -266,6 +281,7 @@ extension ConnectionHandler {
     func end(_ task: PoolTask, _ error: DocumentError) {
         refuse(error, requestID: task.requestID)
         recordLatency(since: task.arrival)
+        observe(task, error: error.code)
         end(task)
     }
 
@@ -304,6 +320,7 @@ extension ConnectionHandler {
         task.isHeldForOthers = false
         guard !isMet else { return }
         recordLatency(since: task.arrival)
+        observe(task, error: .staleRead)
         end(task)
     }
 

@@ -13,6 +13,7 @@ import Logging
 import NIOCore
 import NexaCommands
 import NexaDocumentModel
+import NexaProfiling
 import NexaSystem
 import NexaWire
 import Synchronization
@@ -28,7 +29,7 @@ final class ConnectionHandler {
     /// This connection's shares of the threads for long work and for large writes.
     let share = ClientShare()
     let writeShare = ClientShare()
-    /// The client's address, once a request has needed it.
+    /// The client's address. It is read at the start, because a closed socket has none.
     var peer: SocketAddress?
     var isWatchingDisconnect = false
     /// Bytes of the next response that were sent before it was made: see `watchForDisconnect`.
@@ -52,6 +53,14 @@ final class ConnectionHandler {
     var arrival: UInt64 = 0
     /// Requests of this burst whose responses wait for nothing.
     var respondedCount = 0
+    /// The last of them.
+    var respondedTag: RequestTag = RequestTag()
+    /// What the loop's sampler has decided for the request that is being served.
+    var sample: RequestSampler.Sample = []
+    /// When the last traced request was executed, in `MonotonicClock`.
+    var observedAt: UInt64 = 0
+    /// The profiles of held responses, oldest first.
+    var heldProfiles: ArraySlice<RequestProfile> = []
     /// Batches that this burst committed.
     var commitCount = 0
     /// The LSN of this connection's last write, the lower bound of its reads (read-your-writes).
@@ -96,6 +105,7 @@ final class ConnectionHandler {
     /// The outlet can be read from now on.
     func start() {
         isActive = true
+        peer = outlet?.address
         readOn()
     }
 
@@ -137,8 +147,10 @@ final class ConnectionHandler {
     /// The connection is closed: its requests, streams and subscriptions end.
     func forget() {
         guard machine.phase != .closed else { return }
+        if machine.responses.isHeld { observeAbandoned(.cancelled) }
         machine.close()
         for task in tasks {
+            if !task.isInPool { observe(task, error: .cancelled) }
             cancel(task)
             retire(task)
             guard task.isStream, !task.isOffloaded else { continue }

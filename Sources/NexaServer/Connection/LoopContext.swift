@@ -7,6 +7,7 @@
 import NIOCore
 import NexaCluster
 import NexaCommands
+import NexaProfiling
 import NexaSettings
 import NexaStorage
 import NexaSystem
@@ -23,6 +24,9 @@ final class LoopContext {
     let executor: Executor
     let metrics: LoopMetrics
     let policy: LogSyncPolicy
+    var sampler: RequestSampler
+    /// `slow-query-threshold`.
+    let slowNanoseconds: UInt64
     private(set) var port: LoopPort!
     /// Milliseconds since the node's start, advanced by the timer.
     private(set) var now: UInt64 = 0
@@ -61,6 +65,7 @@ final class LoopContext {
     init(node: NodeContext, pools: RequestPools, eventLoop: any EventLoop, policy: LogSyncPolicy) {
         eventLoop.preconditionInEventLoop()
         self.node = node
+        (sampler, slowNanoseconds) = (node.profiler.makeSampler(), node.profiler.thresholdNanoseconds)
         self.pools = pools
         self.eventLoop = eventLoop
         socketLoop = eventLoop as? SocketLoop

@@ -20,11 +20,7 @@ package struct ResponseQueue: ~Copyable {
     private struct Mark {
         var offset: UInt64
         var lsn: LSN
-        /// When the requests behind this mark arrived. Once the mark is passed, the latency of
-        /// `requestCount` requests is recorded as `latencyClass`.
-        var arrival: UInt64
-        var latencyClass: LatencyClass?
-        var requestCount: Int
+        var requests: HeldRequests
         /// What the response waits for besides `lsn`; the response's bytes end at `end`.
         var concern: ResponseConcern?
         var end: UInt64 = 0
@@ -59,40 +55,58 @@ package struct ResponseQueue: ~Copyable {
     /// The response that begins at `byteOffset` in `bytes` waits until `lsn` is acknowledged. Then
     /// the latency of its request is recorded as `latencyClass`; nil: more responses to the request
     /// follow, and it is recorded with the last one.
-    package mutating func hold(from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?) {
+    package mutating func hold(
+        from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?, tag: RequestTag = RequestTag()
+    ) {
         let requestCount = latencyClass == nil ? 0 : 1
         if isHeld {
             let last = marks.count - 1
-            if latencyClass == nil || latencyClass == marks[last].latencyClass {
+            if latencyClass == nil || latencyClass == marks[last].requests.latencyClass {
                 if marks[last].lsn >= lsn {
                     // Already behind a mark that is acknowledged later.
-                    marks[last].requestCount += requestCount
+                    marks[last].requests.count += requestCount
                     return
                 }
-                if marks[last].arrival == arrival && marks[last].concern == nil {
+                if marks[last].requests.arrival == arrival && marks[last].concern == nil {
                     // The requests of one socket read commit in one round, so one mark with the
                     // last LSN covers them.
                     marks[last].lsn = lsn
-                    marks[last].requestCount += requestCount
+                    marks[last].requests.count += requestCount
                     return
                 }
             }
         }
-        marks.append(
-            Mark(
-                offset: start + UInt64(byteOffset), lsn: max(lsn, heldLSN), arrival: arrival, latencyClass: latencyClass,
-                requestCount: requestCount))
+        let requests: HeldRequests = HeldRequests(arrival: arrival, tag: tag, latencyClass: latencyClass, count: requestCount)
+        marks.append(Mark(offset: start + UInt64(byteOffset), lsn: max(lsn, heldLSN), requests: requests))
     }
 
     /// The same for a response that also waits for `concern`. It has to be the last one in `bytes`.
     package mutating func hold(
-        from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?, concern: ResponseConcern
+        from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?, tag: RequestTag = RequestTag(),
+        concern: ResponseConcern
     ) {
         concernCount += 1
+        let count: Int = latencyClass == nil ? 0 : 1
         marks.append(
             Mark(
-                offset: start + UInt64(byteOffset), lsn: max(lsn, heldLSN), arrival: arrival, latencyClass: latencyClass,
-                requestCount: latencyClass == nil ? 0 : 1, concern: concern, end: start + UInt64(bytes.byteCount)))
+                offset: start + UInt64(byteOffset), lsn: max(lsn, heldLSN),
+                requests: HeldRequests(arrival: arrival, tag: tag, latencyClass: latencyClass, count: count), concern: concern,
+                end: start + UInt64(bytes.byteCount)))
+    }
+
+    /// Oldest first.
+    var heldRequests: [HeldRequests] { marks[firstMark...].map(\.requests) }
+
+    /// The response that was held last has a profile.
+    mutating func countProfile() { marks[marks.count - 1].requests.profileCount += 1 }
+
+    /// Ends a burst: its responses now only wait.
+    package mutating func markReady(at now: UInt64) {
+        var index: Int = marks.count - 1
+        while index >= firstMark, marks[index].requests.readyAt == 0 {
+            marks[index].requests.readyAt = now
+            index -= 1
+        }
     }
 
     /// The earliest deadline of the concerns that are not settled; nil: none has a deadline.
@@ -102,10 +116,12 @@ package struct ResponseQueue: ~Copyable {
     }
 
     /// Evaluates every pending concern. A met one releases its response; a failed one replaces the
-    /// response with an ERROR frame.
-    package mutating func settle(_ judge: (ResponseConcern) -> ResponseConcern.Verdict) {
+    /// response with an ERROR frame. Responses up to `acknowledged` wait only for other nodes from
+    /// `now` on.
+    package mutating func settle(acknowledged: LSN = 0, now: UInt64 = 0, _ judge: (ResponseConcern) -> ResponseConcern.Verdict) {
         guard concernCount > 0 else { return }
         for index in firstMark..<marks.count {
+            if marks[index].requests.durableAt == 0, marks[index].lsn <= acknowledged { marks[index].requests.durableAt = now }
             guard let concern = marks[index].concern else { continue }
             switch judge(concern) {
             case .wait: continue
@@ -121,6 +137,7 @@ package struct ResponseQueue: ~Copyable {
     private mutating func replace(_ index: Int, requestID: UInt32?, _ error: WireError) {
         let from = Int(marks[index].offset - start)
         let to = Int(marks[index].end - start)
+        marks[index].requests.error = error.code
         let behind = Array(bytes.bytes[to...])
         bytes.truncate(to: from)
         bytes.writeErrorFrame(error, requestID: requestID)
@@ -133,14 +150,10 @@ package struct ResponseQueue: ~Copyable {
     }
 
     /// Returns the number of bytes that are sendable once `acknowledged` is reached. Drops the
-    /// marks up to it, and reports to `passed` the requests whose latency is to be recorded now.
-    package mutating func release(
-        _ acknowledged: LSN, passed: (_ arrival: UInt64, _ latencyClass: LatencyClass, _ requestCount: Int) -> Void
-    ) -> Int {
+    /// marks up to it, and reports to `passed` the requests behind each.
+    package mutating func release(_ acknowledged: LSN, passed: (HeldRequests) -> Void) -> Int {
         while firstMark < marks.count, marks[firstMark].lsn <= acknowledged, marks[firstMark].concern == nil {
-            if let latencyClass = marks[firstMark].latencyClass {
-                passed(marks[firstMark].arrival, latencyClass, marks[firstMark].requestCount)
-            }
+            passed(marks[firstMark].requests)
             firstMark += 1
         }
         if firstMark == marks.count {

@@ -71,7 +71,7 @@ struct OpsKill: ParsableCommand {
 }
 
 extension NodeOptions {
-    fileprivate func connectForOperations() throws -> ClientConnection {
+    func connectForOperations() throws -> ClientConnection {
         try ClientConnection.open(endpoint(), clientOptions(name: "nexadb-ops").askingForPassword())
     }
 }

@@ -8,6 +8,7 @@ import Testing
     private static let open: Set<MessageType> = [.connect, .ping, .disconnect]
     private static let anyUser: Set<MessageType> = [
         .status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword, .listOperations, .killOperation,
+        .slowQueries, .collectionLoad,
     ]
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,

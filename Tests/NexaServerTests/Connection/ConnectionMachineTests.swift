@@ -182,7 +182,7 @@ private func script(_ machine: borrowing ConnectionMachine, _ input: [UInt8]) ->
 
 @Suite struct AnswerQueueTests {
     private func releasable(_ queue: inout ResponseQueue, _ acknowledged: LSN) -> Int {
-        queue.release(acknowledged) { _, _, _ in }
+        queue.release(acknowledged) { _ in }
     }
 
     @Test func onlyThePrefixBeforeTheFirstUnacknowledgedWriteLeaves() {
@@ -218,7 +218,7 @@ private func script(_ machine: borrowing ConnectionMachine, _ input: [UInt8]) ->
         }
         #expect(releasable(&queue, 3) == 0)
         var requests = 0
-        #expect(queue.release(4) { _, _, count in requests += count } == 8)
+        #expect(queue.release(4) { requests += $0.count } == 8)
         #expect(requests == 4)
     }
 
@@ -231,9 +231,9 @@ private func script(_ machine: borrowing ConnectionMachine, _ input: [UInt8]) ->
         }
         queue.bytes.append([0, 0])
         queue.hold(from: 10, until: 2, arrival: 9, nil)
-        #expect(queue.release(3) { _, latencyClass, count in timed[latencyClass, default: 0] += count } == 8)
+        #expect(queue.release(3) { timed[$0.latencyClass!, default: 0] += $0.count } == 8)
         #expect(timed == [.write: 2, .scan: 1, .read: 1])
-        #expect(queue.release(5) { _, latencyClass, count in timed[latencyClass, default: 0] += count } == 12)
+        #expect(queue.release(5) { timed[$0.latencyClass!, default: 0] += $0.count } == 12)
         #expect(timed == [.write: 3, .scan: 1, .read: 1])
     }
 

@@ -1,4 +1,4 @@
-import NexaCommands
+import NexaProfiling
 import NexaWire
 import Testing
 

@@ -2,6 +2,7 @@ import Logging
 import NIOCore
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -50,7 +51,7 @@ struct OperationCommands {
             "operation killed",
             metadata: [
                 "operation": "\(id)", "type": "\(operation.kind)", "user": "\(operation.user ?? "anonymous")",
-                "client": "\(operation.clientText ?? "none")", "by": "\(session.principal?.user.name ?? "anonymous")",
+                "client": "\(operation.client?.hostAndPort ?? "none")", "by": "\(session.principal?.user.name ?? "anonymous")",
             ])
         return Reply(["killed": .bool(true)], at: node.engine.visibleLSN)
     }
@@ -79,16 +80,11 @@ extension MemoryAccountant {
 
 extension RunningOperation {
     /// Names are listed before the request has validated them, so they can have any length.
-    private static let textByteCountMax: Int = 200
+    static let textByteCountMax: Int = 200
 
     /// Admins see all operations, other users their own.
     fileprivate func isVisible(to session: Session) -> Bool {
         session.isUnlimited || (user != nil && user == session.principal?.user.name)
-    }
-
-    fileprivate var clientText: String? {
-        guard let host = client?.ipAddress, let port = client?.port else { return nil }
-        return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }
 
     fileprivate func entry(at now: UInt64) -> MessagePackValue {
@@ -97,7 +93,7 @@ extension RunningOperation {
             .init("id", .uint(id)),
             .init("type", .string(kind)),
             .init("user", Self.text(user)),
-            .init("client", Self.text(clientText)),
+            .init("client", Self.text(client?.hostAndPort)),
             .init("database", Self.text(status.database)),
             .init("collection", Self.text(status.collection)),
             .init("age_ms", .uint((now - min(now, startedAt)) / 1_000_000)),
@@ -113,14 +109,13 @@ extension RunningOperation {
 
     private static func text(_ text: String?) -> MessagePackValue {
         guard let text, !text.isEmpty else { return .null }
-        guard text.utf8.count > textByteCountMax else { return .string(text) }
-        return .string(String(decoding: text.utf8.prefix(textByteCountMax), as: UTF8.self) + "...")
+        return .string(text.truncated(to: textByteCountMax))
     }
 }
 
 extension QueryPlan {
     /// The access path without its bounds, which would reveal the filter.
-    fileprivate var summary: String {
+    var summary: String {
         let path: String =
             switch access {
             case .nothing: "no scan"

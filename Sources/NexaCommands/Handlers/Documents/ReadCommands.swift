@@ -15,6 +15,7 @@ extension Executor {
         let lsn = try readPosition(&call)
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
         if !session.writer.needsCollection, let collectionID = lastCollectionID(session) {
+            self.collectionID = collectionID
             guard let document = try worker.read(collectionID, key: key, at: lsn, mayBlock: mayBlock) else {
                 respondNotFound(call, lsn: lsn, output)
                 return .responded(hold: 0, commitCount: 0)

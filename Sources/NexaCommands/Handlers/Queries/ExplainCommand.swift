@@ -2,6 +2,7 @@
 
 import NexaDocumentModel
 import NexaDocuments
+import NexaProfiling
 import NexaQuery
 import NexaSystem
 import NexaWire
@@ -16,11 +17,13 @@ extension Executor {
         spec.isExplained = true
         let collection: Collection = try existingCollection(session)
         let cursor = try worker.makeQuery(collection, spec)
-        return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds())))
+        let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(queryParts)?.advice)
+        return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice)))
     }
 
     func respondToExplain(
-        _ cursor: QueryCursor, _ collection: Collection, begin: UInt64, _ call: Call, _ session: Session, _ output: OutputBytes
+        _ cursor: QueryCursor, _ collection: Collection, begin: UInt64, _ advice: IndexAdvice?, _ call: Call, _ session: Session,
+        _ output: OutputBytes
     ) {
         let microseconds = (MonotonicClock.nanoseconds() &- begin) / 1000
         let mark = self.begin(.success, call, lsn: cursor.lsn, output)
@@ -34,6 +37,8 @@ extension Executor {
             .init("documents_returned", .int(Int64(cursor.returnedCount))),
             .init("milliseconds", .double(Double(microseconds) / 1000)),
         ]
+        let wouldHelp: Bool = IndexAdvice.wouldHelp(examined: cursor.scannedCount, needed: cursor.neededCount)
+        entries.append(.init("suggested_index", wouldHelp ? advice?.encoded ?? .null : .null))
         switch plan.access {
         case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
         default: break

@@ -15,6 +15,8 @@ package protocol RowCursor: AnyObject {
     var matchedCount: Int { get }
     /// Documents read so far.
     var scannedCount: Int { get }
+    /// The documents that it would have read so far with an ideal index.
+    var neededCount: Int { get }
     /// How it finds its documents; nil: there are none.
     var searchPlan: QueryPlan? { get }
     var isPage: Bool { get }
@@ -29,6 +31,8 @@ package protocol RowCursor: AnyObject {
 
 extension QueryCursor: RowCursor {
     package var searchPlan: QueryPlan? { plan }
+    /// A sort returns nothing until it has seen every match, and an index would spare it those.
+    package var neededCount: Int { returnedCount > 0 || plan.order == .memory ? returnedCount : matchedCount }
 }
 
 extension Aggregation: RowCursor {

@@ -11,6 +11,8 @@ final class SpooledCursor: RowCursor {
     private(set) var returnedCount: Int
     private(set) var matchedCount: Int = 0
     private(set) var scannedCount: Int = 0
+    /// A stream that is spooled gets no index advice.
+    var neededCount: Int { scannedCount }
     private(set) var nextPage: [UInt8]?
     let searchPlan: QueryPlan?
     /// Nil once it has been run to its end.

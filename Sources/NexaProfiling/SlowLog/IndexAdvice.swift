@@ -1,10 +1,13 @@
 import NexaWire
 
-/// The index with which a query would have looked at far fewer documents: first the fields that the filter compares for equality,
-/// then those of the sort order, or one that is bounded. Pure; a guess for a line in the log, which does not replace the planner.
+/// The index that would let a query examine far fewer documents, by the equality, sort, range rule:
+/// the fields that the filter compares for equality, then those of the sort, or else one that has a
+/// range. A heuristic that knows no statistics; the planner still decides whether to use the index.
 package struct IndexAdvice: Hashable, Sendable {
     /// Fields with 1 or -1.
     package let keys: [Key]
+    /// The first keys are equalities, whose order and direction do not matter.
+    private let equalityCount: Int
 
     package struct Key: Hashable, Sendable {
         package let path: String
@@ -33,7 +36,25 @@ package struct IndexAdvice: Hashable, Sendable {
         // The key of a document orders the collection itself.
         guard let first = keys.first, first.path != "_id" else { return nil }
         self.keys = Array(keys.prefix(Self.keyCountMax))
+        equalityCount = self.keys.count { key in equal.contains { $0.path == key.path } }
     }
+
+    /// An index lookup costs about ten times as much as a document of a scan. `needed` is the
+    /// number of documents that the query would read with an ideal index.
+    package static func wouldHelp(examined: Int, needed: Int) -> Bool { examined >= 100 && needed <= examined / 10 }
+
+    /// Whether an index with these keys is as good as the advised one.
+    package func isServed(by index: [Key]) -> Bool {
+        guard index.count >= keys.count,
+            Set(index.prefix(equalityCount).map(\.path)) == Set(keys.prefix(equalityCount).map(\.path))
+        else { return false }
+        let ordered: [(Key, Key)] = Array(zip(keys, index).dropFirst(equalityCount))
+        // An index can be read backward.
+        return ordered.allSatisfy { $0.path == $1.path } && Set(ordered.map { $0.isDescending == $1.isDescending }).count <= 1
+    }
+
+    /// As CREATE_INDEX takes it.
+    package var encoded: MessagePackValue { .map(keys.map { .init($0.path, $0.isDescending ? -1 : 1) }) }
 
     private static func collect(_ filter: MessagePackValue?, _ equal: inout [Key], _ bounded: inout [Key]) {
         for condition in filter?.mapValue ?? [] {
@@ -60,11 +81,13 @@ package struct IndexAdvice: Hashable, Sendable {
             return name.hasPrefix("-") ? [Key(String(name.dropFirst()), isDescending: true)] : [Key(name)]
         }
         if let entries = sort?.mapValue { return entries.compactMap { key($0.key.stringValue, $0.value) } }
-        return (sort?.arrayValue ?? []).compactMap { key($0.arrayValue?.first?.stringValue, $0.arrayValue?.last) }
+        return (sort?.arrayValue ?? []).flatMap { element in
+            element.arrayValue.map { pair in key(pair.first?.stringValue, pair.last).map { [$0] } ?? [] } ?? keys(of: element)
+        }
     }
 
     /// The name that the index has unless it is given another.
-    var name: String { keys.map { $0.path + ($0.isDescending ? "_-1" : "_1") }.joined(separator: "_") }
+    package var name: String { keys.map { $0.path + ($0.isDescending ? "_-1" : "_1") }.joined(separator: "_") }
 
     /// As the shell takes it: `{city: 1, 'address.zip': -1}`.
     package var text: String {
