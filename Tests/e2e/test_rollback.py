@@ -68,10 +68,14 @@ def test_rolled_back_writes_are_exported_by_name_and_can_be_applied(cluster, tmp
     c.settle(c[1])
     assert orders(c[0]) != before
 
+    [saved] = (c[0].data / "rollback").iterdir()
+    assert [node.metric("nexadb_rollback_timestamp_seconds") for node in c.nodes] == [int(saved.stat().st_mtime), 0, 0]
+
     # The file alone is enough.
     moved = tmp_path / "moved"
     moved.mkdir()
     (c[0].data / "rollback").rename(moved / "rollback")
+    assert c[0].metric("nexadb_rollback_timestamp_seconds") == 0
     writes = [json.loads(line) for line in export(moved).splitlines()]
     assert [(write["op"], write["database"], write["collection"], write.get("id")) for write in writes] == [
         ("put", "default", "gone", "g"), ("put_collection", "default", "fresh", None), ("put", "default", "fresh", "f"),

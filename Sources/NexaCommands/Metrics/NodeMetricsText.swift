@@ -22,6 +22,8 @@ extension NodeContext {
         writeEngine(engine.metrics(), &text)
         space.sizes().write(&text)
         writeIntegrity(&text)
+        writeHealth(&text)
+        writeLimits(&text)
         writeOperations(&text)
         writeWork(&text)
         writeIndexes(&text)

@@ -8,6 +8,9 @@ extension NodeContext {
             text.gauge(
                 "nexadb_tls_certificate_expiry_timestamp_seconds",
                 "Expiry of the first certificate in tls-cert, as Unix time in seconds.", validity.notAfter)
+            text.gauge(
+                "nexadb_tls_certificate_start_timestamp_seconds", "Start of that certificate's validity, as Unix time.",
+                validity.notBefore)
         }
         if let plaintext = tls?.plaintextConnections {
             text.gauge(
