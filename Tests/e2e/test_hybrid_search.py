@@ -50,10 +50,25 @@ def test_pages_are_parts_of_one_ranking(link):
     ({"weights": {"vector": float("nan")}}, "weights.vector"), ({"weights": {"text": 0, "vector": 0}}, "weights"),
     ({"rank_constant": -1}, "rank_constant"), ({"min_score": 1}, "min_score"), ({"like": "k0001"}, "like"),
     ({"vector": None}, "vector"), ({"text": None}, "text"), ({"effort": "all"}, "effort"), ({"metric": "cos"}, "metric"),
+    ({"field": "vectr"}, "field"), ({"field": "vectr", "filters": {"n": {"$lt": 3}}}, "field"),
 ])
 def test_a_bad_field_is_named(link, fields, field):
     refusal = link.ask(wire.HYBRID_SEARCH, {"collection": "c", "text": TEXT, "vector": VECTOR, **fields}).value
     assert (refusal["code"], refusal["field"]) == ("BAD_REQUEST", field), refusal
+
+
+def test_a_field_that_an_index_or_any_document_has_is_no_mistake(link, name):
+    def found(**fields):
+        return [(hit["id"], hit["vector"]) for hit in ask(link, wire.HYBRID_SEARCH, name, text="mug", vector=[1, 0], **fields)]
+
+    ask(link, wire.CREATE_INDEX, name, keys="title", text={})
+    assert found(field="embedding") == []
+    ask(link, wire.CREATE, name, data={"_id": "plain", "title": "mug", "n": 1})
+    assert found() == found(field="embedding", weights={"vector": 0}) == [("plain", None)]
+    ask(link, wire.CREATE_INDEX, name, keys="indexed", vector={"dimensions": 2})
+    assert found(field="indexed") == [("plain", None)]
+    ask(link, wire.CREATE, name, data={"_id": "embedded", "embedding": [0, 1], "n": 2})
+    assert found(field="embedding", filters={"n": 1}) == [("plain", None)]
 
 
 def test_both_searches_read_one_snapshot(node, link, name):

@@ -33,17 +33,20 @@ package final class HybridSearch: RankedSearch {
     let vector: VectorSearch
     private let fusion: RankFusion
     private let page: Range<Int>
+    private let fieldCheck: VectorFieldCheck?
     private var isTextDone: Bool = false
+    private var isVectorDone: Bool = false
     private(set) var results: [RankFusion.Result] = []
     /// Documents in the fused ranking.
     private(set) var fusedCount: Int = 0
 
-    init(text: TextSearch, vector: VectorSearch, _ fusion: RankFusion, page: Range<Int>) {
+    init(text: TextSearch, vector: VectorSearch, _ fusion: RankFusion, page: Range<Int>, fieldCheck: VectorFieldCheck?) {
         precondition(text.lsn == vector.lsn)
         self.text = text
         self.vector = vector
         self.fusion = fusion
         self.page = page
+        self.fieldCheck = fieldCheck
     }
 
     package var lsn: LSN { text.lsn }
@@ -59,7 +62,14 @@ package final class HybridSearch: RankedSearch {
             guard isTextDone, elapsed < budget.nanoseconds else { return .paused }
             rest.nanoseconds -= elapsed
         }
-        guard try vector.step(budget: rest) == .done else { return .paused }
+        let checksField: Bool = fieldCheck != nil && text.resultCount > 0
+        if !isVectorDone {
+            isVectorDone = try vector.step(budget: rest) == .done
+            // The check gets a time slice of its own.
+            guard isVectorDone, !checksField || vector.scoredCount > 0 else { return .paused }
+        } else if try fieldCheck?.step(budget: budget) == .paused {
+            return .paused
+        }
         let fused: [RankFusion.Result] = fusion.fuse(text: Self.keys(of: text), vector: Self.keys(of: vector))
         fusedCount = fused.count
         results = Array(fused[page.clamped(to: fused.indices)])

@@ -63,10 +63,27 @@ struct SearchBuilder {
         (text.skip, text.limit, vector.skip, vector.limit) = (0, depth, 0, depth)
         let vectorSearch: VectorSearch = try makeVector(collection, vector)
         let textSearch: TextSearch = try executor.worker.makeTextSearch(collection, text, at: vectorSearch.snapshot)
-        let hybrid: HybridSearch = HybridSearch(text: textSearch, vector: vectorSearch, own.fusion, page: page)
+        let hybrid: HybridSearch = HybridSearch(
+            text: textSearch, vector: vectorSearch, own.fusion, page: page,
+            fieldCheck: try fieldCheck(collection, vector, vectorSearch))
         var results: SearchResults = try results(of: hybrid, textSearch.query, text.shape)
         results.hybrid = hybrid
         return results
+    }
+
+    /// Nil if the request names no field or an indexed one, or does not use the vector ranking.
+    private func fieldCheck(_ collection: Collection, _ spec: VectorSearchSpec, _ search: VectorSearch) throws(DocumentError)
+        -> VectorFieldCheck?
+    {
+        guard !spec.field.isEmpty, spec.limit > 0, own.fusion.vectorWeight > 0,
+            !collection.vectorIndexes.contains(where: { $0.definition.path.text.elementsEqual(spec.field) })
+        else { return nil }
+        var all: VectorSearchSpec = spec
+        (all.filter, all.limit) = (Bytes(start: nil, count: 0), 1)
+        // An empty filter is one byte.
+        return VectorFieldCheck(
+            field: String(decoding: spec.field, as: UTF8.self),
+            unfiltered: spec.filter.count > 1 ? try executor.worker.makeVectorSearch(collection, all, at: search) : nil)
     }
 
     private func makeVector(_ collection: Collection, _ spec: VectorSearchSpec) throws(DocumentError) -> VectorSearch {
