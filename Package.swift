@@ -107,6 +107,8 @@ let c: [Target] = [
     .target(name: "CPostings", path: "CSupport/postings", cSettings: cSettings),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),
     .target(name: "CMachine", path: "CSupport/machine", cSettings: cSettings),
+    // The web console's files, which `#embed` reads.
+    .target(name: "NexaConsole", path: "Sources/NexaConsole", exclude: ["Assets"], cSettings: cSettings),
 ]
 
 let wire: [Target] = [
@@ -147,7 +149,8 @@ let server: [Target] = [
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
-        "NexaGateway", ["NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")], exclude: ["OpenAPI/Parts"]),
+        "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
+        exclude: ["OpenAPI/Parts"]),
 ]
 
 let client: [Target] = [

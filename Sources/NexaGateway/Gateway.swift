@@ -66,7 +66,7 @@ struct Gateway: Sendable {
         answer.fields[.nexaRole] = node.roleInCluster
         answer.fields[.date] = date.text(at: WallClock.system.microseconds())
         answer.fields[.serverTiming] = "total;dur=\(nanoseconds / 1_000_000).\(Self.threeDigits(nanoseconds / 1_000 % 1_000))"
-        answer.fields[.cacheControl] = "no-store"
+        if !answer.fields.contains(.cacheControl) { answer.fields[.cacheControl] = "no-store" }
         answer.fields[.xContentTypeOptions] = "nosniff"
         crossOrigin.addFields(to: &answer)
         node.http.record(
@@ -106,7 +106,14 @@ struct Gateway: Sendable {
             return
         }
         let route: Route
-        do throws(Route.Failure) { route = try Route(path: path, method: request.method) } catch { throw Problem(error) }
+        do throws(Route.Failure) { route = try Route(path: path, method: request.method) } catch {
+            guard node.configuration.servesConsole,
+                let console = ConsoleRoute(path: path, method: request.method, accept: request.headers[.accept])
+            else { throw Problem(error) }
+            admission.routeName = ConsoleRoute.name
+            admission.verdict = .answer(try console.answer(request.headers))
+            return
+        }
         admission.routeName = route.name
         if request.method == .options {
             admission.verdict = .answer(crossOrigin.options(of: route))
@@ -125,12 +132,16 @@ struct Gateway: Sendable {
             status: problem.status, value: problem.body(instance: request.path, requestID: requestID), type: MediaType.problem
         )
         for field in problem.fields { answer.fields[field.name] = field.value }
-        if problem.status == 401 { answer.fields[.wwwAuthenticate] = "Basic realm=\"NexaDB\", charset=\"UTF-8\"" }
+        if problem.status == 401 {
+            // A Basic challenge would open the browser's login dialog over a page that has its own.
+            answer.fields[.wwwAuthenticate] =
+                request.headers.contains(.requestedWith) ? "Bearer realm=\"NexaDB\"" : "Basic realm=\"NexaDB\", charset=\"UTF-8\""
+        }
         if problem.closesConnection { answer.fields[.connection] = "close" }
         return answer
     }
 
-    private static var stopping: Problem {
+    static var stopping: Problem {
         var problem = Problem(.shuttingDown, "The node is shutting down")
         problem.closesConnection = true
         return problem
@@ -181,6 +192,8 @@ extension Exchange {
         case (.database(let name), _): try await dropDatabase(name)
         case (.databaseStatistics(let name), _): try await databaseStatistics(name)
         case (.logIn, _): try await logIn()
+        case (.session, _): try await session()
+        case (.changes, _): try await changes()
         case (.users, .post), (.newUser, _): try await createUser()
         case (.users, _): try await listUsers()
         case (.user(let name), .put): try await changeUser(name)

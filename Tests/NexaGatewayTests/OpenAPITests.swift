@@ -13,6 +13,7 @@ import Testing
     private static let routes: [Route] =
         [
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
+            .session, .changes,
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
             .slowQueries, .load,
@@ -39,6 +40,8 @@ import Testing
         case .database: "/databases/{database}"
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
+        case .session: "/auth/session"
+        case .changes: "/changes"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

@@ -125,6 +125,25 @@ import Testing
         #expect(CrossOrigin(allowed: "*").accepts(origin: "null", authority: "h"))
     }
 
+    @Test func theBrowsersOwnComparisonOverridesTheHost() {
+        let none = CrossOrigin(allowed: nil)
+        #expect(none.accepts(origin: "https://db.example", authority: "10.0.0.1:6969", site: "same-origin"))
+        for site in ["same-site", "cross-site"] {
+            #expect(!none.accepts(origin: "http://db.example", authority: "db.example", site: site))
+            #expect(CrossOrigin(allowed: "https://a.example").accepts(origin: "https://a.example", authority: "h", site: site))
+        }
+    }
+
+    @Test(
+        arguments: [
+            ("fliter", "filter"), ("filtr", "filter"), ("Filter", "filter"), ("filterr", "filter"), ("fikter", "filter"),
+            ("srot", "sort"), ("sorts", "sort"), ("minScore", "min_score"), ("porjectoin", "projection"), ("K", "k"),
+            ("port", nil), ("n", nil), ("", nil), ("comment", nil), ("folder", nil), ("project_id", nil), ("trace_id", nil),
+        ] as [(String, String?)])
+    func onlyANearMissIsAMisspelling(name: String, intended: String?) {
+        #expect(Misspelling.intended(by: name, among: ["filter", "filters", "sort", "min_score", "projection", "k"]) == intended)
+    }
+
     @Test func eachCodeOfTheWireHasAStatusOfItsKind() {
         #expect(Problem.status(of: .duplicate) == 409)
         #expect(Problem.status(of: .badRequest, field: "key") == 422)

@@ -6,6 +6,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from urllib.request import Request
 
 import kubernetes_validate
 import pytest
@@ -14,7 +15,7 @@ import yaml
 from rig import wire
 from rig.cluster import create
 from rig.local_cluster import HAPROXY, LocalCluster
-from rig.node import BINARY, ROOT, environment, tool
+from rig.node import BINARY, DIRECT, ROOT, environment, tool
 from rig.ports import free_ports
 from rig.waiting import wait_until
 
@@ -81,6 +82,12 @@ def test_haproxy_finds_the_leader_for_writes_and_followers_for_reads(local):
     assert f"http   127.0.0.1:{cluster.port + http} -> n1" in shown.splitlines(), shown
     with cluster.link(writes) as link:
         create(link, "proxied", "a", n=1)
+    # A browser's origin is the proxy's address.
+    origin = f"http://127.0.0.1:{cluster.port + http}"
+    with DIRECT.open(Request(origin, headers={"Accept": "text/html"}), timeout=20) as page:
+        assert page.url == f"{origin}/console/"
+    with DIRECT.open(Request(f"{origin}/collections/proxied", b"{}", {"Origin": origin, "Content-Type": "application/json"}), timeout=20) as made:
+        assert made.status == 201
 
     def seen():
         with cluster.link(reads) as link:

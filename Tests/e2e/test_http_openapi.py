@@ -60,6 +60,8 @@ def test_the_node_keeps_what_the_document_promises(node, tmp_path, report, part)
         # What waits for nodes or positions that there will never be is not to wait for a minute.
         "--header", "X-Nexa-Wait-Ms: 50", "--header", "X-Nexa-Wtimeout-Ms: 50",
         "--header", f"X-API-Key: {node.key}",
+        # Its response never ends; test_http_changes.py covers it.
+        "--exclude-path", "/changes",
         # Passwords are slow by design: they have a run and a time of their own.
         "--exclude-path-regex" if part == "documents" else "--include-path-regex", "^/(users|auth)",
     ]

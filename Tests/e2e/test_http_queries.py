@@ -29,6 +29,31 @@ def test_a_body_drops_no_filter_and_no_sort(api, name):
     assert documents == [{"_id": "b", "m": 1}, {"_id": "a", "m": 2}]
 
 
+@pytest.mark.parametrize(("action", "body", "typed", "meant"), [
+    ("query", {}, "fliter", "filter"), ("query", {}, "Sort", "sort"), ("count", {}, "filtr", "filter"),
+    ("distinct", {"field": "n"}, "fitlers", "filters"), ("aggregate", {"pipeline": []}, "hnit", "hint"),
+    ("explain", {}, "fliter", "filter"), ("explain", {}, "vectr", "vector"), ("explain", {"vector": [1, 0]}, "chek", "check"),
+    ("vector_search", {"vector": [1, 0]}, "fliter", "filter"), ("vector_search", {"vector": [1, 0]}, "minScore", "min_score"),
+    ("text_search", {"text": "a"}, "fliter", "filter"), ("hybrid_search", {"text": "a", "vector": [1, 0]}, "feild", "field"),
+])
+def test_a_misspelled_field_is_refused(api, action, body, typed, meant):
+    status, problem = api("POST", f"/collections/misspelled/{action}", {**body, typed: {"n": 1}})
+    assert (status, problem["field"], problem["suggestion"]) == (400, typed, meant)
+
+
+def test_unrelated_fields_are_ignored(api, name):
+    assert api("POST", f"/collections/{name}", {"n": 1, "vector": [1, 0]})[0] == 201
+    extra = {"comment": "x", "port": 1, "project_id": 7, "collection": name, "fields": ["n"], "limit": 5, "fliter": None}
+    for action, body in {"query": {}, "count": {}, "distinct": {"field": "n"}, "explain": {}, "aggregate": {"pipeline": []},
+                         "vector_search": {"vector": [1, 0]}}.items():
+        assert api("POST", f"/collections/{name}/{action}", {**body, **extra})[0] == 200, action
+
+
+def test_a_pipeline_is_not_explained_as_a_query_without_a_filter(api, name):
+    status, problem = api("POST", f"/collections/{name}/explain", {"pipeline": [{"$match": {"n": 1}}]})
+    assert (status, problem["field"]) == (400, "pipeline")
+
+
 def test_explain_tells_what_a_page_costs(api, name):
     assert api("POST", f"/collections/{name}/bulk", [{"_id": f"k{n:03}", "n": n} for n in range(300)])[0] == 201
 

@@ -20,7 +20,7 @@ TABLE = load(ROOT / FOLDER)
 @pytest.fixture
 def tree(tmp_path):
     """A copy of the generator's inputs."""
-    for folder in (FOLDER, "Sources/NexaGateway/OpenAPI/Parts", "docs"):
+    for folder in (FOLDER, "Sources/NexaGateway/OpenAPI/Parts", "Sources/NexaConsole", "docs"):
         shutil.copytree(ROOT / folder, tmp_path / folder)
     return tmp_path
 

@@ -43,10 +43,7 @@ enum Identity: Hashable, Sendable {
     }
 
     private static var unreadable: Problem {
-        var problem = Problem(.badRequest, "Authorization must be 'Basic base64(user:password)' or 'Bearer API-KEY'")
-        problem.status = 401
-        problem.code = ErrorCode.unauthenticated.rawValue
-        return problem
+        Problem(.unauthenticated, "Authorization must be 'Basic base64(user:password)' or 'Bearer API-KEY'")
     }
 
     /// The CONNECT request with these credentials.

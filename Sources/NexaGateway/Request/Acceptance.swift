@@ -24,6 +24,9 @@ package struct Acceptance {
         return 0
     }
 
+    /// Whether the client accepts `type` by name, not just through a wildcard.
+    func names(_ type: String) -> Bool { ranges.contains { $0.type == type && $0.quality > 0 } }
+
     /// Whether the client names a type for JSON lines, and prefers it to JSON or likes both equally.
     package var prefersLines: Bool {
         let lines = ranges.filter { MediaType.isLines($0.type) }.map(\.quality).max() ?? 0

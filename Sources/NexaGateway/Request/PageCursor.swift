@@ -5,8 +5,6 @@
 /// sort values of the last document. In both cases it begins exactly where the last page ended, even if documents were written
 /// in between. Cursors of earlier versions contain a number of documents; they still work.
 
-import NexaWire
-
 package enum PageCursor: Equatable {
     case behind(key: String)
     case page(token: [UInt8])
@@ -22,15 +20,11 @@ package enum PageCursor: Equatable {
             case .page(let token): Array("t".utf8) + token
             case .after(let count): Array("n\(count)".utf8)
             }
-        let encoded = plain.withUnsafeBytes { Base64.encode($0) }
-        return String(decoding: encoded, as: UTF8.self).replacing("+", with: "-").replacing("/", with: "_").replacing(
-            "=", with: "")
+        return plain.withUnsafeBytes(Base64URL.encode)
     }
 
     package init?(_ text: String) {
-        var padded = text.replacing("-", with: "+").replacing("_", with: "/")
-        padded += String(repeating: "=", count: (4 - padded.utf8.count % 4) % 4)
-        guard let plain = Array(padded.utf8).withUnsafeBytes({ Base64.decode($0) }), let kind = plain.first else { return nil }
+        guard let plain = Base64URL.decode(text), let kind = plain.first else { return nil }
         let value = Array(plain.dropFirst())
         if kind == UInt8(ascii: "t") {
             self = .page(token: value)

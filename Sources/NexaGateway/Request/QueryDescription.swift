@@ -20,6 +20,11 @@ struct QueryDescription {
     /// Documents on a page if the request has no `limit`.
     static let limitDefault = 100
 
+    static let filterFields: [StaticString] = ["filter", "filters", "query"]
+    /// The fields of a body.
+    static let fields: [StaticString] =
+        filterFields + ["sort", "fields", "projection", "limit", "skip", "offset", "hint", "cursor"]
+
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
     init(_ parameters: QueryParameters) throws(Problem) {
         if let text = parameters.first("filter", "query", "filters") { filter = try Exchange.parse(parameter: text) }

@@ -57,9 +57,31 @@ struct RequestMap {
                 .first { field in !names.contains { field.equals($0) } }.map { String(decoding: $0, as: UTF8.self) }
         }
         guard let other else { return }
+        if let problem = Self.misspelling(other, of: names) { throw problem }
         let known = names.map { "'\($0)'" }.joined(separator: ", ")
         throw Problem(
             .badRequest, "Unknown field '\(other)'; valid fields are \(known)", details: [.init("field", .string(other))])
+    }
+
+    /// Rejects a field that is a near miss of one of `names`, because ignoring it would drop a
+    /// condition. Other unknown fields are ignored, as are null values and the names in `ignored`.
+    func check(spellingOf names: [StaticString], ignoring ignored: [StaticString] = []) throws(Problem) {
+        for field in fields where bytes[field.value.lowerBound] != 0xC0 {
+            let isKnown: Bool = bytes[field.name].withUnsafeBytes { name in
+                names.contains { name.equals($0) } || ignored.contains { name.equals($0) }
+            }
+            if !isKnown, let problem = Self.misspelling(String(decoding: bytes[field.name], as: UTF8.self), of: names) {
+                throw problem
+            }
+        }
+    }
+
+    private static func misspelling(_ name: String, of names: [StaticString]) -> Problem? {
+        Misspelling.intended(by: name, among: names.map { "\($0)" }).map { intended in
+            Problem(
+                .badRequest, "Unknown field '\(name)'; did you mean '\(intended)'?",
+                details: [.init("field", .string(name)), .init("suggestion", .string(intended))])
+        }
     }
 
     /// The value of the first of `names` that exists and is not null.

@@ -12,6 +12,14 @@ extension NodeRequest {
         add("collection", target.collection)
     }
 
+    mutating func add(after position: PositionToken) {
+        add("after") { output in
+            output.writeArrayHeader(2)
+            output.writeUInt(position.epoch)
+            output.writeUInt(position.lsn)
+        }
+    }
+
     /// Adds the options for the consistency of a read, and its time limit.
     mutating func addReadOptions(_ exchange: Exchange) throws(Problem) {
         let fields = exchange.request.headers
@@ -19,11 +27,7 @@ extension NodeRequest {
             guard let position = PositionToken(text: token) else {
                 throw Self.bad(.nexaAfter, "must be EPOCH:LSN, as returned in X-Nexa-Token")
             }
-            add("after") { output in
-                output.writeArrayHeader(2)
-                output.writeUInt(position.epoch)
-                output.writeUInt(position.lsn)
-            }
+            add(after: position)
         }
         add("read_concern", optional: fields[.nexaReadConcern])
         try add("max_staleness_ms", .nexaMaxStaleness, fields)

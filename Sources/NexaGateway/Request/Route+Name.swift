@@ -26,6 +26,8 @@ extension Route {
         case .database: "/databases/{database}"
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
+        case .session: "/auth/session"
+        case .changes: "/changes"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

@@ -46,7 +46,9 @@ package enum Route: Equatable, Sendable {
     case databases
     case database(String)
     case databaseStatistics(String)
+    case changes
     case logIn
+    case session
     case users
     case newUser
     case user(String)
@@ -92,6 +94,8 @@ package enum Route: Equatable, Sendable {
         case ("databases", 4...) where path[2] == "collections":
             inDatabase(Target(database: path[1], collection: path[3]), path.dropFirst(4), method)
         case ("auth", 2) where path[1] == "login": .logIn
+        case ("auth", 2) where path[1] == "session": .session
+        case ("changes", 1): .changes
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
         case ("slow-queries", 1): .slowQueries
@@ -142,7 +146,8 @@ package enum Route: Equatable, Sendable {
         case .action(_, .indexes): [.get, .head, .post]
         case .index: [.delete]
         case .action, .logIn, .newUser, .compactions: [.post]
-        case .compaction: [.get, .head]
+        case .compaction, .session: [.get, .head]
+        case .changes: [.get]
         case .databases, .users: [.get, .head, .post]
         case .database, .operation: [.delete]
         case .user: [.put, .delete]

@@ -95,4 +95,8 @@ extension HTTPField.Name {
     static let preferenceApplied = Self("Preference-Applied")!
     static let serverTiming = Self("Server-Timing")!
     static let link = Self("Link")!
+    static let referrerPolicy = Self("Referrer-Policy")!
+    static let requestedWith = Self("X-Requested-With")!
+    static let fetchSite = Self("Sec-Fetch-Site")!
+    static let accelBuffering = Self("X-Accel-Buffering")!
 }

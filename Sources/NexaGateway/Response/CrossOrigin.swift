@@ -12,15 +12,21 @@ package struct CrossOrigin: Sendable {
     package init(allowed: String?) { self.allowed = allowed }
 
     /// Whether a page from `origin` may change data at `authority`.
-    package func accepts(origin: String?, authority: String?) -> Bool {
+    ///
+    /// `site` is the browser's own comparison (`Sec-Fetch-Site`), which a page cannot set. It includes
+    /// the scheme and stays true behind a proxy that rewrites `Host`. Browsers send it only to HTTPS
+    /// and loopback addresses; without it, the origin must name the host.
+    package func accepts(origin: String?, authority: String?, site: String? = nil) -> Bool {
         guard let origin, allowed != "*", origin != allowed else { return true }
+        if let site { return site == "same-origin" || site == "none" }
         guard let authority, let scheme = origin.firstRange(of: "://") else { return false }
         return origin[scheme.upperBound...].lowercased() == authority.lowercased()
     }
 
     func check(_ request: Request) throws(Problem) {
         if request.method == .get || request.method == .head { return }
-        guard accepts(origin: request.headers[.origin], authority: request.head.authority) else {
+        guard accepts(origin: request.headers[.origin], authority: request.head.authority, site: request.headers[.fetchSite])
+        else {
             throw Problem(.forbidden, "This origin is not allowed by CORS (http-cors-origin sets the allowed origin)")
         }
     }
@@ -36,7 +42,7 @@ package struct CrossOrigin: Sendable {
             "Authorization, Content-Type, If-Match, If-None-Match, Idempotency-Key, Prefer, X-API-Key, X-Request-Id, "
             + "traceparent, tracestate, "
             + "X-Nexa-Database, X-Nexa-After, X-Nexa-Read-Concern, X-Nexa-Max-Staleness-Ms, X-Nexa-Wait-Ms, X-Nexa-Timeout-Ms, "
-            + "X-Nexa-W, X-Nexa-Wtimeout-Ms, X-Nexa-Durability"
+            + "X-Nexa-W, X-Nexa-Wtimeout-Ms, X-Nexa-Durability, X-Requested-With"
         answer.fields[.accessControlMaxAge] = "600"
         return answer
     }

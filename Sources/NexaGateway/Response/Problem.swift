@@ -15,6 +15,7 @@ package struct Problem: Error {
         case badRequest = "BAD_REQUEST"
         case badPayload = "BAD_PAYLOAD"
         case badUpdate = "BAD_UPDATE"
+        case unauthenticated = "UNAUTHENTICATED"
         case forbidden = "FORBIDDEN"
         case notFound = "NOT_FOUND"
         case methodNotAllowed = "METHOD_NOT_ALLOWED"
@@ -32,6 +33,7 @@ package struct Problem: Error {
         var status: Int {
             switch self {
             case .badRequest, .badPayload, .badUpdate: 400
+            case .unauthenticated: 401
             case .forbidden: 403
             case .notFound: 404
             case .methodNotAllowed: 405

@@ -17,7 +17,13 @@ extension Exchange {
     /// POST /collections/{c}/explain: the costs of the first page of a query, or of a search.
     func explain(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
+        if let name = ["pipeline", "stages"].first(where: { (name: StaticString) in map.value(name) != nil }) {
+            throw Problem(
+                .badRequest, "A pipeline cannot be explained: send its leading $match and $sort as 'filter' and 'sort'",
+                details: [.init("field", .string("\(name)"))])
+        }
         if map.value("text") != nil { return try await textSearch(target, map, .explain, isHybrid: Self.isVectorSearch(map)) }
+        try map.check(spellingOf: QueryDescription.fields + Self.vectorSearchFields + ["text", "check", "pipeline"])
         if Self.isVectorSearch(map) { return try await explainVectorSearch(target, map) }
         let query = try QueryDescription(map, parameters)
         var explain = NodeRequest(.explain)
@@ -28,7 +34,9 @@ extension Exchange {
     }
 
     private func description() async throws(Problem) -> QueryDescription {
-        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters)
+        let map = try await optionalMap() ?? RequestMap()
+        try map.check(spellingOf: QueryDescription.fields)
+        return try QueryDescription(map, parameters)
     }
 
     private func answer(_ query: QueryDescription, _ target: Target) async throws(Problem) -> Answer {
@@ -202,6 +210,7 @@ extension Exchange {
 
     func distinct(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
+        try map.check(spellingOf: QueryDescription.filterFields + ["field", "key", "limit", "hint"], ignoring: ["fields"])
         var distinct = NodeRequest(.distinct)
         distinct.add(target, self)
         distinct.add("field", from: map, "field", "key")
@@ -215,6 +224,7 @@ extension Exchange {
     /// POST /collections/{c}/aggregate `{pipeline}`: all results in one answer, or as lines.
     func aggregate(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
+        try map.check(spellingOf: QueryDescription.filterFields + ["pipeline", "stages", "hint"])
         let givesLines = Acceptance(request.headers[.accept]).prefersLines
         var aggregate = NodeRequest(.aggregate)
         aggregate.add(target, self)

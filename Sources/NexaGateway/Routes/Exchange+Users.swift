@@ -2,6 +2,8 @@
 
 import HTTPTypes
 import NIOCore
+import NexaCommands
+import NexaDocuments
 import NexaServer
 import NexaWire
 
@@ -21,6 +23,24 @@ extension Exchange {
                 .init(
                     "message",
                     "Send these credentials as 'Authorization: Basic', or an API key as 'X-API-Key', with every request"),
+            ]))
+    }
+
+    /// GET /auth/session: the user that the request's credentials stand for, and its effective rights.
+    func session() async throws(Problem) -> Answer {
+        let account: LocalAccount = try await withNode { connection throws(Problem) in await connection.client.account() }
+        guard let role: Role = account.isUnlimited ? .admin : account.user?.role else {
+            throw Problem(.unauthenticated, "A login is required")
+        }
+        let databases: [String: Role] = account.isUnlimited ? [:] : account.user?.databases ?? [:]
+        return Answer(
+            value: .map([
+                .init("status", "success"), .init("username", account.user.map { .string($0.name) } ?? .null),
+                .init("role", .string(role.rawValue)),
+                .init(
+                    "databases",
+                    .map(databases.sorted { $0.key < $1.key }.map { .init($0.key, .string($0.value.rawValue)) })),
+                .init("authentication", .bool(node.authenticator.isRequired)),
             ]))
     }
 

@@ -6,6 +6,8 @@ extension Exchange {
     /// POST /collections/{c}/vector_search
     func vectorSearch(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
+        // `fields` is the projection of other requests, not a misspelled `field`.
+        try map.check(spellingOf: Self.vectorSearchFields, ignoring: ["fields"])
         var search = NodeRequest(.vectorSearch)
         search.add(target, self)
         Self.addSearch(map, to: &search)
@@ -23,6 +25,12 @@ extension Exchange {
         try explain.addReadOptions(self)
         return try await success(try await ask(explain.frame()))
     }
+
+    static let vectorSearchFields: [StaticString] =
+        QueryDescription.filterFields + [
+            "vector", "query_vector", "vectors", "like", "limit", "k", "top_k", "skip", "offset", "field", "metric", "effort",
+            "exact", "min_score", "include_vector",
+        ]
 
     static func isVectorSearch(_ map: RequestMap) -> Bool { map.value("vector", "query_vector", "vectors", "like") != nil }
 

@@ -14,6 +14,7 @@ import NexaSystem
 package final class GatewayServer: NodeGateway {
     package let port: Int
     package let address: String?
+    package let consoleAddress: String?
     private let gateway: Gateway
     private let listener: any Channel
     /// Ends when the listener and all connections are closed.
@@ -26,6 +27,10 @@ package final class GatewayServer: NodeGateway {
         self.port = port
         let scheme = gateway.node.tls == nil ? "http" : "https"
         address = "\(scheme)://\(HostText.bracketed(host)):\(port)"
+        // A browser cannot open the wildcard address.
+        let reachable: String = HostText.bracketed(["0.0.0.0": "127.0.0.1", "::": "::1"][host] ?? host)
+        consoleAddress =
+            gateway.node.configuration.servesConsole ? "\(scheme)://\(reachable):\(port)\(ConsoleRoute.directory)" : nil
     }
 
     /// Opens the gateway if the node's configuration has one.

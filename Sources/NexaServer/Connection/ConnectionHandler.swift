@@ -268,13 +268,12 @@ final class ConnectionHandler {
         guard let outlet else { return }
         if isForced || outlet.awaitsHandshake { return outlet.close() }
         endParked()
-        if outlet.isRemote {
-            endSubscriptions(.shuttingDown)
-            drain()
-            inbound = nil
-            flush()
-            finishIfDone()
-        }
+        endSubscriptions(.shuttingDown)
+        guard outlet.isRemote else { return flush() }
+        drain()
+        inbound = nil
+        flush()
+        finishIfDone()
     }
 
     /// Checks the timeouts. Called several times a second by the loop's timer.

@@ -44,6 +44,18 @@ package struct LocalClient: Sendable {
         return frame
     }
 
+    /// Waits for the next frame, and returns it with all others that have arrived.
+    package func nextBatch() async throws(LocalConnectionClosed) -> [LocalFrame] {
+        let first: LocalFrame = try await next()
+        return [first] + (await read { $0.takeAll() })
+    }
+
+    package func account() async -> LocalAccount { await read { $0.account } }
+
+    private func read<Value: Sendable>(_ body: @escaping @Sendable (LocalConnection) -> Value) async -> Value {
+        await withCheckedContinuation { continuation in onLoop { continuation.resume(returning: body($0)) } }
+    }
+
     /// Lets the stream that is the response continue by `count` chunks.
     package func addCredit(stream: UInt64, count: Int = 1) {
         let frame = OutputBytes(capacity: 64)

@@ -3,11 +3,13 @@
 /// `ConnectionHandler`: order, pool, streams with credit, durability, log-in.
 ///
 /// One request at a time: `begin` hands in one frame, `next` waits for each frame of its response.
-/// At most two chunks of a stream are here that were not taken (`CURSOR_CREDIT`). Confined to its
-/// loop; `LocalClient` is the way in for tasks.
+/// At most two chunks of a stream are here that were not taken (`CURSOR_CREDIT`). Change events have
+/// no credit: after each batch the connection is unwritable, like a full socket, until the caller
+/// waits for more. Confined to its loop; `LocalClient` is the way in for tasks.
 
 import NIOCore
 import NexaCommands
+import NexaDocuments
 import NexaWire
 
 /// One frame of a response.
@@ -20,6 +22,14 @@ package struct LocalFrame: Sendable {
     package var payload: ByteBuffer
     /// Room in the node's buffers for a large payload and its conversion.
     package var claim: BufferClaim?
+}
+
+/// Who a connection is logged in as.
+package struct LocalAccount: Sendable {
+    /// Nil without a login.
+    package var user: User?
+    /// The node permits everything: the user is an admin, or the node does not check permissions.
+    package var isUnlimited: Bool
 }
 
 final class LocalConnection {
@@ -58,7 +68,16 @@ final class LocalConnection {
             body(nil)
         } else {
             waiter = body
+            if !handler.isWritable { handler.becameWritable() }
         }
+    }
+
+    /// Removes and returns the frames that have arrived.
+    func takeAll() -> [LocalFrame] { exchange(&frames, with: []) }
+
+    var account: LocalAccount {
+        handler.session.refresh(handler.loop.node.authenticator)
+        return LocalAccount(user: handler.session.principal?.user, isUnlimited: handler.session.isUnlimited)
     }
 
     /// The next frame if it is there already.
@@ -97,6 +116,7 @@ final class LocalConnection {
         {
             frames[last].claim = claim
         }
+        if frames.last?.type == .changeEvent { handler.becameUnwritable() }
         guard let waiter, !frames.isEmpty else { return }
         self.waiter = nil
         waiter(frames.removeFirst())

@@ -4,6 +4,8 @@
 package protocol NodeGateway: Sendable {
     /// Where it listens, for the start line; nil: nothing to tell.
     var address: String? { get }
+    /// The URL of the web console, for the start line; nil if it is off.
+    var consoleAddress: String? { get }
     /// The port that a node which starts again in this process takes again.
     var port: Int { get }
     /// Takes no more requests, finishes those under way until `deadline` (in `MonotonicClock`), then cuts them.

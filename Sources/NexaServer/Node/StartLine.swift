@@ -13,12 +13,13 @@ package struct StartLine {
         let host = HostText.bracketed(node.host)
         let admin = node.adminPort.map { ", metrics on http://\(Self.bound(configuration.adminHost)):\($0)/metrics" } ?? ""
         let http = gateway?.address.map { ", HTTP on \($0)" } ?? ""
+        let console: String = gateway?.consoleAddress.map { ", console on \($0)" } ?? ""
         let durability =
             configuration.durability == .disk
             ? "disk (acknowledged after fdatasync)" : "os (acknowledged after write; a power cut may lose recent writes)"
         let origin: String = configuration.memoryOrigin.map { " (\($0))" } ?? ""
         text =
-            "nexadb \(node.context.identity.version) listening on \(host):\(node.port)\(admin)\(http), "
+            "nexadb \(node.context.identity.version) listening on \(host):\(node.port)\(admin)\(http)\(console), "
             + "data in \(configuration.dataDirectory), durability \(durability), memory \(configuration.memory.text)\(origin)"
     }
 

@@ -87,6 +87,11 @@ package struct ServerConfiguration: Equatable, Sendable {
             isValid: { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }))
     package var httpCrossOrigin: String? = nil
     @Configured(
+        .value(
+            "http-console", "serve the web console on the gateway: on or off", \.servesConsole,
+            parse: { ["on": true, "off": false][$0] }, show: { $0 ? "on" : "off" }, format: "on or off"))
+    package var servesConsole: Bool = true
+    @Configured(
         .choice(
             "auth", "client authentication: auto (required once a user exists), on, transitional (optional) or off",
             \.authentication))

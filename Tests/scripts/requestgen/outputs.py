@@ -6,7 +6,7 @@ import json
 import re
 from pathlib import Path
 
-from .emit import docs, javascript_client, openapi, python_client, shell_help, swift_client, swift_wire
+from .emit import console, docs, javascript_client, openapi, python_client, shell_help, swift_client, swift_wire
 from .load import load
 from .model import Table, TableError
 
@@ -37,7 +37,7 @@ def contents(root: Path) -> dict[str, str]:
     """The expected text of each generated file, by its path from `root`."""
     table = load(root / TABLE)
     document = openapi_document(root, table)
-    files = openapi.files(document)
+    files = openapi.files(document) | console.files(root)
     for emit in (swift_wire.files, swift_client.files, python_client.files, javascript_client.files, shell_help.files, docs.files):
         files |= emit(table)
     for (path, name), body in docs.blocks(table, document).items():

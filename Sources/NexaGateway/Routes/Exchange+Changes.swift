@@ -1,0 +1,148 @@
+/// Change streams as NDJSON: one line for each event, and a last line with the error that ended the
+/// stream.
+///
+/// The next events are requested only after the previous ones were written, so a slow client holds
+/// one batch and a position in the log.
+
+import HTTPTypes
+import NIOCore
+import NexaCommands
+import NexaDocumentModel
+import NexaServer
+import NexaSystem
+import NexaWire
+
+extension Exchange {
+    private static let changeParameters: [String] = [
+        "database", "collection", "operations", "resume_after", "after", "heartbeat_ms", "include_vector", "bigints",
+    ]
+    /// Below the idle timeouts of common proxies.
+    private static let heartbeatMillisecondsDefault: Int = 10_000
+    /// Heartbeats cannot be turned off: writing is what detects a client that has vanished.
+    private static let heartbeatMillisecondsRange: ClosedRange<Int> = 1...3_600_000
+
+    /// GET /changes
+    func changes() async throws(Problem) -> Answer {
+        nonisolated(unsafe) let frame: OutputBytes = try subscribeRequest()
+        let subscription = NodeSubscription(try await access.connect(identity, channel, buffers).0.client, channel)
+        let response: LocalFrame
+        do throws(Problem) { response = try await subscription.start(frame) } catch { throw Self.withTextToken(error) }
+        // The node has already ended the subscriptions that it had when the shutdown began.
+        if node.isDraining { throw Gateway.stopping }
+        let first: ByteBuffer = try Self.firstHeartbeat(response)
+        // `X-Accel-Buffering` makes nginx forward each line at once.
+        var answer = Answer(status: 200, fields: [.contentType: MediaType.lines, .accelBuffering: "no"])
+        answer.body = .stream { writer in
+            try await writer.write(.body(first))
+            try await self.write(subscription, to: writer)
+        }
+        return answer
+    }
+
+    /// Rejects unknown parameters: a misspelled one would widen the stream or skip events.
+    private func subscribeRequest() throws(Problem) -> OutputBytes {
+        if let name = parameters.firstName(notIn: Self.changeParameters) {
+            throw QueryParameters.bad(
+                name, "does not apply to this request, which takes \(Self.changeParameters.joined(separator: ", "))")
+        }
+        // To the node an empty name means all.
+        if database == "" { throw QueryParameters.bad("database", "is empty") }
+        if parameters.text("collection") == "" { throw QueryParameters.bad("collection", "is empty") }
+        var request = NodeRequest(.subscribeChanges)
+        request.add("database", database ?? "default")
+        request.add("collection", optional: parameters.text("collection"))
+        if let text = parameters.text("operations") {
+            let names: [UInt8] = MessagePackValue.array(FieldList(text).map { .string(String($0)) }).encoded()
+            names.withUnsafeBytes { request.add("operations", raw: $0) }
+        }
+        if let text = parameters.text("resume_after") {
+            guard let token = Base64URL.decode(text) else { throw QueryParameters.bad("resume_after", "must be a resume_token") }
+            request.add("resume_after", binary: token)
+        }
+        if let text = parameters.text("after") {
+            guard let position = PositionToken(text: text) else {
+                throw QueryParameters.bad("after", "must be EPOCH:LSN, as returned in X-Nexa-Token")
+            }
+            request.add(after: position)
+        }
+        let heartbeat: Int = try parameters.count("heartbeat_ms") ?? Self.heartbeatMillisecondsDefault
+        guard Self.heartbeatMillisecondsRange.contains(heartbeat) else {
+            throw QueryParameters.bad("heartbeat_ms", "must be from 1 to \(Self.heartbeatMillisecondsRange.upperBound)")
+        }
+        request.add("heartbeat_ms", heartbeat)
+        request.add("include_vector", try parameters.flag("include_vector") ?? true)
+        return request.frame()
+    }
+
+    private func write(_ subscription: NodeSubscription, to writer: AnswerWriter) async throws {
+        var end: Problem?
+        while end == nil {
+            // The frames hold their buffer claims until their lines are written.
+            let frames: [LocalFrame] = await subscription.next()
+            defer { for frame in frames { frame.claim?.release() } }
+            let events: ArraySlice<LocalFrame> = frames.prefix { $0.type == .changeEvent }
+            if events.count < frames.count { end = Self.withTextToken(Problem(answer: frames[events.count].payload)) }
+            if frames.isEmpty { end = Problem(.shuttingDown, "The node is shutting down, or the client closed its connection") }
+            let byteCount: Int = events.reduce(0) { $0 + $1.payload.readableBytes }
+            guard byteCount > 0 else { continue }
+            let lines: ByteBuffer = try await work(on: byteCount) { () throws(Problem) in
+                let body = JSONBody(style: style, capacity: byteCount * 2)
+                for event in events { try body.appendEvent(event.payload) }
+                return ByteBuffer(bytes: body.output.bytes)
+            }
+            try await writer.write(.body(lines))
+        }
+        if let end { try await writer.write(.body(ByteBuffer(string: lastLine(end)))) }
+    }
+
+    /// The starting position as a heartbeat, so that a client can resume before any event.
+    private static func firstHeartbeat(_ response: LocalFrame) throws(Problem) -> ByteBuffer {
+        let value: MessagePackValue? = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
+        guard let token = value?["resume_token"], let epoch = value?["epoch"], let lsn = value?["lsn"] else {
+            throw JSONBody.unreadable
+        }
+        let heartbeat = MessagePackValue.map([
+            .init("operationType", "heartbeat"), .init("timestamp", .double(Double(WallClock.system.microseconds()) / 1e6)),
+            .init("resume_token", text(ofToken: token)), .init("epoch", epoch), .init("lsn", lsn),
+        ])
+        return ByteBuffer(string: compact(heartbeat) + "\n")
+    }
+
+    /// The node's error with its token as text, and without the id of the subscription.
+    private static func withTextToken(_ problem: Problem) -> Problem {
+        var problem = problem
+        problem.details = problem.details.filter { $0.key != "subscription" }
+            .map { $0.key == "resume_token" ? .init("resume_token", text(ofToken: $0.value)) : $0 }
+        return problem
+    }
+
+    private static func text(ofToken token: MessagePackValue) -> MessagePackValue {
+        guard case .binary(let bytes) = token else { return token }
+        return .string(bytes.withUnsafeBytes(Base64URL.encode))
+    }
+}
+
+extension JSONBody {
+    /// Appends a CHANGE_EVENT as a line, with its token as text and without the id of the subscription.
+    fileprivate func appendEvent(_ payload: ByteBuffer) throws(Problem) {
+        try payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
+            var separator: StaticString = "{"
+            for _ in 0..<(try reader.readMapHeader()) {
+                let name: UnsafeRawBufferPointer = try reader.readStringBytes()
+                if name.equals("subscription") {
+                    try reader.skipValue()
+                    continue
+                }
+                append(exchange(&separator, with: ","))
+                JSONText.writeString(name, into: output)
+                append(":")
+                if name.equals("resume_token") {
+                    appendString(Base64URL.encode(try reader.readBinBytes()))
+                } else {
+                    try JSONText.write(try reader.readRawValue(), into: output, style: style)
+                }
+            }
+            append("}\n")
+        }
+    }
+}
