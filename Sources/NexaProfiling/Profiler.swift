@@ -43,8 +43,13 @@ package final class Profiler: Sendable {
 
     /// Takes a completed request, which the caller must not change afterwards.
     package func finish(_ profile: RequestProfile) {
-        if profile.isTraced { tracer?.export(profile.span) }
-        guard profile.times.total >= thresholdNanoseconds else { return }
+        let isSlow: Bool = profile.times.total >= thresholdNanoseconds
+        if profile.isTraced {
+            // The entry has to name the trace that this span starts.
+            if isSlow, profile.trace == nil { profile.trace = tracer?.newTrace() }
+            tracer?.export(profile.span)
+        }
+        guard isSlow else { return }
         let (time, now): (Double, UInt64) = (TimeOfDay.now().fractionalSeconds, MonotonicClock.nanoseconds())
         let suppressed: Int? = lock.withLock {
             current.add(profile, at: time)

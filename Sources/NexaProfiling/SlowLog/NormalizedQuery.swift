@@ -105,9 +105,10 @@ private struct ShapeWalk {
     private mutating func array(_ reader: inout MessagePackReader, of role: Role) throws(MessagePackError) -> MessagePackValue {
         var elements: [MessagePackValue] = []
         for _ in 0..<(try reader.readArrayHeader()) where nodeCountLeft > 0 {
+            let nodeCountBefore: Int = nodeCountLeft
             let element: MessagePackValue = shape(of: try reader.readRawValue(), as: role)
             let isRepeated: Bool = role == .filter ? elements.contains(element) : element == .null && elements.last == .null
-            if !isRepeated { elements.append(element) }
+            if isRepeated { nodeCountLeft = nodeCountBefore } else { elements.append(element) }
         }
         return .array(elements)
     }

@@ -20,6 +20,18 @@ import Testing
         #expect(advice(["a": 1], sort: [["a", -1], ["b", 1]]) == "{a: 1, b: 1}")
     }
 
+    @Test func anIndexWithTheSameEffectIsRecognized() throws {
+        let advice = try #require(IndexAdvice(filter: ["a": 1, "b": 1], sort: ["c": 1, "d": -1]))
+        func isServed(_ keys: String...) -> Bool {
+            advice.isServed(by: keys.map { .init(String($0.suffix(1)), isDescending: $0.hasPrefix("-")) })
+        }
+        #expect(isServed("a", "b", "c", "-d"))
+        #expect(isServed("-b", "a", "-c", "d", "e"))
+        #expect(!isServed("a", "b", "c", "d"))
+        #expect(!isServed("a", "c", "b", "-d"))
+        #expect(!isServed("a", "b", "c"))
+    }
+
     @Test func whatNoIndexHelpsHasNone() {
         #expect(advice(nil) == nil)
         #expect(advice(["$or": [["a": 1], ["b": 2]]]) == nil)
