@@ -83,8 +83,9 @@ lint: build ## The style of all Swift and Python; links, files, flags and settin
 freeze-release: build ## Keep what this version stores and offers as a release that later ones are checked against (NAME=...)
 	@Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
 
-generate: ## Rewrite the files that are generated from the table of requests
+generate: ## Rewrite the files that are generated from the table of requests, and the Grafana dashboard
 	@Tests/scripts/generate.py
+	@cluster/grafana/dashboard.py
 
 format: ## Rewrite the sources in the house format
 	@$(SWIFT) format --in-place --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples

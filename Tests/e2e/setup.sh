@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the virtual environment of the end-to-end tests at .venv-e2e in the repository's root, and sees to strace, ip, HAProxy, PostgreSQL, etcd and Redis.
+# Makes the virtual environment of the end-to-end tests at .venv-e2e in the repository's root, and sees to strace, ip, HAProxy, PostgreSQL, etcd, Redis and Prometheus.
 # Running it again is cheap: nothing is installed while requirements.txt stays the same.
 set -euo pipefail
 here="$(cd "$(dirname "$0")" && pwd)"
@@ -40,5 +40,16 @@ if ! cmp -s "$here/requirements.txt" "$stamp" || ! [ -d "$venv/published" ]; the
     "$venv/bin/pip" download --quiet --disable-pip-version-check --no-deps --no-binary u-msgpack-python -d "$venv/published" u-msgpack-python==2.8.0
     tar -xzf "$venv"/published/u[-_]msgpack[-_]python-2.8.0.tar.gz -C "$venv/published"
     cp "$here/requirements.txt" "$stamp"
+fi
+
+# Debian's package is unpacked, not installed, because installing it starts a service on all
+# addresses. Its two programs need only the C library.
+if ! (PATH=$venv/bin:$PATH; command -v prometheus && command -v promtool) >/dev/null; then
+    (
+        work=$(mktemp -d)
+        trap 'rm -rf "$work"' EXIT
+        cd "$work" && { apt-get download -qq prometheus 2>/dev/null || { apt-get update -qq && apt-get download -qq prometheus; }; } \
+            && dpkg-deb --extract prometheus_*.deb . && mv usr/bin/prometheus usr/bin/promtool "$venv/bin"
+    ) >&2 || echo "setup.sh: without prometheus the tests of the alerts fail" >&2
 fi
 echo "$venv/bin/python"

@@ -32,12 +32,13 @@ mapfile -t programs < <(git grep -lE '^#!.*python' -- ':!*.py' ':!clients/python
 check "swift format" "${SWIFT:-swift}" format lint --strict --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples
 check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.toml --exclude clients/python . "${programs[@]}"
 check "mypy" "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
-    Tests/scripts/layers.py
+    Tests/scripts/layers.py cluster/grafana/dashboard.py
 # Debian's ESLint 6 cannot parse ES2020.
 check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/NexaConsole/Assets
 check "tsc" tsc --project Tests/console
 check "layers" Tests/scripts/layers.py
 check "generated files" Tests/scripts/generate.py --check
+check "generated dashboard" cluster/grafana/dashboard.py --check
 check "links and names of files" Tests/scripts/names.py
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
