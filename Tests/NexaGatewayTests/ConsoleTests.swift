@@ -6,10 +6,10 @@ import Testing
 
 @Suite struct ConsoleTests {
     @Test func theProgramHasExactlyTheFilesOfTheFolder() throws {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Sources/NexaConsole/Assets")
-            .standardized
+        let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        let folder = root.appending(path: "Sources/NexaConsole/Assets")
         var expected: [String: [UInt8]] = [:]
-        for path in try FileManager.default.subpathsOfDirectory(atPath: folder.path()) {
+        for path in try FileManager.default.subpathsOfDirectory(atPath: folder.path) {
             let file = folder.appending(path: path)
             guard !file.lastPathComponent.hasPrefix("."), !path.hasSuffix("~"),
                 try file.resourceValues(forKeys: [.isRegularFileKey]).isRegularFile == true

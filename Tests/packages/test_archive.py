@@ -2,7 +2,7 @@
 import subprocess
 
 from conftest import package, tour
-from rig.node import environment
+from rig.node import DIRECT, ROOT, environment
 
 
 def test_the_commands_that_verify_an_installation(installed, node, tmp_path):
@@ -12,6 +12,11 @@ def test_the_commands_that_verify_an_installation(installed, node, tmp_path):
                          env=environment(more))
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert all(text in ran.stdout for text in ("Grace", '"name":"Ada"', "backup ")), ran.stdout
+
+
+def test_the_packaged_program_serves_the_console(node):
+    with DIRECT.open(f"http://127.0.0.1:{node.http_port}/console/", timeout=20) as page:
+        assert page.read() == (ROOT / "Sources/NexaConsole/Assets/index.html").read_bytes()
 
 
 def test_what_was_installed_is_removed_again(tmp_path):
