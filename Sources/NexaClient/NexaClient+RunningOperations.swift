@@ -85,7 +85,7 @@ extension NexaClient {
     }
 
     /// One attempt: no other node could serve the request, and a node that has restarted has no operations left.
-    private func send(
+    func send(
         _ request: Request, to node: HostAddress?
     ) async throws(NexaError) -> (response: Document, host: HostAddress) {
         let deadline: UInt64 = timeoutNanoseconds.map { NIODeadline.now().uptimeNanoseconds &+ $0 } ?? .max
@@ -95,7 +95,10 @@ extension NexaClient {
             } else {
                 try await topology.acquire(.read(.primary), deadline: deadline)
             }
-        switch await connection.send(request, Attempt(), StandingFields(), deadline: deadline) {
+        var (request, attempt): (Request, Attempt) = (request, Attempt())
+        request.traceparent = telemetry.traceparent(of: nil)
+        attempt.sendsTraceparent = connection.hello.takesTraceparent
+        switch await connection.send(request, attempt, StandingFields(), deadline: deadline) {
         case .reply(let reply):
             if reply.isError { throw reply.refusal.naming(request.type) }
             return (try reply.document(), connection.host)

@@ -19,6 +19,14 @@ import ServiceLifecycle
 /// safe: reads once, writes with an operation id, by which the node executes them only once. Every operation has one time
 /// limit. At the end call `close()`, or run the client in a `ServiceGroup`, or release it.
 public final class NexaClient: Service, Sendable {
+    /// A W3C trace context that the node's spans continue. It takes precedence over the current span
+    /// of swift-distributed-tracing. The node ignores a malformed value.
+    ///
+    /// ```swift
+    /// try await NexaClient.$traceparent.withValue(header) { try await users.get("anna") }
+    /// ```
+    @TaskLocal public static var traceparent: String?
+
     public let configuration: ClientConfiguration
     /// Warnings about options in the address that are dangerous or have no effect.
     public let warnings: [String]

@@ -175,7 +175,10 @@ final class ChunkSource: @unchecked Sendable {
         let began = NIODeadline.now().uptimeNanoseconds
         let deadline = min(deadline, configuration.timeout.map { began &+ UInt64($0.nanoseconds) } ?? .max)
         let connection = try await client.topology.acquire(need, deadline: deadline)
+        var request: Request = request
+        request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()
+        attempt.sendsTraceparent = connection.hello.takesTraceparent
         if configuration.readsOwnWrites { client.position.require(in: &attempt, on: connection) }
         followsRead = attempt.followsRead
         let stream = AnswerStream()

@@ -8,8 +8,12 @@ extension NexaClient {
         try request.checkNames()
         let began = NIODeadline.now().uptimeNanoseconds
         let deadline = given ?? timeoutNanoseconds.map { began &+ $0 } ?? .max
-        guard telemetry.isActive else { return try await carryOut(request, began: began, deadline: deadline) }
+        guard telemetry.isActive || Self.traceparent != nil else {
+            return try await carryOut(request, began: began, deadline: deadline)
+        }
         let observation = telemetry.begin(request, at: began)
+        var request: Request = request
+        request.traceparent = telemetry.traceparent(of: observation.span)
         do throws(NexaError) {
             let reply = try await carryOut(request, began: began, deadline: deadline)
             telemetry.end(observation, nil)
@@ -52,6 +56,7 @@ extension NexaClient {
         _ request: Request, for connection: Connection, now: UInt64, deadline: UInt64, operationID: OperationID?
     ) -> Attempt {
         var attempt = Attempt()
+        attempt.sendsTraceparent = connection.hello.takesTraceparent
         if deadline != .max {
             let left = Int((deadline &- min(now, deadline)) / 1_000_000) + 1
             attempt.timeoutMilliseconds = max(1, left - request.answerMilliseconds)

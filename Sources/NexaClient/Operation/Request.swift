@@ -20,6 +20,8 @@ package struct Request: Sendable {
     package var answerMilliseconds = 0
     /// Whether an operation of this batch has a guard. Only a node that checks guards may receive it.
     package var hasGuards = false
+    /// The caller's W3C trace context.
+    package var traceparent: String?
     /// Why this request must not be sent. It is thrown with the errors of `checkNames`, because cursors are created without
     /// throwing.
     var refusal: NexaError?
@@ -88,6 +90,8 @@ package struct Attempt: Sendable {
     package var operationID: OperationID?
     /// Whether the answer should contain the node's position.
     package var wantsToken = false
+    /// Whether the node takes the request's `traceparent`.
+    package var sendsTraceparent: Bool = false
 
     package init() {}
 }
@@ -138,6 +142,8 @@ extension Request {
         if attempt.timeoutMilliseconds > 0 { count += 1 }
         if attempt.after != nil { count += 1 }
         if attempt.operationID != nil { count += 1 }
+        let traceparent: String? = attempt.sendsTraceparent ? traceparent : nil
+        if traceparent != nil { count += 1 }
         output.writeMapHeader(count)
         if let database {
             output.writeString("database")
@@ -166,6 +172,10 @@ extension Request {
         if let operationID = attempt.operationID {
             output.writeString("op_id")
             operationID.write(into: output)
+        }
+        if let traceparent {
+            output.writeString("traceparent")
+            output.writeString(traceparent)
         }
     }
 }

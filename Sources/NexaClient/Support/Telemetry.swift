@@ -34,6 +34,24 @@ struct Telemetry: Sendable {
         return Observation(type: request.type, began: nanoseconds, span: span)
     }
 
+    /// The parent of the node's span: the explicit context, else `span`, else the task's current span.
+    func traceparent(of span: (any Span)?) -> String? {
+        if let explicit = NexaClient.traceparent { return explicit.utf8.count <= Self.traceparentByteCountMax ? explicit : nil }
+        guard traces, let context = span?.context ?? ServiceContext.current else { return nil }
+        var traceparent: String?
+        InstrumentationSystem.instrument.inject(context, into: &traceparent, using: TraceparentInjector())
+        return traceparent
+    }
+
+    /// Version 00 has 55 bytes; later versions may be longer.
+    private static let traceparentByteCountMax: Int = 512
+
+    private struct TraceparentInjector: Injector {
+        func inject(_ value: String, forKey key: String, into carrier: inout String?) {
+            if key == "traceparent" { carrier = value }
+        }
+    }
+
     func end(_ observation: Observation, _ error: NexaError?) {
         if measures {
             let took = Int64(clamping: NIODeadline.now().uptimeNanoseconds &- observation.began)

@@ -29,9 +29,10 @@ const { Collection } = require('./collection');
 const { Cursor } = require('./cursor');
 const { ChangeStream } = require('./watch');
 const { BulkWriter, BULK_OPTIONS } = require('./bulk');
+const { traceparentOf } = require('./traceparent');
 const { ValidationError } = require('./errors');
 
-const nodeOptions = new Set(['signal', 'timeoutMS']);
+const nodeOptions = new Set(['signal', 'timeoutMS', 'traceparent']);
 
 class NexaClient extends EventEmitter {
   #targets;
@@ -360,6 +361,26 @@ class NexaClient extends EventEmitter {
   }
 
   /**
+   * The slow-query log of one node, by default the leader, with at most `options.limit` (100) queries and shapes.
+   * @returns {Promise<object>} `queries` (newest first), `shapes` (by total time), `total`, `threshold_ms` and `node`
+   */
+  async slowQueries(options = none) {
+    checkOptions(options, nodeOptions, ['node', 'limit']);
+    const fill = (writer) => writer.limit(options.limit);
+    const operation = this.#nodeOperation('slowQueries', Type.SLOW_QUERIES, options.node, options, fill);
+    operation.result = (answer) => ({ ...answer, node: operation.host.address });
+    return await this.#open().run(operation);
+  }
+
+  /** The request counters of one node, by default the leader: `collections`, `uptime_seconds` and `node`. */
+  async collectionLoad(options = none) {
+    checkOptions(options, nodeOptions, ['node']);
+    const operation = this.#nodeOperation('collectionLoad', Type.COLLECTION_LOAD, options.node, options, () => {});
+    operation.result = (answer) => ({ ...answer, node: operation.host.address });
+    return await this.#open().run(operation);
+  }
+
+  /**
    * Starts a manual compaction of one node (by default the leader), or of a `database` or `collection` there, and resolves at
    * once. To poll it, pass the `operation` and `node` of the result.
    */
@@ -572,6 +593,7 @@ class NexaClient extends EventEmitter {
     const { signal, timeoutMS } = options;
     if (signal !== undefined && signal !== null) operation.signal = checkSignal(signal);
     operation.timeoutMS = timeoutMS === undefined || timeoutMS === null ? this.options.timeoutMS : checkTimeout(timeoutMS);
+    operation.traceparent = traceparentOf(options.traceparent, this.options.openTelemetry);
     this.#writer.finish(operation);
     return operation;
   }

@@ -156,7 +156,10 @@ class Dispatcher {
     const follows = this.settings.readYourWrites && !operation.isWrite && session.lsn !== 0 && !hasIt &&
       !STRICT.has(operation.type);
     const isBounded = operation.maxStalenessMS > 0 && operation.host.role === 'follower' && !STRICT.has(operation.type);
-    encoder.writeMapHeader(operation.entryCount + (hasID ? 1 : 0) + (hasTime ? 1 : 0) + (follows ? 1 : 0) + (isBounded ? 1 : 0));
+    const isTraced = operation.traceparent !== null && operation.connection.features.has('traceparent');
+    encoder.writeMapHeader(
+      operation.entryCount + (hasID ? 1 : 0) + (hasTime ? 1 : 0) + (follows ? 1 : 0) + (isBounded ? 1 : 0) + (isTraced ? 1 : 0),
+    );
     const { bodyStart, bodyEnd } = operation;
     encoder.reserve(bodyEnd - bodyStart);
     copyBytes(operation.body, bodyStart, bodyEnd, encoder.buffer, encoder.position);
@@ -179,6 +182,10 @@ class Dispatcher {
     if (isBounded) {
       encoder.writeString('max_staleness_ms');
       encoder.writeNumber(operation.maxStalenessMS);
+    }
+    if (isTraced) {
+      encoder.writeString('traceparent');
+      encoder.writeString(operation.traceparent);
     }
   }
 

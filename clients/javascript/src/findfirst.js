@@ -72,6 +72,7 @@ class FindFirst {
    */
   async changeEach(filter, options, toOperation, { changedCount = 0, startAfter = options.startAfter }) {
     const { timeoutMS, signal, database, hint: _, upsert: _upsert, startAfter: _startAfter, ...common } = options;
+    const { traceparent } = common;
     let refused = 0;
     // If another client deleted a document in the meantime, that is not an error.
     const onError = (error) => {
@@ -80,7 +81,7 @@ class FindFirst {
     };
     const rest = startAfter === undefined ? filter : { $and: [{ _id: { $gt: startAfter } }, filter] };
     const writer = this.#client.bulk(this.#name, { ...common, database, timeoutMS, onError });
-    const found = this.#client.find(this.#name, rest, { timeoutMS, signal, database, projection: ['_id'] });
+    const found = this.#client.find(this.#name, rest, { timeoutMS, signal, database, traceparent, projection: ['_id'] });
     try {
       for await (const { _id } of found) await writer.add(toOperation(_id));
     } catch (error) {
@@ -104,8 +105,8 @@ class FindFirst {
 
   /** Changes the first matching document if its revision is unchanged; null if no document matches. */
   async #changeFirst(filter, { sort, ...options }, change) {
-    const { timeoutMS, signal, database } = options;
-    const common = { timeoutMS, signal, database };
+    const { timeoutMS, signal, database, traceparent } = options;
+    const common = { timeoutMS, signal, database, traceparent };
     let failure;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const [candidate] = await this.#client.query(this.#name, filter, { ...common, sort, limit: 1, projection: ['_id'] });

@@ -49,6 +49,7 @@ const constructorOptions = {
   maxResultBytes: whole(1 << 10, Number.MAX_SAFE_INTEGER),
   tlsServerName: text,
   ignoreUndefined: flag,
+  openTelemetry: { kind: 'api' },
 };
 
 /** The options that the constructor checks itself. */
@@ -110,6 +111,7 @@ function check(name, value, rule) {
     word: () => rule.words.includes(value),
     text: () => typeof value === 'string' && value !== '',
     w: () => value === 'majority' || (Number.isInteger(value) && value >= 1),
+    api: () => typeof value.trace?.getSpanContext === 'function' && typeof value.context?.active === 'function',
   }[rule.kind]();
   if (!fits) throw new ConfigurationError(`The option ${name} is ${describe(rule)}`);
   return value;
@@ -125,6 +127,8 @@ function describe(rule) {
       return `one of ${rule.words.join(', ')}`;
     case 'w':
       return 'a number of nodes from 1, or majority';
+    case 'api':
+      return 'the module @opentelemetry/api';
     default:
       return 'text';
   }

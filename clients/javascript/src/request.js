@@ -110,7 +110,7 @@ function copyBytes(source, start, end, target, at) {
 
 const none = Object.freeze({});
 const noOptions = new Set();
-const callOptions = ['timeoutMS', 'signal', 'database', 'ignoreUndefined'];
+const callOptions = ['timeoutMS', 'signal', 'database', 'ignoreUndefined', 'traceparent'];
 const readOptions = new Set([...callOptions, 'readPreference', 'readConcern', 'maxStalenessSeconds']);
 const writeOptions = new Set([...callOptions, 'durability', 'w', 'wtimeoutMS']);
 

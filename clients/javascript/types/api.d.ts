@@ -216,6 +216,8 @@ export interface ClientOptions {
   discover?: boolean;
   /** 64-bit integers: BigInt only beyond 2^53 (`auto`), always BigInt (`bigint`), or always rounded to a number (`number`). */
   bigints?: 'auto' | 'bigint' | 'number';
+  /** The module `@opentelemetry/api`. Each request then carries the context of the active span. */
+  openTelemetry?: { trace: object; context: object };
   /** Reads omit undefined conditions instead of failing (false). Writes do so only with their own option. */
   ignoreUndefined?: boolean;
 }
@@ -223,6 +225,8 @@ export interface ClientOptions {
 export interface CommonOptions {
   timeoutMS?: number;
   signal?: AbortSignal;
+  /** The W3C trace context that the node's span continues. A malformed value is ignored. */
+  traceparent?: string | null;
   database?: string;
   /** Omits undefined conditions of a filter, a pipeline or a guard, and an undefined `ifMatch`, instead of failing. */
   ignoreUndefined?: boolean;
@@ -495,6 +499,64 @@ export interface OperationList {
   memory: { limit_bytes: number; granted_bytes: number; waiting: number; temporary_bytes: number; temporary_limit_bytes: number | null };
 }
 
+/** What a slow query and the totals of its shape have in common. */
+interface QueryProfile {
+  shape_id: string;
+  type: string;
+  database: string | null;
+  collection: string | null;
+  /** The query with `?` for each value. */
+  shape: string | null;
+  plan: string | null;
+  documents_examined: number | null;
+  documents_returned: number | null;
+  /** The keys of an index that would help. */
+  suggested_index: Record<string, 1 | -1> | null;
+}
+
+export interface SlowQuery extends QueryProfile {
+  id: number;
+  /** When it completed, in Unix seconds. */
+  time: number;
+  user: string | null;
+  client: string | null;
+  /** The sum of the next four. */
+  duration_ms: number;
+  queue_ms: number;
+  execute_ms: number;
+  disk_ms: number;
+  replication_ms: number;
+  error: string | null;
+  trace_id: string | null;
+  /** With the setting `slow-query-values`: the query with its values. */
+  request: string | null;
+}
+
+export interface SlowQueryShape extends QueryProfile {
+  count: number;
+  total_ms: number;
+  max_ms: number;
+  last_time: number;
+}
+
+export interface SlowQueryLog {
+  node: string;
+  /** null if the log is off. */
+  threshold_ms: number | null;
+  total: number;
+  /** Newest first. */
+  queries: SlowQuery[];
+  /** By descending `total_ms`. */
+  shapes: SlowQueryShape[];
+}
+
+export interface CollectionLoad {
+  node: string;
+  uptime_seconds: number;
+  /** The counters since the node started, the busiest collection first. */
+  collections: { database: string; collection: string; reads: number; writes: number; queries: number; documents_examined: number; busy_ms: number }[];
+}
+
 export interface Compaction {
   operation: number;
   /** The `host:port` of the node on which it runs. */
@@ -583,11 +645,15 @@ export class NexaClient {
   databaseStats(options?: ReadOptions): Promise<AnyDocument>;
   status(options?: ReadOptions): Promise<AnyDocument>;
   /** The running operations of one node: `node` (`host:port` of a node of the cluster), by default the leader. */
-  listOperations(options?: Pick<CommonOptions, 'signal' | 'timeoutMS'> & { node?: string }): Promise<OperationList>;
+  listOperations(options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'> & { node?: string }): Promise<OperationList>;
   /** Kills an entry of `listOperations` on its node; false if the operation has already ended. */
-  killOperation(operation: Pick<RunningOperation, 'id' | 'node'>, options?: Pick<CommonOptions, 'signal' | 'timeoutMS'>): Promise<boolean>;
+  killOperation(operation: Pick<RunningOperation, 'id' | 'node'>, options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'>): Promise<boolean>;
+  /** The slow-query log of one node, by default the leader, with at most `limit` (100) queries and shapes. */
+  slowQueries(options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'> & { node?: string; limit?: number }): Promise<SlowQueryLog>;
+  /** The request counters of one node, by default the leader. */
+  collectionLoad(options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'> & { node?: string }): Promise<CollectionLoad>;
   /** Starts a manual compaction on one node, by default the leader; with `operation` and `node` of the result, polls it. */
-  compact(options?: Pick<CommonOptions, 'signal' | 'timeoutMS'> & { node?: string; database?: string; collection?: string; operation?: number }): Promise<Compaction>;
+  compact(options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'> & { node?: string; database?: string; collection?: string; operation?: number }): Promise<Compaction>;
   createUser(username: string, password: string, options?: WriteOptions & UserRights): Promise<AnyDocument>;
   alterUser(username: string, options?: WriteOptions & UserRights & { newPassword?: string; newAPIKey?: boolean }): Promise<AnyDocument>;
   deleteUser(username: string, options?: WriteOptions): Promise<AnyDocument | null>;

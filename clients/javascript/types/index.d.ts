@@ -51,6 +51,10 @@ declare namespace NexaClient {
   export import UserRights = api.UserRights;
   export import RunningOperation = api.RunningOperation;
   export import OperationList = api.OperationList;
+  export import SlowQuery = api.SlowQuery;
+  export import SlowQueryShape = api.SlowQueryShape;
+  export import SlowQueryLog = api.SlowQueryLog;
+  export import CollectionLoad = api.CollectionLoad;
   export import Compaction = api.Compaction;
   export import HostDescription = api.HostDescription;
   export import Collection = api.Collection;

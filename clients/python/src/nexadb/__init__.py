@@ -12,6 +12,7 @@ from ._async.collection import AsyncCollection
 from ._async.cursor import AsyncCursor
 from ._async.watch import AsyncChangeStream
 from ._core.batching import BulkItemError, BulkResult
+from ._core.tracing import trace_context
 from ._sync.bulk import BulkWriter
 from ._sync.client import NexaClient
 from ._sync.collection import Collection
@@ -108,4 +109,5 @@ __all__ = [
     "Vector",
     "WriteConcernError",
     "parse_uri",
+    "trace_context",
 ]

@@ -35,7 +35,15 @@ class OpenTelemetryListener:
             # Versions before 1.30 do not support this argument.
             self._duration = histogram()
 
-    def __call__(self, event: CommandEvent | ConnectionEvent) -> None:
+    def start(self, operation: str, collection: str | None) -> tuple[Any, str | None]:
+        """Starts the span of an operation. Returns it and its `traceparent`, which is None without an SDK or a parent."""
+        attributes = {"db.system.name": "nexadb", "db.operation.name": operation}
+        span = self._tracer.start_span(_span_name(operation, collection), kind=self._kind, attributes=attributes)
+        context = span.get_span_context()
+        return span, f"00-{context.trace_id:032x}-{context.span_id:016x}-{context.trace_flags:02x}" if context.is_valid else None
+
+    def __call__(self, event: CommandEvent | ConnectionEvent, span: Any = None) -> None:
+        """Records an operation that has ended: in `span` from `start`, or in a new one."""
         if not isinstance(event, CommandEvent):
             return
         attributes: dict[str, str | int] = {
@@ -53,10 +61,17 @@ class OpenTelemetryListener:
                 attributes["db.response.status_code"] = event.error.code
         self._duration.record(event.seconds, attributes)
         end = time.time_ns()
-        name = f"{event.operation} {event.collection}" if event.collection else event.operation
-        span = self._tracer.start_span(name, kind=self._kind, attributes=attributes, start_time=end - int(event.seconds * 1e9))
+        if span is None:
+            name = _span_name(event.operation, event.collection)
+            span = self._tracer.start_span(name, kind=self._kind, attributes=attributes, start_time=end - int(event.seconds * 1e9))
+        else:
+            span.set_attributes(attributes)
         if event.attempts > 1:
             span.set_attribute("db.nexadb.attempts", event.attempts)
         if event.error is not None:
             span.set_status(self._failed)
         span.end(end)
+
+
+def _span_name(operation: str, collection: str | None) -> str:
+    return f"{operation} {collection}" if collection else operation

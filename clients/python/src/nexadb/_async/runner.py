@@ -16,6 +16,7 @@ from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.topology import Server
+from .._core.tracing import current_traceparent
 from ..errors import AuthenticationError, ClosedError, ConfigurationError, NexaError
 from ..options import text_of
 from ..types import Document
@@ -88,7 +89,7 @@ class Runner:
         """The response to READ for an encoded key. Reads without options use the fast path."""
         engine, pool = self.engine, self._pool
         connection = None if pool is None else pool.current
-        is_plain = not (options or database or preference or timeout_ms is not None or engine.listeners)
+        is_plain = not (options or database or preference or timeout_ms is not None or engine.listeners or current_traceparent())
         if pool is not None and connection is not None and is_plain and (engine.position is None or connection.link.is_alone):
             started = clock()
             deadline = started + engine.plain_seconds

@@ -23,6 +23,7 @@ POSITIONED_READS = READS - {Request.LIST_DATABASES, Request.LIST_COLLECTIONS, Re
 
 _COLLECTION, _DATABASE = encode("collection"), encode("database")
 _TIMEOUT, _OP_ID, _AFTER = encode("timeout_ms"), encode("op_id") + b"\xc4\x18", encode("after")
+_TRACEPARENT = encode("traceparent")
 _POSITION = struct.Struct(">BBQBQ")
 
 Position = tuple[int, int]
@@ -62,6 +63,10 @@ class Call:
     #: Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore.
     has_guards = False
     preference = "primary"
+    #: The caller's trace context; sent only to a node with the feature `traceparent`.
+    traceparent: str | None = None
+    #: The listener that started a span for this call, and the span.
+    span: tuple[Any, Any] | None = None
 
     def __init__(self, kind: int, database: str | None, collection: str | None, values: tuple[bytes, ...] = ()):
         self.type = kind
@@ -79,10 +84,11 @@ class Call:
 
 #: The first byte of a compact payload, by its number of elements.
 COMPACT_HEADS = tuple(bytes((0x90 + count,)) for count in range(16))
-_MAPS = tuple(bytes((0x80 + count,)) for count in range(16))
+#: Map headers, by the number of entries: up to 15 options, and what `payload` adds.
+_MAPS = tuple(bytes((0x80 + count,) if count < 16 else (0xDE, 0, count)) for count in range(32))
 
 
-def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | None, after: Position | None) -> bytes:
+def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | None, after: Position | None, traces: bool = False) -> bytes:
     """The payload of a call. `prefix` is the encoded handle or name of the collection; None: the payload is a map."""
     count, values = call.option_count, call.values
     parts = [call.options]
@@ -94,6 +100,9 @@ def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | 
         count += 1
     if after is not None:
         parts.append(_AFTER + _POSITION.pack(0x92, 0xCF, after[0], 0xCF, after[1]))
+        count += 1
+    if traces and call.traceparent is not None:
+        parts.append(_TRACEPARENT + encode(call.traceparent))
         count += 1
     if prefix is not None:
         if count:
@@ -108,7 +117,7 @@ def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | 
     for name, value in zip(call.names or NAMES.get(call.type, ()), values, strict=True):
         parts += (encode(name), value)
         count += 1
-    return b"".join((_MAPS[count] if count < 16 else b"\xde" + count.to_bytes(2, "big"), *parts))
+    return b"".join((_MAPS[count], *parts))
 
 
 #: A cache of encoded time limits.

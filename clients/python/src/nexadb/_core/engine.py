@@ -36,6 +36,7 @@ from .messages import DUPLICATE, ERROR, NOT_FOUND, PONG, STRICT, SUCCESS, UNRETR
 from .pace import Pace
 from .requests import Message
 from .topology import Server, Topology
+from .tracing import current_traceparent
 
 log = logging.getLogger("nexadb")
 clock = time.monotonic
@@ -173,6 +174,8 @@ class Engine:
         if call.attempts == 0:
             budget = self.options.timeout_ms if timeout_ms is None else timeout_ms
             call.deadline = now + budget / 1000 if budget else _FOREVER
+        if self.listeners or current_traceparent() is not None:
+            self._trace(call)
         return now
 
     def submit(self, link: Link[Any], call: Call, waiter: Any, now: float) -> tuple[bytes, int]:
@@ -271,6 +274,21 @@ class Engine:
 
     # Telemetry
 
+    def _trace(self, call: Call) -> None:
+        """Starts the span of a call, and chooses the parent of the node's span: the explicit context, else that span."""
+        # A subclass may override `__call__` without the parameter `span`.
+        listener = next((each for each in self.listeners if type(each) is OpenTelemetryListener), None)
+        traceparent = None
+        if isinstance(listener, OpenTelemetryListener):
+            try:
+                span, traceparent = listener.start(Request(call.type).name.lower(), call.collection)
+                call.span = listener, span
+            except Exception:
+                log.exception("a listener failed")
+        call.traceparent = current_traceparent() or traceparent
+        if call.traceparent is not None:
+            call.is_plain = False
+
     def end(self, call: Call, server: Server | None, started: float, error: BaseException | None) -> None:
         """Reports the end of a call, with its error if it failed."""
         if self.listeners:
@@ -283,12 +301,15 @@ class Engine:
                 attempts=call.attempts,
                 error=error,
             )
-            self.tell(event)
+            self.tell(event, call.span)
 
-    def tell(self, event: CommandEvent | ConnectionEvent) -> None:
+    def tell(self, event: CommandEvent | ConnectionEvent, span: tuple[Any, Any] | None = None) -> None:
         """Calls the listeners. An exception in a listener is only logged and does not affect the operation."""
         for listener in self.listeners:
             try:
-                listener(event)
+                if span is not None and isinstance(listener, OpenTelemetryListener) and listener is span[0]:
+                    listener(event, span[1])
+                else:
+                    listener(event)
             except Exception:
                 log.exception("a listener failed")

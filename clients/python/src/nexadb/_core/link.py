@@ -134,6 +134,7 @@ class Link(Generic[W]):
         self.pending: dict[int, W | Tombstone | Bind] = {}
         self.info: ServerInfo | None = None
         self.has_ids = self.has_compact = self.has_lz4 = self.has_tokens = self.has_op_ids = self.has_streams = False
+        self.has_traces = False
         #: The node is not in a cluster, so it always has the positions that it returned.
         self.is_alone = True
         self.is_slowed = False
@@ -149,7 +150,7 @@ class Link(Generic[W]):
 
     def greeting(self) -> bytes:
         options = self.options
-        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard"]
+        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent"]
         if options.compress == "lz4" and lz4.IS_AVAILABLE:
             features.append("lz4")
         fields: dict[str, Any] = {
@@ -183,7 +184,7 @@ class Link(Generic[W]):
         self.has_ids, self.has_compact = "request_id" in granted, "compact" in granted
         self.has_tokens, self.has_streams = "token" in granted, "stream" in granted
         self.has_lz4 = "lz4" in granted and lz4.IS_AVAILABLE and self.options.compress == "lz4"
-        self.has_op_ids = "op_id" in granted
+        self.has_op_ids, self.has_traces = "op_id" in granted, "traceparent" in granted
         self.framer.limit = min(self.options.max_frame_bytes, info.max_frame)
         self.request_max = info.max_frame
         return info
@@ -221,7 +222,7 @@ class Link(Generic[W]):
             if prefix is None:
                 unbound = key
                 prefix = encode(collection) if call.database is None else None
-        body = payload(call, prefix, remaining_ms, op_id if self.has_op_ids else None, after)
+        body = payload(call, prefix, remaining_ms, op_id if self.has_op_ids else None, after, self.has_traces)
         raw_count = len(body)
         flags = FLAG_TOKEN if call.wants_position and self.has_tokens else 0
         if self.has_lz4 and len(body) >= lz4.WORTHWHILE_BYTE_COUNT and (smaller := lz4.compressed(body)) is not None:

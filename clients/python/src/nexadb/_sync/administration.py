@@ -43,6 +43,19 @@ class Administration:
         result = self._on_node(_node_address(operation["node"]), requests.kill_operation({"operation": operation["id"]}))
         return result.get("killed") is True
 
+    def slow_queries(self, node: str | None = None, *, limit: int | None = None) -> Document:
+        """The slow-query log of one node, by default the leader, with at most `limit` (100) queries and shapes.
+
+        The result has `queries` (newest first), `shapes` (by total time), `total`, `threshold_ms` and `node`.
+        """
+        address = self._runner.leader() if node is None else _node_address(node)
+        return {**self._on_node(address, requests.slow_queries({"limit": limit})), "node": address}
+
+    def collection_load(self, node: str | None = None) -> Document:
+        """The request counters of one node, by default the leader: `collections`, `uptime_seconds` and `node`."""
+        address = self._runner.leader() if node is None else _node_address(node)
+        return {**self._on_node(address, requests.collection_load()), "node": address}
+
     def compact(
         self, collection: str | None = None, *, database: str | None = None, node: str | None = None, operation: int | None = None
     ) -> Document:

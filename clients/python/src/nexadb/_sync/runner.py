@@ -16,6 +16,7 @@ from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.topology import Server
+from .._core.tracing import current_traceparent
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..options import text_of
 from ..types import Document
@@ -93,7 +94,9 @@ class Runner:
         """The response to READ for an encoded key. Uses the fast path if there are no options and no other threads."""
         engine, pool = self.engine, self._pool
         connection = None if pool is None else pool.current
-        is_plain = not (options or database or preference or timeout_ms is not None or engine.in_flight or engine.listeners)
+        is_plain = not (
+            options or database or preference or timeout_ms is not None or engine.in_flight or engine.listeners or current_traceparent()
+        )
         if connection is not None and is_plain and engine.plain_options and (engine.position is None or connection.link.is_alone):
             started, error = clock(), None
             deadline = started + engine.plain_seconds
