@@ -199,3 +199,16 @@ def test_in_a_cluster_ops_addresses_one_node_and_a_timed_out_read_is_sent_once(c
     finally:
         shell.child.close(force=True)
     assert sum(metric(each, 'nexadb_requests_total{type="AGGREGATE"}') for each in c.nodes) == 2
+
+
+def test_the_shell_shows_slow_queries_and_load(make_node):
+    node = make_node("node", "--slow-query-threshold", "1ms").start()
+    with node.wire() as link:
+        link.ask(wire.BATCH_WRITE, {"collection": "pairs", "documents": [{"k": 1}] * 50})
+        join = [{"$lookup": {"from": "pairs", "localField": "k", "foreignField": "k", "as": "other"}}, {"$unwind": "$other"}]
+        assert link.ask(wire.AGGREGATE, {"collection": "pairs", "pipeline": [*join, *join, {"$count": "n"}]}).value == [{"n": 50**3}]
+    shell = ("shell", "--port", str(node.port), "-e")
+    shapes = [json.loads(line) for line in tool(*shell, "show slow queries").stdout.splitlines()]
+    assert [shape["count"] for shape in shapes if shape["type"] == "AGGREGATE"] == [1]
+    assert json.loads(tool(*shell, "show load").stdout).items() >= {"collection": "pairs", "writes": 1, "queries": 1}.items()
+    assert "expected 'show slow queries'" in tool(*shell, "show slow").stderr

@@ -10,6 +10,8 @@ package enum ShellCommand: Equatable {
     case showCollections
     case showUsers
     case showOperations
+    case showSlowQueries
+    case showLoad
     case killOperation(UInt64)
     /// Starts a compaction of a collection, or with nil of the current database.
     case compact(collection: String?)

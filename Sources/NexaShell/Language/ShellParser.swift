@@ -75,8 +75,13 @@ package struct ShellParser {
         case "collections", "tables": return .showCollections
         case "users": return .showUsers
         case "operations": return .showOperations
+        case "load": return .showLoad
+        case "slow":
+            scanner.skipSpace()
+            guard scanner.name() == "queries" else { throw scanner.problem("expected 'show slow queries'", at: start) }
+            return .showSlowQueries
         case let word?: throw unknown("list", word, among: ShellWords.showable, at: start)
-        case nil: throw scanner.problem("show databases, show collections, show users, or show operations", at: start)
+        case nil: throw scanner.problem("show databases, collections, users, operations, slow queries or load", at: start)
         }
     }
 

@@ -26,6 +26,7 @@ package enum HelpText {
         db.users.aggregate([{$group: {_id: "$city", n: {$sum: 1}}}])
         db.users.stats()   db.users.drop()
         show operations   db.killOp(ID)               running operations
+        show slow queries   show load                 what takes the time
         ping | status | it (more of the last find) | exit
         .mode box|json|jsonl|csv|csv-raw|line|markdown   .timer on|off
         .read FILE   .output FILE   .help TOPIC

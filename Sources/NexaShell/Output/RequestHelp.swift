@@ -78,6 +78,10 @@ enum RequestHelp {
             Lists the node's running operations, oldest first; also db.currentOp().
         db.killOp(17)
             Kills the operation with this id.
+        show slow queries
+            Lists the 20 shapes of slow queries with the most total time.
+        show load
+            Lists the request counters of each collection since the node started.
         db.c.compact()
             Starts a compaction of a collection on the connected node; COMPACT
             {operation: ID} shows its progress.

@@ -91,6 +91,8 @@ struct ShellSession {
         case .showCollections: try showNames(try send(.listCollections), "collections")
         case .showUsers: try showUsers(try connection.request(.listUsers).payload)
         case .showOperations: try showOperations()
+        case .showSlowQueries: try showSlowQueries()
+        case .showLoad: try showLoad()
         case .killOperation(let id): try killOperation(id)
         case .compact(let name): try show(try send(.compact, name.map { [.init("collection", .string($0))] } ?? []))
         case .databaseStats: try show(try send(.getDatabaseStats))
