@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-import bench-replication bench-http bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-import bench-replication bench-http bench-tracing bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -57,6 +57,9 @@ bench-import: build ## How fast a file gets in and out, beside Redis and Postgre
 
 bench-http: build ## The HTTP gateway beside the binary protocol in one run: throughput, latency, bytes on the wire
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/http_binary.py $(ARGS)
+
+bench-tracing: build ## The cost of the slow-query log and of traces on the wire benchmark
+	@Tests/bench/tracing.py $(ARGS)
 
 bench-scaling: build ## Each operator on N and 10 N documents: flags cliffs in processor time and memory
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/scaling.py $(ARGS)
