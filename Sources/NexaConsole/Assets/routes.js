@@ -23,5 +23,9 @@ export const pages = [
 /** @type {Entry[]} */
 export const tabs = [
   { name: "documents", title: "Documents", icon: "table", module: import("./data/documents.js") },
+  { name: "query", title: "Query", icon: "filter", module: import("./data/query.js") },
+  { name: "pipeline", title: "Pipeline", icon: "pipeline", module: import("./data/pipeline.js") },
+  { name: "search", title: "Search", icon: "search", module: import("./data/search.js") },
+  { name: "changes", title: "Changes", icon: "activity", module: import("./data/changes.js") },
   { name: "indexes", title: "Indexes", icon: "index", module: import("./panels/indexes.js") },
 ];

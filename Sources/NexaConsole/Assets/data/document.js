@@ -1,0 +1,150 @@
+// The dialogs that show, edit, delete and insert one document. Every change is conditional on the
+// revision that the user saw.
+
+import { ApiError, collectionPath, fetchJson, request, transfer } from "../core/api.js";
+import { fill, h } from "../core/dom.js";
+import { clip, formatBytes } from "../core/format.js";
+import { parse, stringify } from "../core/json.js";
+import { canWrite } from "../core/session.js";
+import { button, copyButton } from "../ui/controls.js";
+import { confirmByName, openDialog } from "../ui/dialog.js";
+import { notice } from "../ui/layout.js";
+import { toast, toastError } from "../ui/toast.js";
+import { merge, updateBetween } from "./changeset.js";
+import { jsonEditor } from "./editor/editor.js";
+import { Folds } from "./folds.js";
+import { jsonBlock, TIME_FIELDS } from "./values.js";
+
+/** @typedef {import("../core/json.js").JsonObject} JsonObject */
+/** @typedef {import("../core/router.js").Page} Page */
+/** @typedef {Awaited<ReturnType<typeof readDocument>>} Version */
+
+/** @param {Page} page @param {string} id */
+const addressOf = ({ database, collection }, id) => ({ database, collection, id });
+
+/** @param {Page} page @param {string} id */
+export async function readDocument(page, id) {
+  const query = { ...addressOf(page, id), bare: true };
+  const response = await request("GET", "/document", { query, signal: page.signal });
+  const text = await transfer(response.text()), whole = /** @type {JsonObject} */ (parse(text));
+  const fields = new Map([...whole].filter(([key]) => key !== "_id" && !TIME_FIELDS.includes(key)));
+  // A proxy that compresses the response weakens the tag, and a weak tag never matches.
+  const tag = (response.headers.get("ETag") ?? "").replace(/^W\//, "");
+  return { whole, fields, tag, byteCount: new Blob([text]).size };
+}
+
+/** @param {Page} page @param {string} id @param {() => unknown} onChange */
+export const openDocument = (page, id, onChange) =>
+  readDocument(page, id).then((version) => showDocument(page, id, version, onChange), toastError);
+
+/** @param {Page} page @param {string} id @param {Version} base @param {() => unknown} onChange */
+function showDocument(page, id, base, onChange) {
+  const query = addressOf(page, id), writable = canWrite(page.database), folds = new Folds();
+  const original = stringify(folds.fold(base.fields), "  ");
+  const editor = jsonEditor({ label: "Document", value: original, rows: 8, readOnly: !writable });
+  const edited = () => folds.unfold(editor.object());
+  const conflict = h("div.stack.tight"), facts = h("div.row.facts");
+  const unfold = button("Unfold long fields", () => {
+    editor.setText(stringify(edited(), "  "));
+    unfold.remove();
+  });
+  const showFacts = () => fill(facts, [
+    ["Revision", base.tag.replace(/"/g, "")],
+    ["Created", `${base.whole.get("_created_at")}`.slice(0, 19).replace("T", " ") + " UTC"],
+    ["Updated", `${base.whole.get("_updated_at")}`.slice(0, 19).replace("T", " ") + " UTC"],
+    ["JSON", formatBytes(base.byteCount)],
+  ].map(([name, value]) => h("span", h("span.muted", `${name} `), value)));
+
+  async function save() {
+    const fields = edited(), update = updateBetween(base.fields, fields);
+    if (update?.size === 0) return;
+    const type = update ? "application/vnd.nexadb.update+json" : "application/json";
+    try {
+      await request(update ? "PATCH" : "PUT", "/document",
+        { query, body: update ?? fields, headers: { "If-Match": base.tag, "Content-Type": type } });
+    } catch (error) {
+      if (!(error instanceof ApiError && [404, 412].includes(error.status))) throw error;
+      await showConflict();
+      conflict.scrollIntoView({ block: "nearest" });
+      return false;
+    }
+    finish("Document saved");
+  }
+
+  async function showConflict() {
+    const theirs = await readDocument(page, id).catch((error) => {
+      if (error.status !== 404) throw error;
+    });
+    if (!theirs) {
+      return fill(conflict, notice("warn", "Someone deleted this document. Your text is not saved."),
+        h("div", button("Insert it again", async () => {
+          await request("PUT", "/document", { query, body: edited(), headers: { "If-None-Match": "*" } });
+          finish("Document inserted");
+        })));
+    }
+    const theirBlock = [h("h3", "Their version"), jsonBlock(theirs.fields)];
+    const mergeButton = button("Merge my changes into theirs", () => {
+      /** @type {string[]} */
+      const overlaps = [];
+      editor.setText(stringify(folds.fold(merge(base.fields, edited(), theirs.fields, overlaps)), "  "));
+      base = theirs;
+      showFacts();
+      fill(conflict, overlaps.length
+        ? notice("warn", `You both changed ${overlaps.join(", ")}. Saving keeps your value.`)
+        : notice("ok", "The changes do not overlap. Review the result and save."), theirBlock);
+      editor.focus();
+    });
+    fill(conflict, notice("warn", "Someone changed this document since you opened it. Your text is not saved yet."),
+      h("div", mergeButton), theirBlock);
+  }
+
+  /** @param {string} message */
+  function finish(message) {
+    element.close();
+    toast(message);
+    onChange();
+  }
+
+  const remove = () => confirmByName({
+    title: "Delete document",
+    text: "This cannot be undone.",
+    name: id,
+    submit: "Delete",
+    action: () => request("DELETE", "/document", { query, headers: { "If-Match": base.tag } }),
+  }).then((done) => done && finish("Document deleted"));
+
+  showFacts();
+  const { element } = openDialog({
+    title: clip(id, 200),
+    wide: true,
+    body: [facts, editor.element, conflict],
+    submit: writable ? "Save" : undefined,
+    onSubmit: save,
+    mayClose: () => !writable || editor.text() === original || confirm("Discard your changes?"),
+    actions: [
+      writable && button("Delete", remove, { icon: "trash", kind: "ghost", iconOnly: true }),
+      copyButton(() => stringify(base.whole, "  "), "Copy the stored document"),
+      folds.size > 0 && unfold,
+    ],
+  });
+}
+
+/** @param {Page} page @param {() => unknown} onChange */
+export function insertDocument(page, onChange) {
+  const blank = "{\n  \n}";
+  const editor = jsonEditor({ label: "Document", value: blank, rows: 10 });
+  openDialog({
+    title: "Insert a document",
+    wide: true,
+    body: [h("p.muted", "Without an _id, the node generates one. Write a date as ",
+      h("code", '{"$date": "2026-11-22T14:22:46Z"}'), "."), editor.element],
+    submit: "Insert",
+    mayClose: () => editor.text() === blank || confirm("Discard this document?"),
+    async onSubmit() {
+      const response = await fetchJson("POST", collectionPath(page), { body: editor.object() });
+      toast(`Inserted ${clip(response.document_id ?? "", 80)}`);
+      onChange();
+    },
+  });
+  editor.focus(4);
+}

@@ -1,0 +1,28 @@
+// The Pipeline tab: an aggregation pipeline.
+
+import { emptyState } from "../ui/layout.js";
+import { fieldSampler } from "./editor/completion.js";
+import { exportButton } from "./files/export.js";
+import { pipelineSource } from "./queries.js";
+import { resultsView } from "./results.js";
+import { draftEditor, workbench } from "./workbench.js";
+
+const TEMPLATE = '[\n  {"$match": {}},\n  {"$limit": 100}\n]';
+
+/** @param {import("../core/router.js").Page} page */
+export default function (page) {
+  const editor = draftEditor(page,
+    { label: "Stages", language: "pipeline", value: TEMPLATE, rows: 6, fields: fieldSampler(page) });
+  let shown = {};
+  const results = resultsView(page, {
+    tools: exportButton(page, "aggregate", () => shown),
+    empty: emptyState("pipeline", "The pipeline returned no rows"),
+    derived: true,
+  });
+  workbench(page, {
+    inputs: editor.element,
+    body: () => ({ pipeline: editor.array() }),
+    run: (body) => results.show(pipelineSource(page, shown = body)),
+  });
+  page.root.append(results.element);
+}

@@ -1,0 +1,101 @@
+// The Search tab: text, vector and hybrid search.
+
+import { collectionPath, fetchExact, fetchJson } from "../core/api.js";
+import { fill, h } from "../core/dom.js";
+import { formatDuration, plural } from "../core/format.js";
+import { parse } from "../core/json.js";
+import { collectionHref } from "../core/router.js";
+import { field, input, segmented, select } from "../ui/controls.js";
+import { card, emptyState, notice } from "../ui/layout.js";
+import { readDocument } from "./document.js";
+import { fieldSampler } from "./editor/completion.js";
+import { hit } from "./hit.js";
+import { taskRunner } from "./task.js";
+import { draftEditor, workbench } from "./workbench.js";
+
+/** @typedef {import("../core/json.js").Json} Json */
+/** @typedef {{keys: [string, number][], state: string, text?: object, vector?: {metric: string}}} Index */
+
+const MODES = ["Text", "Vector", "Hybrid"];
+
+/** @param {import("../core/router.js").Page} page */
+export default async function (page) {
+  /** @type {{indexes: Index[]}} */
+  const { indexes } = await fetchJson("GET", collectionPath(page, "indexes"), { signal: page.signal });
+  const hasText = indexes.some((index) => index.text), vectorIndexes = indexes.filter((index) => index.vector);
+  let mode = hasText || !vectorIndexes.length ? "Text" : "Vector";
+
+  const text = input({ type: "search", required: true, placeholder: 'words, "a phrase", -excluded, prefix*' });
+  const vector = input({ required: true, placeholder: "[0.12, -0.4, …] or the _id of a document" });
+  const path = input({ required: true, value: vectorIndexes[0]?.keys[0][0] ?? "vector", oninput: showHints });
+  const metric = select(["cosine", "dot", "l2"], { value: vectorIndexes[0]?.vector?.metric, onchange: showHints });
+  const limit = select(["10", "25", "100"]);
+  const filter = draftEditor(page,
+    { label: "Filter", language: "filter", placeholder: "{}", fields: fieldSampler(page) });
+  const textRow = field("Text", text);
+  const vectorRow = h("div.form-row", field("Vector", vector), field("Field", path), field("Metric", metric));
+  const rows = h("div.stack"), hints = h("div.stack.tight"), modes = h("div");
+
+  /** @param {string} choice */
+  function setMode(choice) {
+    mode = choice;
+    fill(rows, mode !== "Vector" && textRow, mode !== "Text" && vectorRow);
+    showHints();
+  }
+  function showHints() {
+    const link = () => h("p", h("a", { href: collectionHref(page, "indexes") }, "Show the indexes"));
+    const isIndexed = vectorIndexes
+      .some((index) => index.keys[0][0] === path.value && index.vector?.metric === metric.value);
+    fill(hints,
+      mode !== "Vector" && !hasText && notice("warn", "Text search needs a text index, and this collection has none.", link()),
+      mode !== "Text" && !isIndexed &&
+      notice(undefined, "No vector index has this field and metric, so a search reads every document.", link()));
+  }
+
+  /** A hybrid search takes no id, so it gets that document's vector. */
+  async function target() {
+    if (/^\s*\[/.test(vector.value)) return { vector: parse(vector.value, true) };
+    if (mode === "Vector") return { like: vector.value };
+    /** @type {Json | undefined} */
+    let value = (await readDocument(page, vector.value)).fields;
+    for (const key of path.value.split(".")) value = value instanceof Map ? value.get(key) : undefined;
+    if (!value) throw new Error(`The document ${vector.value} has no field ${path.value}.`);
+    return { vector: value };
+  }
+  const body = async () => ({
+    limit: Number(limit.value),
+    filter: filter.object().size ? filter.object() : undefined,
+    ...(mode !== "Vector" && { text: text.value, highlight: true }),
+    ...(mode !== "Text" && { field: path.value, metric: metric.value, ...await target() }),
+  });
+
+  /** @param {string} id */
+  function findSimilar(id) {
+    vector.value = id;
+    fill(modes, segmented("Kind of search", MODES, "Vector", setMode));
+    setMode("Vector");
+    form.requestSubmit();
+    vector.focus();
+  }
+  const outlet = h("div"), runSearch = taskRunner(outlet, page.signal);
+  /** @param {object} request */
+  const run = (request, route = `${mode.toLowerCase()}_search`) => runSearch(async (signal) => {
+    const start = performance.now();
+    const response = await fetchExact("POST", collectionPath(page, route), { body: request, signal });
+    const results = /** @type {import("../core/json.js").JsonObject[]} */ (response.get("results"));
+    const actions = { onChange: () => run(request, route), onSimilar: vectorIndexes.length ? findSimilar : undefined };
+    return card({ title: plural(results.length, "result"), actions: h("span.muted", formatDuration(performance.now() - start)) },
+      results.length ? h("ol.hits", results.map((result) => hit(page, result, actions)))
+        : emptyState("search", "Nothing found"));
+  });
+
+  fill(modes, segmented("Kind of search", MODES, mode, setMode));
+  setMode(mode);
+  const form = workbench(page, {
+    inputs: [modes, hints, rows, h("div.form-row", filter.element, field("Limit", limit))],
+    submit: "Search",
+    body,
+    run,
+  });
+  page.root.append(outlet);
+}

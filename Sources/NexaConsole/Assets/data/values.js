@@ -1,0 +1,67 @@
+// Shows JSON values: in a table cell, and as highlighted text. The work is bounded by what is shown.
+
+import { h } from "../core/dom.js";
+import { clip, formatBytes, formatCount, plural } from "../core/format.js";
+import { JsonNumber, stringify } from "../core/json.js";
+
+/** @typedef {import("../core/json.js").Json} Json */
+
+const CELL_LENGTH = 120;
+const BLOCK_LENGTH = 4000;
+const TOKEN = /("(?:[^"\\\n]|\\.)*"?|[\p{L}_$][\p{L}\p{N}_$.]*)(\s*:)?|-?\d[\d.eE+-]*/gu;
+
+/** Fields that the node sets. */
+export const TIME_FIELDS = ["_created_at", "_updated_at"];
+
+/**
+ * Splits text, which need not be valid JSON, into coloured spans.
+ * @param {string} text
+ */
+export function highlight(text) {
+  const nodes = [];
+  let end = 0;
+  for (const { 0: all, 1: word, 2: colon, index = 0 } of text.matchAll(TOKEN)) {
+    const token = word ?? all;
+    const kind = colon ? /^"?\$/.test(token) ? "operator" : "key"
+      : token[0] === '"' ? "string" : word ? "literal" : "number";
+    nodes.push(text.slice(end, index), h("span", { class: `json-${kind}` }, token));
+    end = index + token.length;
+  }
+  return [...nodes, text.slice(end)];
+}
+
+/** @param {Json} value */
+export function jsonBlock(value) {
+  const text = stringify(value, "  "), hidden = text.length - BLOCK_LENGTH;
+  return h("pre.code", highlight(clip(text, BLOCK_LENGTH)),
+    hidden > 0 && h("span.muted", `\n(${formatCount(hidden)} more characters)`));
+}
+
+/**
+ * Returns the content of a wrapper such as {"$date": ...}, if the value is one.
+ * @param {Json | undefined} value @param {string} key
+ */
+export function unwrap(value, key) {
+  const content = value instanceof Map && value.size === 1 ? value.get(key) : undefined;
+  return typeof content === "string" ? content : undefined;
+}
+
+/** @param {Json | undefined} value */
+export const isVector = (value) =>
+  Array.isArray(value) && value.length > 1 && value.every((item) => item instanceof JsonNumber);
+
+/** @param {Json | undefined} value */
+export function cell(value) {
+  if (value === undefined) return null;
+  if (value === "") return h("span.muted.mono", '""');
+  if (typeof value === "string") return clip(value, CELL_LENGTH);
+  if (value instanceof JsonNumber) return h("span.mono.json-number", clip(value.text, CELL_LENGTH));
+  if (value === null || typeof value === "boolean") return h("span.mono.json-literal", `${value}`);
+  const date = unwrap(value, "$date"), binary = unwrap(value, "$binary");
+  if (date) return h("span.mono", clip(date, CELL_LENGTH));
+  if (binary) return h("span.muted", `binary, ${formatBytes(Math.floor(binary.replace(/=/g, "").length * 0.75))}`);
+  if (Array.isArray(value) && value.length > 4 && isVector(value)) {
+    return h("span.muted", plural(value.length, "number"));
+  }
+  return h("span.mono.muted", clip(stringify(value), CELL_LENGTH));
+}
