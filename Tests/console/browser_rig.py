@@ -69,7 +69,6 @@ class Console:
         self.page.on("request", lambda request: self._on_request(request.url))
         if os.environ.get("NEXA_CONSOLE_ASSETS"):
             self.context.route(f"{self.origin}/console/**", self._serve_asset)
-            self.context.route(f"{self.origin}/auth/session", lambda route: route.continue_() if b"/auth/session" in DIRECT.open(f"{self.origin}/openapi.json").read() else route.fulfill(json={"username": None, "role": "admin", "authentication": False}))
 
     def open(self, route: str = "") -> "Console":
         """Goes to a route such as "#/cluster". Only the first call loads the console."""

@@ -24,7 +24,10 @@ const TONES = { insert: "ok", update: "accent" };
 /** @param {import("../core/router.js").Page} page */
 export default function (page) {
   const { database, collection } = page;
-  /** Newest first. @type {Change[]} */
+  /**
+   * Newest first.
+   * @type {Change[]}
+   */
   let changes = [];
   /** @type {string | undefined} */
   let token;
@@ -64,7 +67,7 @@ export default function (page) {
         token = String(events[events.length - 1].get("resume_token"));
         total += fresh.length;
         changes = [...fresh.slice(-SHOWN_MAX).map(summarize).reverse(), ...changes].slice(0, SHOWN_MAX);
-        if (fresh.length) timer ||= setTimeout(draw, DRAW_INTERVAL_MS);
+        if (fresh.length && !timer) timer = setTimeout(draw, DRAW_INTERVAL_MS);
         showState("Live", "ok");
         fill(problem);
       }
@@ -93,7 +96,10 @@ export default function (page) {
   poll(page.signal, RETRY_MS, follow, (error) => fill(problem, errorNotice(error)));
 }
 
-/** Keeps only what is shown, so that large documents do not pile up. @param {JsonObject} event */
+/**
+ * Keeps only what is shown, so that large documents do not pile up.
+ * @param {JsonObject} event
+ */
 function summarize(event) {
   const update = /** @type {JsonObject | undefined} */ (event.get("updateDescription"));
   const id = toPlain(event.get("documentKey"))?._id ?? "";

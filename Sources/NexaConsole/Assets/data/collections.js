@@ -3,7 +3,7 @@
 import { collectionPath, fetchJson, request } from "../core/api.js";
 import { catalog, catalogEvents, refreshCatalog } from "../core/catalog.js";
 import { fill, h } from "../core/dom.js";
-import { formatBytes, plural } from "../core/format.js";
+import { formatBytes, formatCount, plural } from "../core/format.js";
 import { collectionHref } from "../core/router.js";
 import { canWrite, isAdmin } from "../core/session.js";
 import { button, field, input, select } from "../ui/controls.js";
@@ -12,7 +12,6 @@ import { icon } from "../ui/icons.js";
 import { card, emptyState, loadingState, pageHeader, table } from "../ui/layout.js";
 import { toast } from "../ui/toast.js";
 import { connectCard, openConnect } from "./connect.js";
-import { countButton } from "./count.js";
 import { loadSample, SAMPLE } from "./sample.js";
 import { taskRunner } from "./task.js";
 
@@ -37,7 +36,7 @@ export default async function (page) {
     const cards = [];
     for (const [database, names] of catalog) cards.push(await databaseCard(page, database, names, signal));
     return [cards, h("p.muted.small",
-      "Sizes are those of the compressed table files. Recent writes, which are still in the log, are not included.")];
+      "File sizes omit recent writes, which are still in the log. Counting reads the whole collection.")];
   });
   await refreshCatalog();
   catalogEvents.addEventListener("change", render, { signal: page.signal });
@@ -66,13 +65,13 @@ async function databaseCard(page, database, names, signal) {
   const rows = names.map((collection) => ({ database, collection, signal: page.signal }));
   /** @type {import("../ui/layout.js").Column<typeof rows[0]>[]} */
   const columns = [
-    { title: "Collection", cell: (row) => h("a.name", { href: collectionHref(row) }, icon("table"), row.collection) },
-    { title: "Documents", class: "number", cell: (row) => countButton(row, () => undefined).element },
-    { title: "Data", class: "number", cell: (row) => formatBytes(sizes.get(row.collection)?.disk_bytes) },
+    { title: "Collection", cell: (row) => h("a.collection-link", { href: collectionHref(row) }, icon("table"), row.collection) },
+    { title: "Documents", class: "number", cell: measureButton },
+    { title: "Data files", class: "number", cell: (row) => fileSize(sizes.get(row.collection)?.disk_bytes) },
     {
-      title: "Indexes",
+      title: "Index files",
       class: "number wide-only",
-      cell: (row) => formatBytes(sizes.get(row.collection)?.index_disk_bytes),
+      cell: (row) => fileSize(sizes.get(row.collection)?.index_disk_bytes),
     },
     {
       title: "Actions",
@@ -85,11 +84,24 @@ async function databaseCard(page, database, names, signal) {
     title: database,
     actions: [
       h("span.muted", plural(names.length, "collection"),
-        names.length > 0 && ` · ${formatBytes(total.disk_bytes + total.index_disk_bytes)}`),
+        total.disk_bytes > 0 && ` · ${formatBytes(total.disk_bytes + total.index_disk_bytes)}`),
       isAdmin() && database !== "default" && dropButton("database", database, path, "all its collections"),
     ],
   }, names.length > 0 && table(`Collections of ${database}`, columns, rows));
   element.classList.add("database");
+  return element;
+}
+
+/** @param {number} [bytes] */
+const fileSize = (bytes) => bytes ? formatBytes(bytes) : h("span.muted", "–");
+
+/** @param {{database: string, collection: string, signal: AbortSignal}} row */
+function measureButton({ database, collection, signal }) {
+  const element = button("Count", async () => {
+    const path = `/databases/${encodeURIComponent(database)}/stats`;
+    const stats = await fetchJson("GET", path, { query: { collection, scan: true }, signal });
+    fill(element, `${formatCount(stats.documents_count)} · ${formatBytes(stats.storage_bytes)}`);
+  }, { kind: "ghost" });
   return element;
 }
 

@@ -21,7 +21,7 @@ with NexaClient("${address}") as db:
     db.create("cities", {"name": "Lisbon", "population": 545_000})
     print(db.query("cities", {"population": {"$gt": 500_000}}))`,
     JavaScript: `// In a checkout of NexaDB: npm install ./clients/javascript
-import NexaClient from "nexaclient";
+import { NexaClient } from "nexaclient";
 
 const db = new NexaClient("${address}");
 await db.create("cities", { name: "Lisbon", population: 545_000 });
@@ -45,10 +45,10 @@ curl${login} -G ${api}collections/cities \\
 }
 
 function connectPanel() {
-  const all = snippets(), code = h("pre.code", all.Python);
+  const all = snippets(), code = h("pre.code.snippet", { tabindex: 0 }, all.Python);
   const names = /** @type {(keyof all)[]} */ (Object.keys(all));
   return h("div.stack.tight",
-    h("div.row", segmented("Client", names, "Python", (name) => fill(code, all[name])),
+    h("div.row.nowrap", segmented("Client", names, "Python", (name) => fill(code, all[name])),
       h("span.grow"), copyButton(() => code.textContent ?? "", "Copy the code")),
     code,
     location.port !== "6969" &&

@@ -5,10 +5,7 @@ import { fill } from "../core/dom.js";
 import { plural } from "../core/format.js";
 import { button } from "../ui/controls.js";
 
-/**
- * @param {{database: string, collection: string, signal: AbortSignal}} page
- * @param {() => unknown} filter
- */
+/** @param {import("../core/router.js").Page} page @param {() => unknown} filter */
 export function countButton(page, filter) {
   let generation = 0;
   const element = button("Count", async () => {

@@ -25,7 +25,7 @@ const addressOf = ({ database, collection }, id) => ({ database, collection, id 
 /** @param {Page} page @param {string} id */
 export async function readDocument(page, id) {
   const query = { ...addressOf(page, id), bare: true };
-  const response = await request("GET", "/document", { query, signal: page.signal });
+  const response = await request("GET", "/document", { query });
   const text = await transfer(response.text()), whole = /** @type {JsonObject} */ (parse(text));
   const fields = new Map([...whole].filter(([key]) => key !== "_id" && !TIME_FIELDS.includes(key)));
   // A proxy that compresses the response weakens the tag, and a weak tag never matches.
@@ -35,7 +35,11 @@ export async function readDocument(page, id) {
 
 /** @param {Page} page @param {string} id @param {() => unknown} onChange */
 export const openDocument = (page, id, onChange) =>
-  readDocument(page, id).then((version) => showDocument(page, id, version, onChange), toastError);
+  readDocument(page, id).then((version) => {
+    // A double click reads the document twice.
+    if (page.signal.aborted || document.querySelector("dialog")) return;
+    showDocument(page, id, version, onChange);
+  }, toastError);
 
 /** @param {Page} page @param {string} id @param {Version} base @param {() => unknown} onChange */
 function showDocument(page, id, base, onChange) {
@@ -43,7 +47,7 @@ function showDocument(page, id, base, onChange) {
   const original = stringify(folds.fold(base.fields), "  ");
   const editor = jsonEditor({ label: "Document", value: original, rows: 8, readOnly: !writable });
   const edited = () => folds.unfold(editor.object());
-  const conflict = h("div.stack.tight"), facts = h("div.row.facts");
+  const conflict = h("div.stack.tight"), facts = h("div.row.meta");
   const unfold = button("Unfold long fields", () => {
     editor.setText(stringify(edited(), "  "));
     unfold.remove();
@@ -115,7 +119,7 @@ function showDocument(page, id, base, onChange) {
 
   showFacts();
   const { element } = openDialog({
-    title: clip(id, 200),
+    title: `Document ${clip(id, 200)}`,
     wide: true,
     body: [facts, editor.element, conflict],
     submit: writable ? "Save" : undefined,

@@ -25,19 +25,21 @@ export function hit(page, result, { onChange, onSimilar }) {
   const others = [.../** @type {JsonObject} */ (result.get("document"))].filter(([key, value]) =>
     key[0] !== "_" && !isVector(value) && !highlights.some(({ field }) => field === key));
   return h("li",
-    h("div.row",
+    h("div.row.nowrap", h("div.row.grow",
       h("button.link.mono.truncate", { onclick: () => openDocument(page, id, onChange) }, clip(id, 80)),
       badge(`score ${Number(score.toPrecision(3))}`, "accent"),
       ["text", "vector"].map((kind) =>
-        result.get(kind) && badge(`${kind} rank ${toPlain(result.get(kind)).rank}`)),
-      h("span.grow"),
+        result.get(kind) && badge(`${kind} rank ${toPlain(result.get(kind)).rank}`))),
       onSimilar && button("Similar", () => onSimilar(id), { icon: "search", kind: "ghost" })),
     highlights.map((passage) => h("p", h("span.muted", `${passage.field} `), marked(passage))),
-    h("div.row.facts", others.slice(0, FIELDS_SHOWN).map(([key, value]) =>
+    h("div.row.meta", others.slice(0, FIELDS_SHOWN).map(([key, value]) =>
       h("span.truncate", h("span.muted", `${clip(key, 40)} `), cell(value)))));
 }
 
-/** The ranges count code points, not UTF-16 units. @param {Highlight} passage */
+/**
+ * The ranges count code points, not UTF-16 units.
+ * @param {Highlight} passage
+ */
 function marked({ text, ranges }) {
   const points = [...text], edges = [0, ...ranges.flat(), points.length];
   return edges.slice(1).map((end, index) => {

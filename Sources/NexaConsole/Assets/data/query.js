@@ -21,7 +21,10 @@ export default function (page) {
   const optional = (from) => from.object().size ? from.object() : undefined;
   const body = () => ({ filter: filter.object(), sort: optional(sort), fields: optional(projection) });
 
-  /** The query whose results are shown. @type {ReturnType<body>} */
+  /**
+   * The query whose results are shown.
+   * @type {ReturnType<body>}
+   */
   let shown;
   const count = countButton(page, () => shown.filter);
   const results = resultsView(page, {

@@ -28,15 +28,13 @@ export function resultsView(page, { tools, empty, derived }) {
   let source;
   /** The cursor and the offset of each page up to the one shown. */
   let trail = [{ cursor: /** @type {string | undefined} */ (undefined), offset: 0 }];
+  let following = trail[0];
   /** @type {import("./queries.js").Batch | undefined} */
   let batch;
   const outlet = h("div.results"), run = taskRunner(outlet, page.signal);
   const summary = h("span.grow.muted", { role: "status" });
   const previous = button("Previous page", () => load(trail.slice(0, -1)), { icon: "left", iconOnly: true });
-  const next = button("Next page", () => {
-    const offset = trail[trail.length - 1].offset + (batch?.documents.length ?? 0);
-    return load([...trail, { cursor: batch?.next ?? undefined, offset }]);
-  }, { icon: "right", iconOnly: true });
+  const next = button("Next page", () => load([...trail, following]), { icon: "right", iconOnly: true });
   const footer = h("div.card-footer", { hidden: true }, summary, previous, next);
   const views = segmented("View", ["Table", "JSON"], view, (choice) => {
     stored("localStorage", VIEW_KEY, view = choice);
@@ -51,6 +49,7 @@ export function resultsView(page, { tools, empty, derived }) {
       fill(summary);
       const { documents, note } = batch = await source(cursor, signal);
       trail = wanted;
+      following = { cursor: batch.next ?? undefined, offset: offset + documents.length };
       const range = trail.length > 1 || batch.next
         ? `${formatCount(offset + Math.min(1, documents.length))}–${formatCount(offset + documents.length)}`
         : plural(documents.length, derived ? "row" : "document");

@@ -33,7 +33,7 @@ export default async function (page) {
   const filter = draftEditor(page,
     { label: "Filter", language: "filter", placeholder: "{}", fields: fieldSampler(page) });
   const textRow = field("Text", text);
-  const vectorRow = h("div.form-row", field("Vector", vector), field("Field", path), field("Metric", metric));
+  const vectorRow = h("div.search-row", field("Vector", vector), field("Field", path), field("Metric", metric));
   const rows = h("div.stack"), hints = h("div.stack.tight"), modes = h("div");
 
   /** @param {string} choice */
@@ -78,7 +78,7 @@ export default async function (page) {
     vector.focus();
   }
   const outlet = h("div"), runSearch = taskRunner(outlet, page.signal);
-  /** @param {object} request */
+  /** @type {(request: object, route?: string) => Promise<void>} */
   const run = (request, route = `${mode.toLowerCase()}_search`) => runSearch(async (signal) => {
     const start = performance.now();
     const response = await fetchExact("POST", collectionPath(page, route), { body: request, signal });
@@ -92,7 +92,7 @@ export default async function (page) {
   fill(modes, segmented("Kind of search", MODES, mode, setMode));
   setMode(mode);
   const form = workbench(page, {
-    inputs: [modes, hints, rows, h("div.form-row", filter.element, field("Limit", limit))],
+    inputs: [modes, hints, rows, h("div.search-row", filter.element, field("Limit", limit))],
     submit: "Search",
     body,
     run,

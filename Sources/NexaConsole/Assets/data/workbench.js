@@ -11,7 +11,10 @@ import { taskRunner } from "./task.js";
 
 /** @typedef {import("../core/router.js").Page} Page */
 
-/** What was typed, kept while the console is open. @type {Map<string, string>} */
+/**
+ * What was typed, kept while the console is open.
+ * @type {Map<string, string>}
+ */
 const drafts = new Map();
 
 /**
@@ -44,7 +47,7 @@ export function workbench(page, { inputs, body, run, submit = "Run" }) {
     const request = await body();
     fill(outlet);
     plan.hidden = false;
-    runPlan(() => explain(page.database, page.collection, request));
+    runPlan((signal) => explain(page.database, page.collection, request, signal));
   }
   /** @param {Event} event */
   async function onsubmit(event) {

@@ -58,7 +58,7 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
     const marker = paint(found.start);
     list.hidden = false;
     choose(0);
-    list.style.top = `${marker.offsetTop + 20}px`;
+    list.style.top = `${marker.offsetTop + marker.offsetHeight + 4}px`;
     list.style.left = `${Math.max(0, Math.min(marker.offsetLeft, box.clientWidth - list.offsetWidth))}px`;
   }
 
@@ -80,7 +80,10 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
     insert(JSON.stringify(offer.names[index]) + offer.suffix);
   }
 
-  /** Unlike setRangeText, execCommand keeps the undo history. @param {string} text */
+  /**
+   * Unlike setRangeText, execCommand keeps the undo history.
+   * @param {string} text
+   */
   const insert = (text) => document.execCommand("insertText", false, text);
 
   function oninput() {

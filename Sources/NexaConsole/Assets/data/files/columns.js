@@ -6,7 +6,7 @@ import { JsonNumber, parse } from "../../core/json.js";
 
 /** @typedef {import("../../core/json.js").Json} Json */
 /** @typedef {import("./csv.js").Row} Row */
-/** @typedef {{name: string, type: string}} Column */
+/** @typedef {{name: string, type: string, warning?: string}} Column */
 
 /** @param {string} text Returns undefined unless 64-bit integers or doubles keep its digits. */
 function number(text) {
@@ -20,11 +20,18 @@ function number(text) {
   return fits ? new JsonNumber(text) : undefined;
 }
 
-/** Each converts a trimmed cell, or returns undefined. @type {Record<string, (text: string) => Json | undefined>} */
+const POINT = "number (1,234.5)", COMMA = "number (1.234,5)";
+
+/**
+ * Each converts a trimmed cell, or returns undefined.
+ * @type {Record<string, (text: string) => Json | undefined>}
+ */
 export const TYPES = {
   text: (text) => text,
   number,
-  "number (1,5)": (text) => text.includes(".") ? undefined : number(text.replace(",", ".")),
+  [POINT]: (text) => number(/^-?\d{1,3}(,\d{3})+(\.\d+)?$/.test(text) ? text.replace(/,/g, "") : text),
+  [COMMA]: (text) => /^-?(\d+|\d{1,3}([.\s]\d{3})+)(,\d+)?$/.test(text)
+    ? number(text.replace(/[.\s]/g, "").replace(",", ".")) : undefined,
   boolean: (text) => /^(true|false)$/i.test(text) ? /^t/i.test(text) : undefined,
   "ISO date": (text) => /^\d{4}-\d\d-\d\d/.test(text) ? new Map([["$date", text]]) : undefined,
   JSON(text) {
@@ -46,17 +53,18 @@ export function inferColumns({ names, rows, delimiter }) {
     const cells = filled.map((row) => row.cells[index].trim());
     /** @param {string} type */
     const fits = (type) => cells.every((cell) => TYPES[type](cell) !== undefined);
-    /** Whether the separator may group thousands. @param {string} mark */
-    const isAmbiguous = (mark) => cells.some((cell) => cell.includes(mark)) &&
-      cells.every((cell) => !cell.includes(mark) || /^-?[1-9]\d{0,2}[.,]\d{3}$/.test(cell));
-    let type = "text";
-    if (name === "_id" || !cells.length) return { name, type };
-    if (cells.every((cell) => /^[[{]/.test(cell)) && fits("JSON")) type = "JSON";
-    else if (filled.some((row) => row.quoted[index])) type = "text";
-    else if (fits("boolean")) type = "boolean";
-    else if (fits("number")) type = delimiter === ";" && isAmbiguous(".") ? "text" : "number";
-    else if (fits("number (1,5)") && !isAmbiguous(",")) type = "number (1,5)";
-    return { name, type };
+    if (name === "_id" || !cells.length) return { name, type: "text" };
+    if (cells.every((cell) => /^[[{]/.test(cell)) && fits("JSON")) return { name, type: "JSON" };
+    // Quotes mark text, unless the cell needs them.
+    const quoted = filled.find((row) => row.quoted[index] && !row.cells[index].includes(delimiter));
+    // 1,234 has two readings. So has 1.234 where the delimiter suggests a decimal comma.
+    const isAmbiguous = fits(POINT) && fits(COMMA) && cells.some((cell) => (delimiter === ";" ? /[.,]/ : /,/).test(cell));
+    const type = !quoted && !isAmbiguous && ["boolean", "number", POINT, COMMA].find(fits);
+    if (type) return { name, type };
+    const numericCount = cells.filter((cell) => /^[-+$€£]?[\p{Nd}\s.,．]+%?$/u.test(cell) && !/\..+\./.test(cell)).length;
+    const odd = filled.find((_, at) => number(cells[at]) === undefined) ?? quoted ?? filled[0];
+    const cause = `${odd === quoted ? "the quoted " : ""}“${clip(odd.cells[index], 40)}” on line ${odd.line}`;
+    return { name, type: "text", warning: numericCount * 2 > cells.length ? `${name} stays text because of ${cause}.` : undefined };
   });
 }
 

@@ -5,13 +5,15 @@ import { RECORD_LENGTH_MAX, refusal } from "./text.js";
 /** @typedef {{line: number, cells: string[], quoted: boolean[], error?: string}} Row */
 
 export const DELIMITERS = new Map([[",", "commas"], [";", "semicolons"], ["\t", "tabs"], ["|", "bars"]]);
+const TOTAL = /^((grand )?totals?|sum|summe|gesamt):?$/i;
 
 /**
  * Returns a function that takes the next chunk and returns the rows that it completes. Lines end
  * with LF, CR or CRLF. A quote inside an unquoted cell is literal. Blank rows are dropped.
  * @param {string} delimiter
+ * @param {boolean} [isPadded] Whether spaces after a delimiter belong to it.
  */
-export function rowSplitter(delimiter) {
+export function rowSplitter(delimiter, isPadded) {
   /** @type {"plain" | "quoted" | "closed"} */
   let state = "plain";
   let line = 1, cell = "", previous = "", length = 0;
@@ -29,7 +31,7 @@ export function rowSplitter(delimiter) {
         if (character === '"') state = "closed";
         else cell += character;
       } else if (character === delimiter || isBreak) {
-        row.cells.push(cell);
+        row.cells.push(isPadded && state === "plain" ? cell.trimStart() : cell);
         row.quoted.push(state === "closed");
         cell = "";
         state = "plain";
@@ -47,8 +49,11 @@ export function rowSplitter(delimiter) {
         cell += character;
       }
     }
+    const last = rows[rows.length - 1];
     if (isLast && state === "quoted") {
       rows.push({ ...row, error: "A quote is never closed, so the rest of the file was not read" });
+    } else if (isLast && last?.line > 2 && !last.quoted[0] && TOTAL.test(last.cells[0])) {
+      last.error = "The last row looks like a total. If it is data, quote its first cell";
     }
     return rows;
   };
@@ -88,5 +93,6 @@ export function detectDialect(sample, isWhole) {
   while (names.length && !names[names.length - 1]) names.pop();
   // A rule of dashes below the header is not data.
   const rule = body[0]?.cells.every((cell) => /^\s*[-=]{3,}\s*$/.test(cell)) ? body.shift() : header;
-  return { delimiter, names, rows: body, lastHeaderLine: rule?.line ?? 0 };
+  const isPadded = names.length > 1 && header.cells.slice(1).every((name) => name[0] === " ");
+  return { delimiter, isPadded, names, rows: body, lastHeaderLine: rule?.line ?? 0 };
 }

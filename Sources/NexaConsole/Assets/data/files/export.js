@@ -27,7 +27,7 @@ export const exportButton = (page, route, body) =>
 function openExport(page, route, body) {
   /** @type {keyof WRITERS} */
   let format = "NDJSON";
-  const note = h("p", NOTES[format]), status = h("p", { role: "status" });
+  const note = h("p", NOTES[format]), status = h("p.stack", { role: "status" });
   const formats = /** @type {(keyof WRITERS)[]} */ (Object.keys(WRITERS));
 
   async function onSubmit() {

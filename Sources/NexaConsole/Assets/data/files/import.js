@@ -18,7 +18,10 @@ import { firstEntries, openSource } from "./source.js";
 const PREVIEW_ROWS = 5;
 const PREVIEW_COLUMNS = 200;
 
-/** Takes a dropped file while the import dialog is open. @type {((file: File) => void) | undefined} */
+/**
+ * Takes a dropped file while the import dialog is open.
+ * @type {((file: File) => void) | undefined}
+ */
 let dialogDrop;
 
 /** @param {Page} page @param {(file: File) => void} onFile */
@@ -119,15 +122,23 @@ async function preview(source) {
   const names = (columns.length ? columns.map(({ name }) => name).filter(Boolean)
     : [...new Set(entries.flatMap(({ document }) => [...document?.keys() ?? []]))]).slice(0, PREVIEW_COLUMNS);
   const key = select([["", names.includes("_id") ? "Keep _id" : "Generate ids"], ...names]);
-  const draw = () => fill(rows, table("Preview", names.map((name) => ({
-    title: clip(name, 40) || '""',
-    cell: ({ document }) => cell(document?.get(name)),
-  })), entries.filter(({ document }) => document)),
-  entries.filter(({ error }) => error).map(({ line, error }) => notice("warn", `Line ${line}: ${error}`)));
+  const warnings = h("div.stack");
+  function draw() {
+    fill(rows, table("Preview", names.map((name) => ({
+      title: clip(name, 40) || '""',
+      cell: (/** @type {import("./source.js").Entry} */ { document }) => cell(document?.get(name)),
+    })), entries.filter(({ document }) => document)));
+    const texts = [
+      ...entries.map(({ line, error }) => error && `Line ${line}: ${error}`),
+      ...columns.map(({ warning }) => warning),
+    ].filter(Boolean);
+    fill(warnings, texts.length > 0 && notice("warn", texts.map((text) => h("p", text))));
+  }
   const types = columns.filter(({ name }) => names.includes(name)).map((column) => {
     const choice = select(Object.keys(TYPES), { value: column.type, onchange });
     async function onchange() {
       column.type = choice.value;
+      column.warning = undefined;
       entries = await firstEntries(source, PREVIEW_ROWS);
       draw();
     }
@@ -135,7 +146,7 @@ async function preview(source) {
   });
   draw();
   const element = [
-    h("div.stack.tight", h("h3", "Preview"), rows),
+    h("div.stack.tight", h("h3", "Preview"), rows, warnings),
     types.length > 0 && h("div.stack.tight", h("h3", "Column types"), h("div.types", types)),
     columns.some(({ name }) => /\w\.\w/.test(name)) &&
     notice(undefined, "A column name with a dot is stored as one field. “nexadb import” nests such columns."),

@@ -79,7 +79,10 @@ export function pieceToDocument({ text }) {
   }
 }
 
-/** Converts Extended JSON as `nexadb import` does. @param {Json} value @returns {Json} */
+/**
+ * Converts Extended JSON as `nexadb import` does.
+ * @param {Json} value @returns {Json}
+ */
 function convert(value) {
   if (Array.isArray(value)) return value.map(convert);
   if (!(value instanceof Map)) return value;

@@ -1,6 +1,5 @@
 // Opens a file for import: detects its format by its content and reads it as documents.
 
-import { messageOf } from "../../ui/toast.js";
 import { inferColumns, rowToDocument } from "./columns.js";
 import { DELIMITERS, detectDialect, rowSplitter } from "./csv.js";
 import { pieceToDocument, recordSplitter } from "./records.js";
@@ -37,7 +36,7 @@ export async function openSource(file, signal) {
         try {
           return { line: raw.line, document: convert(raw) };
         } catch (error) {
-          return { line: raw.line, error: messageOf(error) };
+          return { line: raw.line, error: /** @type {Error} */ (error).message };
         }
       });
       yield { entries, position };
@@ -49,7 +48,8 @@ export async function openSource(file, signal) {
     return {
       description: `separated by ${DELIMITERS.get(dialect.delimiter) ?? dialect.delimiter}${suffix}`,
       columns,
-      read: () => read(rowSplitter(dialect.delimiter), (row) => rowToDocument(row, columns), dialect.lastHeaderLine),
+      read: () => read(rowSplitter(dialect.delimiter, dialect.isPadded),
+        (row) => rowToDocument(row, columns), dialect.lastHeaderLine),
     };
   }
   if (!/^[[{]/.test(start)) throw refusal("This file does not start with a JSON object or array.");

@@ -26,7 +26,7 @@ export async function detectEncoding(file, signal) {
     : head.startsWith("\xfe\xff") || head[0] === "\0" ? "utf-16be" : "utf-8";
   for await (const { text } of textChunks(file, encoding)) {
     if (signal.aborted) throw signal.reason;
-    if (text.includes("\0")) throw refusal("This file is not text.");
+    if (text.includes("\0")) throw refusal("This file contains NUL characters, so it may not be text.");
   }
   return encoding;
 }

@@ -11,7 +11,10 @@ const COLUMNS_MAX = 2000;
 
 /** @param {boolean} isArray @returns {Writer} */
 function jsonWriter(isArray) {
-  /** Blobs, which a browser may keep on disk. @type {Blob[]} */
+  /**
+   * Blobs, which a browser may keep on disk.
+   * @type {Blob[]}
+   */
   const parts = [];
   const separator = isArray ? ",\n" : "\n";
   let size = 0;

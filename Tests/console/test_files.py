@@ -1,0 +1,177 @@
+"""Import and export: files as people save them are read correctly, or refused with the cause."""
+import csv
+import gzip
+import io
+import json
+
+import pytest
+from playwright.sync_api import expect
+
+READ = """async ([name, bytes]) => {
+    const { openSource, firstEntries } = await import("./data/files/source.js");
+    const { stringify } = await import("./core/json.js");
+    try {
+        const source = await openSource(new File([Uint8Array.from(bytes, (c) => c.charCodeAt(0))], name), new AbortController().signal);
+        return (await firstEntries(source, 1e6)).map(({ line, document, error }) => document ? stringify(document) : `${line}: ${error}`);
+    } catch (error) {
+        return error.message;
+    }
+}"""
+
+TABLE = 'zip,name,id,price\n01067,"Zoë ""Z"", Jr.",9007199254740993,1.50\n10115,Åsa,18446744073709551615,\n'
+ROWS = ['{"zip":"01067","name":"Zoë \\"Z\\", Jr.","id":9007199254740993,"price":1.50}',
+        '{"zip":"10115","name":"Åsa","id":18446744073709551615,"price":null}']
+SEMICOLONS = 'zip;name;id;price\n01067;"Zoë ""Z"", Jr.";9007199254740993;1,50\n10115;Åsa;18446744073709551615;\n'
+LINES = "\n".join(ROWS)
+
+SAME_ROWS = {
+    "plain.csv": TABLE.encode(),
+    "bom-crlf.csv": TABLE.replace("\n", "\r\n").encode("utf-8-sig"),
+    "cr.csv": TABLE.replace("\n", "\r").rstrip().encode(),
+    "utf16.csv": TABLE.encode("utf-16"),
+    "utf16be-without-bom.csv": TABLE.encode("utf-16-be"),
+    "semicolons.csv": SEMICOLONS.encode(),
+    "declared.csv": f"sep=;\n{SEMICOLONS}".encode(),
+    "tabs.txt": SEMICOLONS.replace(";", "\t").encode("utf-16"),
+    "padded.csv": SEMICOLONS.replace(";", "; ").encode(),
+    "blank-rows.csv": ("\n" + TABLE.replace("\n", ",\n,,,,\n")).encode(),
+    "lines.ndjson": f"\n{LINES}\n\n".replace("\n", "\r\n").encode("utf-8-sig"),
+    "array.json": f"[{','.join(ROWS)},]".encode("utf-16"),
+    "indented.json": LINES.replace(',"', ',\n  "').encode(),
+    "misnamed.csv": LINES.encode(),
+}
+
+OTHER_ROWS = [
+    ("a.csv", 'a,b\n"x\ny",12E3\n5" nail,7\n', ['{"a":"x\\ny","b":"12E3"}', '{"a":"5\\" nail","b":"7"}']),
+    ("a.csv", "a;b;c\n1.234;1,234;TRUE\n", ['{"a":"1.234","b":"1,234","c":true}']),
+    ("a.csv", "_id,n,f\n7,18446744073709551616,0.12345678901234567891\n", ['{"_id":"7","n":"18446744073709551616","f":"0.12345678901234567891"}']),
+    ("a.csv", 'a,b\n1,2\n3\n4,5\n"6,7\n8,9\n', ['{"a":1,"b":2}', "3: The row has 1 cells, but the header names 2 columns", '{"a":4,"b":5}',
+                                                "5: A quote is never closed, so the rest of the file was not read"]),
+    ("a.csv", 'k,a,b\nx,"1,234.5","1.234,5"\ny,2,3\nTotal,,\n', ['{"k":"x","a":1234.5,"b":1234.5}', '{"k":"y","a":2,"b":3}',
+                                                                "4: The last row looks like a total. If it is data, quote its first cell"]),
+    ("a.jsonl", '{"a":1}\n{"a":\n[1]\n{"a":2}', ['{"a":1}', "2: Invalid JSON: expected a value, but the text ends",
+                                                 "3: The record is not a JSON object", '{"a":2}']),
+    ("a.json", '{"_id":{"$oid":"ab"},"n":{"$numberLong":"9007199254740993"},"d":{"$numberDouble":"2"}}', ['{"_id":"ab","n":9007199254740993,"d":2.0}']),
+]
+
+REFUSED = [
+    ("a.csv", TABLE.encode("cp1252"), "not valid UTF-8"),
+    ("a.csv", b"a\n" + b"x\n" * 140_000 + b"\xe9\n", "not valid UTF-8"),
+    ("a.csv", f"Prices of May\n{TABLE}".encode(), "Is that line a title?"),
+    ("a.csv", f"Prices of May,,,\n{TABLE}".encode(), "Is that line a title?"),
+    ("a.csv", b"a,a\n1,2\n", "Two columns are named a"),
+    ("a.csv", b"a,b;c\n1,2;3\n", "Both commas and semicolons"),
+    ("a.csv.gz", gzip.compress(TABLE.encode()), "gzip"),
+    ("a.xlsx", b"PK\x03\x04", "workbook"),
+    ("a.json", b'{"items": [{"a": 1}, {"a": 2}]}', "--records items"),
+    ("a.json", b'[{"a": 1}, {"a"', "ends in the middle"),
+]
+
+
+def read(console, name, content):
+    return console.page.evaluate(READ, [name, content.decode("latin-1")])
+
+
+def test_files_are_read_as_people_save_them(console):
+    console.open()
+    assert {name: read(console, name, content) for name, content in SAME_ROWS.items()} == dict.fromkeys(SAME_ROWS, ROWS)
+    for name, text, expected in OTHER_ROWS:
+        assert read(console, name, text.encode()) == expected
+    for name, content, cause in REFUSED:
+        message = read(console, name, content)
+        assert cause in message and "nexadb import" in message
+
+
+def test_records_survive_the_boundaries_of_chunks(console):
+    documents = [{"n": n, "text": 'é😀"\\,]}\r\n' * (300 + n)} for n in range(70)]
+    table = io.StringIO()
+    csv.writer(table).writerows([("n", "text"), *(each.values() for each in documents)])
+    console.open()
+    for name, text in ("a.csv", table.getvalue()), ("a.json", json.dumps(documents, ensure_ascii=False)):
+        assert len(text.encode()) > 256 << 10
+        assert [json.loads(each) for each in read(console, name, text.encode())] == documents
+
+
+def open_collection(console, api, name):
+    api("PUT", f"/collections/{name}")
+    expect(console.open(f"#/d/default/c/{name}/documents").button("Import")).to_be_visible()
+    return console.page
+
+
+def drop(console, name, text):
+    console.page.evaluate("""([name, text]) => {
+        const dataTransfer = new DataTransfer();
+        dataTransfer.items.add(new File([text], name));
+        document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true, cancelable: true }));
+    }""", [name, text])
+    return console.dialog.get_by_role("button", name="Import")
+
+
+def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console, api, name):
+    page = open_collection(console, api, name)
+    rows = [f"{n},0{n},{n}" for n in range(1500)] + ["7,again,7", "1500,x,many"]
+    start = drop(console, "parts.csv", "\n".join(["sku,zip,stock", *rows]))
+    page.get_by_label("Take _id from").select_option("sku")
+    page.get_by_label("sku", exact=True).select_option("text")
+    expect(console.dialog).to_contain_text("zip stays text because of “00” on line 2.")
+    console.check("import")
+    start.click()
+    expect(page.get_by_role("status").filter(has_text="1,500 documents imported, 2 rejected.")).to_be_visible()
+    expect(console.dialog.locator("tbody td")).to_contain_text(["1502", "Duplicate key", "1503", "stock: “many” does not have the type number"])
+    console.check("import-done")
+    assert api("GET", f"/collections/{name}/1499?bare=true").items() >= {"sku": "1499", "zip": "01499", "stock": 1499}.items()
+
+
+def test_a_cancelled_import_reports_exactly_what_it_wrote(console, api, name):
+    page, held = open_collection(console, api, name), []
+    page.route("**/bulk", lambda route: held.append(route))
+    with page.expect_request("**/bulk"):
+        drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
+    console.button("Cancel").click()
+    held[0].continue_()
+    expect(page.get_by_text("Cancelled before line 1,001. 1,000 documents imported.")).to_be_visible()
+    page.unroute("**/bulk")
+    assert api("POST", f"/collections/{name}/count", {})["count"] == 1000
+
+
+def export(console, kind):
+    console.button("Export").click()
+    console.dialog.get_by_role("button", name=kind, exact=True).click()
+    with console.page.expect_download() as download:
+        console.dialog.get_by_role("button", name="Export").click()
+    expect(console.page.locator("dialog")).to_have_count(0)
+    return download.value.path().read_bytes()
+
+
+def test_exports_are_exact_and_hold_no_formula(console, api, name):
+    api("POST", f"/collections/{name}/bulk", [{"_id": "a", "n": 2**64 - 1, "text": "=1+1"},
+                                              {"_id": "b", "n": -5, "text": 'x,"y"\n', "@late": {"$oid": "mine"}}])
+    documents = api("GET", f"/collections/{name}")["documents"]
+    open_collection(console, api, name)
+    assert json.loads(export(console, "JSON")) == documents
+    lines = export(console, "NDJSON")
+    assert [json.loads(line) for line in lines.splitlines()] == documents
+    assert [json.loads(each) for each in read(console, "a.ndjson", lines)] == documents
+    table = export(console, "CSV")
+    assert [[row[0], *row[3:]] for row in csv.reader(io.StringIO(table.decode("utf-8-sig"), newline=""))] == [
+        ["_id", "n", "text", "'@late"], ["a", "18446744073709551615", "'=1+1", ""], ["b", "-5", 'x,"y"\n', '{"$oid":"mine"}']]
+    assert [json.loads(each) for each in read(console, "a.csv", table)] == [{"@late": None, **each} for each in documents]
+
+
+@pytest.mark.parametrize("failure", ["error", "cut"])
+def test_an_export_that_fails_in_mid_stream_saves_no_file(console, api, name, failure):
+    api("POST", f"/collections/{name}/bulk", [{"_id": f"{n:04}", "n": 2999 - n, "pad": "x" * 400} for n in range(3000 if failure == "error" else 1)])
+    page, downloads = console.open(f"#/d/default/c/{name}/pipeline").page, []
+    page.on("download", record := lambda download: downloads.append(download))
+    page.get_by_label("Stages").fill('[{"$set": {"x": {"$divide": [1, "$n"]}}}]')
+    console.button("Run").click()
+    expect(console.button("0000")).to_be_visible()
+    if failure == "cut":
+        page.route("**/aggregate", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
+    console.button("Export").click()
+    console.dialog.get_by_role("button", name="Export").click()
+    cause = "cannot divide by 0" if failure == "error" else "ended in the middle"
+    expect(console.dialog.get_by_role("alert").filter(has_text="No file was saved.")).to_contain_text(cause)
+    console.check("export")
+    page.remove_listener("download", record)
+    assert downloads == []
