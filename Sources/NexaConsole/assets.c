@@ -18,6 +18,9 @@ static const unsigned char file_core_format_js[] = {
 static const unsigned char file_core_json_js[] = {
 #embed "Assets/core/json.js"
 };
+static const unsigned char file_core_lines_js[] = {
+#embed "Assets/core/lines.js"
+};
 static const unsigned char file_core_poll_js[] = {
 #embed "Assets/core/poll.js"
 };
@@ -39,11 +42,92 @@ static const unsigned char file_css_shell_css[] = {
 static const unsigned char file_css_tokens_css[] = {
 #embed "Assets/css/tokens.css"
 };
+static const unsigned char file_data_changes_js[] = {
+#embed "Assets/data/changes.js"
+};
+static const unsigned char file_data_changeset_js[] = {
+#embed "Assets/data/changeset.js"
+};
 static const unsigned char file_data_collections_js[] = {
 #embed "Assets/data/collections.js"
 };
+static const unsigned char file_data_connect_js[] = {
+#embed "Assets/data/connect.js"
+};
+static const unsigned char file_data_count_js[] = {
+#embed "Assets/data/count.js"
+};
+static const unsigned char file_data_document_js[] = {
+#embed "Assets/data/document.js"
+};
 static const unsigned char file_data_documents_js[] = {
 #embed "Assets/data/documents.js"
+};
+static const unsigned char file_data_editor_completion_js[] = {
+#embed "Assets/data/editor/completion.js"
+};
+static const unsigned char file_data_editor_editor_js[] = {
+#embed "Assets/data/editor/editor.js"
+};
+static const unsigned char file_data_files_columns_js[] = {
+#embed "Assets/data/files/columns.js"
+};
+static const unsigned char file_data_files_csv_js[] = {
+#embed "Assets/data/files/csv.js"
+};
+static const unsigned char file_data_files_export_js[] = {
+#embed "Assets/data/files/export.js"
+};
+static const unsigned char file_data_files_import_js[] = {
+#embed "Assets/data/files/import.js"
+};
+static const unsigned char file_data_files_importer_js[] = {
+#embed "Assets/data/files/importer.js"
+};
+static const unsigned char file_data_files_records_js[] = {
+#embed "Assets/data/files/records.js"
+};
+static const unsigned char file_data_files_source_js[] = {
+#embed "Assets/data/files/source.js"
+};
+static const unsigned char file_data_files_text_js[] = {
+#embed "Assets/data/files/text.js"
+};
+static const unsigned char file_data_files_writers_js[] = {
+#embed "Assets/data/files/writers.js"
+};
+static const unsigned char file_data_folds_js[] = {
+#embed "Assets/data/folds.js"
+};
+static const unsigned char file_data_hit_js[] = {
+#embed "Assets/data/hit.js"
+};
+static const unsigned char file_data_pipeline_js[] = {
+#embed "Assets/data/pipeline.js"
+};
+static const unsigned char file_data_queries_js[] = {
+#embed "Assets/data/queries.js"
+};
+static const unsigned char file_data_query_js[] = {
+#embed "Assets/data/query.js"
+};
+static const unsigned char file_data_results_js[] = {
+#embed "Assets/data/results.js"
+};
+static const unsigned char file_data_sample_js[] = {
+#embed "Assets/data/sample.js"
+};
+static const unsigned char file_data_search_js[] = {
+#embed "Assets/data/search.js"
+};
+static const unsigned char file_data_task_js[] = {
+#embed "Assets/data/task.js"
+};
+static const unsigned char file_data_values_js[] = {
+#embed "Assets/data/values.js"
+};
+static const unsigned char file_data_workbench_js[] = {
+#embed "Assets/data/workbench.js"
 };
 static const unsigned char file_index_html[] = {
 #embed "Assets/index.html"
@@ -154,6 +238,7 @@ static const nexa_console_asset assets[] = {
     {"core/dom.js", file_core_dom_js, sizeof file_core_dom_js},
     {"core/format.js", file_core_format_js, sizeof file_core_format_js},
     {"core/json.js", file_core_json_js, sizeof file_core_json_js},
+    {"core/lines.js", file_core_lines_js, sizeof file_core_lines_js},
     {"core/poll.js", file_core_poll_js, sizeof file_core_poll_js},
     {"core/router.js", file_core_router_js, sizeof file_core_router_js},
     {"core/session.js", file_core_session_js, sizeof file_core_session_js},
@@ -161,8 +246,35 @@ static const nexa_console_asset assets[] = {
     {"css/data.css", file_css_data_css, sizeof file_css_data_css},
     {"css/shell.css", file_css_shell_css, sizeof file_css_shell_css},
     {"css/tokens.css", file_css_tokens_css, sizeof file_css_tokens_css},
+    {"data/changes.js", file_data_changes_js, sizeof file_data_changes_js},
+    {"data/changeset.js", file_data_changeset_js, sizeof file_data_changeset_js},
     {"data/collections.js", file_data_collections_js, sizeof file_data_collections_js},
+    {"data/connect.js", file_data_connect_js, sizeof file_data_connect_js},
+    {"data/count.js", file_data_count_js, sizeof file_data_count_js},
+    {"data/document.js", file_data_document_js, sizeof file_data_document_js},
     {"data/documents.js", file_data_documents_js, sizeof file_data_documents_js},
+    {"data/editor/completion.js", file_data_editor_completion_js, sizeof file_data_editor_completion_js},
+    {"data/editor/editor.js", file_data_editor_editor_js, sizeof file_data_editor_editor_js},
+    {"data/files/columns.js", file_data_files_columns_js, sizeof file_data_files_columns_js},
+    {"data/files/csv.js", file_data_files_csv_js, sizeof file_data_files_csv_js},
+    {"data/files/export.js", file_data_files_export_js, sizeof file_data_files_export_js},
+    {"data/files/import.js", file_data_files_import_js, sizeof file_data_files_import_js},
+    {"data/files/importer.js", file_data_files_importer_js, sizeof file_data_files_importer_js},
+    {"data/files/records.js", file_data_files_records_js, sizeof file_data_files_records_js},
+    {"data/files/source.js", file_data_files_source_js, sizeof file_data_files_source_js},
+    {"data/files/text.js", file_data_files_text_js, sizeof file_data_files_text_js},
+    {"data/files/writers.js", file_data_files_writers_js, sizeof file_data_files_writers_js},
+    {"data/folds.js", file_data_folds_js, sizeof file_data_folds_js},
+    {"data/hit.js", file_data_hit_js, sizeof file_data_hit_js},
+    {"data/pipeline.js", file_data_pipeline_js, sizeof file_data_pipeline_js},
+    {"data/queries.js", file_data_queries_js, sizeof file_data_queries_js},
+    {"data/query.js", file_data_query_js, sizeof file_data_query_js},
+    {"data/results.js", file_data_results_js, sizeof file_data_results_js},
+    {"data/sample.js", file_data_sample_js, sizeof file_data_sample_js},
+    {"data/search.js", file_data_search_js, sizeof file_data_search_js},
+    {"data/task.js", file_data_task_js, sizeof file_data_task_js},
+    {"data/values.js", file_data_values_js, sizeof file_data_values_js},
+    {"data/workbench.js", file_data_workbench_js, sizeof file_data_workbench_js},
     {"index.html", file_index_html, sizeof file_index_html},
     {"logo.svg", file_logo_svg, sizeof file_logo_svg},
     {"main.js", file_main_js, sizeof file_main_js},

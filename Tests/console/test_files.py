@@ -7,6 +7,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
+from rig.waiting import wait_until
+
 READ = """async ([name, bytes]) => {
     const { openSource, firstEntries } = await import("./data/files/source.js");
     const { stringify } = await import("./core/json.js");
@@ -125,8 +127,9 @@ def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console,
 def test_a_cancelled_import_reports_exactly_what_it_wrote(console, api, name):
     page, held = open_collection(console, api, name), []
     page.route("**/bulk", lambda route: held.append(route))
-    with page.expect_request("**/bulk"):
-        drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
+    drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
+    # Playwright runs its handlers only during a call.
+    wait_until(lambda: page.evaluate("true") and held, "the first batch", 60)
     console.button("Cancel").click()
     held[0].continue_()
     expect(page.get_by_text("Cancelled before line 1,001. 1,000 documents imported.")).to_be_visible()

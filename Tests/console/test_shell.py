@@ -4,6 +4,7 @@ import re
 from browser_rig import ASSETS, MARKUP, PHONE, Api
 from playwright.sync_api import expect
 
+from rig.cluster import Cluster
 from rig.node import Node
 from rig.ports import free_ports
 
@@ -110,7 +111,9 @@ def test_logins_rights_and_a_restart(make_console, tmp_path):
         expect(banner).to_be_hidden()
 
         root("PUT", "/users/ann", {"password": "second"})
-        console.button("Refresh").click()
+        # A poll may have opened the dialog already, which would block a real click.
+        console.button("Refresh").dispatch_event("click")
+        expect(page.get_by_text("The request failed")).to_be_visible()
         console.dialog.get_by_label("Password", exact=True).fill("second")
         page.keyboard.press("Enter")
         console.button("Try again").click()
@@ -119,3 +122,34 @@ def test_logins_rights_and_a_restart(make_console, tmp_path):
         console.button("Log out").click()
         expect(page.get_by_role("heading", name="Log in to NexaDB")).to_be_visible()
         assert page.evaluate("sessionStorage.length") == 0
+
+
+def test_a_follower_names_its_leader_and_its_changes_resume_after_a_restart(make_console, tmp_path):
+    cluster = Cluster(tmp_path, 2, ("--memory", "64MiB", "--durability", "os"))
+    try:
+        for member, port in zip(cluster.nodes, free_ports(2), strict=True):
+            member.options += ["--http-port", str(port)]
+        leader = cluster.start().wait_leader()
+        follower = next(member for member in cluster.nodes if member is not leader)
+        Api(leader)("PUT", "/collections/c/a", {"n": 1})
+        cluster.wait_caught_up(follower)
+        console = make_console(follower)
+        console.allow(421, 503, "net")
+        page = console.open("#/d/default/c/c/documents").page
+        expect(page.get_by_text("This node's role is follower")).to_be_visible()
+        console.button("Insert").click()
+        console.dialog.get_by_role("button", name="Insert").click()
+        expect(console.dialog).to_contain_text(f"the leader, {leader.address}")
+        console.button("Cancel").click()
+
+        console.open("#/d/default/c/c/changes")
+        expect(page.get_by_text("Live", exact=True)).to_be_visible()
+        console.button("Pause").click()
+        Api(leader)("PUT", "/collections/c/b", {"n": 2})
+        follower.kill()
+        console.button("Resume").click()
+        expect(page.get_by_text("Reconnecting", exact=True)).to_be_visible()
+        follower.start()
+        expect(page.locator("tbody tr")).to_contain_text(['{"n":2}'])
+    finally:
+        cluster.kill()

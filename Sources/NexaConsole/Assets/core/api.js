@@ -57,6 +57,7 @@ export function collectionPath({ database, collection }, ...segments) {
  */
 export async function request(method, path, options) {
   const { body, query = {}, headers, signal } = options ?? {};
+  const credentials = authorization;
   const parameters = Object.entries(query).filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
   const response = await transfer(fetch(`..${path}${parameters && "?"}${parameters}`, {
@@ -65,7 +66,7 @@ export async function request(method, path, options) {
     body: body === undefined || typeof body === "string" ? body : stringify(body),
     headers: {
       "X-Requested-With": "nexadb-console",
-      ...(authorization && { Authorization: authorization }),
+      ...(credentials && { Authorization: credentials }),
       ...(body !== undefined && { "Content-Type": "application/json" }),
       ...headers,
     },
@@ -77,7 +78,9 @@ export async function request(method, path, options) {
   }
   connection.dispatchEvent(new Event("reachable"));
   if (response.ok) return response;
-  if (response.status === 401) connection.dispatchEvent(new Event("unauthenticated"));
+  if (response.status === 401 && credentials === authorization) {
+    connection.dispatchEvent(new Event("unauthenticated"));
+  }
   const detail = problem.reason ?? `The node responded with status ${response.status}.`;
   throw new ApiError(response.status, { detail, ...problem });
 }

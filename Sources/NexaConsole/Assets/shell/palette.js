@@ -13,7 +13,7 @@ function destinations() {
   const route = currentRoute();
   return [
     ...(route.collection ? tabs : []).map((tab) => (
-      { ...tab, detail: route.collection, href: collectionHref(route, tab.name) }
+      { ...tab, detail: "tab", href: collectionHref(route, tab.name) }
     )),
     ...pages.filter((page) => page.visible?.() ?? true)
       .map((page) => ({ ...page, detail: "", href: `#/${page.name}` })),
