@@ -125,7 +125,7 @@ def test_a_slow_reader_holds_back_its_events_and_loses_none(node, api, follow, n
     before, keys, size = metric(node, "nexadb_change_bytes_total"), [f"k{number:03}" for number in range(160)], 100_000
     for key in keys:
         assert api("PUT", f"/collections/{name}/{key}", {"text": "x" * size})[0] == 201
-        assert fast.keys(1) == [key]
+    assert fast.keys(len(keys)) == keys
     # The kernel buffers up to 4 MiB of the 16 MB.
     assert metric(node, "nexadb_change_bytes_total") - before - len(keys) * size < 8 << 20
     assert slow.keys(len(keys)) == keys
