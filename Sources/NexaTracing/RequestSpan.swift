@@ -1,3 +1,5 @@
+import NIOCore
+
 /// A finished request, as an event loop reports it. It has no value of a document or a filter.
 package struct RequestSpan: Sendable {
     /// Nil starts a trace.
@@ -12,8 +14,8 @@ package struct RequestSpan: Sendable {
     package var operation: String
     package var database: String? = nil
     package var collection: String? = nil
-    /// `HOST:PORT`, `[HOST]:PORT` or a host alone.
-    package var client: String? = nil
+    /// Formatted by the exporter, which keeps that cost off the event loop.
+    package var client: SocketAddress? = nil
     package var user: String? = nil
     package var plan: String? = nil
     /// The query text with `?` for each value.

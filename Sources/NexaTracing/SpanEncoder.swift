@@ -10,6 +10,7 @@
 // Attributes follow OpenTelemetry's semantic conventions for databases where those have a name.
 
 import Glibc
+import NIOCore
 import NexaSettings
 import NexaSystem
 import NexaWire
@@ -31,7 +32,7 @@ struct TraceResource: Sendable {
     }
 }
 
-/// Confined to the exporter's thread. It reuses one buffer and allocates nothing per span.
+/// Confined to the exporter's thread. It reuses one buffer and allocates only for an IPv6 address.
 struct SpanEncoder {
     /// A batch ends with the span that reaches this size, well below the 1 MB that proxies accept.
     private static let batchByteCount: Int = 512 << 10
@@ -136,7 +137,7 @@ struct SpanEncoder {
         attribute("db.response.status_code", request.errorCode)
         attribute("error.type", request.errorCode)
         attribute("user.name", request.user)
-        if let client = request.client { withText(client, clientAttributes) }
+        if let client = request.client { attributes(of: client) }
         attribute("nexadb.plan", request.plan)
         attribute("nexadb.documents_examined", request.documentsExamined)
         attribute("nexadb.queue_ms", nanoseconds: request.queueNanoseconds)
@@ -145,17 +146,25 @@ struct SpanEncoder {
         attribute("nexadb.replication_ms", nanoseconds: request.replicationNanoseconds)
     }
 
-    /// Splits `HOST:PORT` or `[HOST]:PORT`; anything else is a host alone.
-    private func clientAttributes(_ client: UnsafeRawBufferPointer) {
-        var host: Slice<UnsafeRawBufferPointer> = client[...]
-        let isBracketed: Bool = client.first == UInt8(ascii: "[")
-        if let colon = client.lastIndex(of: UInt8(ascii: ":")),
-            isBracketed ? client[colon - 1] == UInt8(ascii: "]") : !client[..<colon].contains(UInt8(ascii: ":"))
-        {
-            host = isBracketed ? client[1..<colon - 1] : client[..<colon]
-            attribute("client.port", client[(colon + 1)...].reduce(0) { $0 &* 10 &+ Int($1 & 0x0F) })
+    /// Writes an IPv4 address digit by digit: `inet_ntop` would take as long as the rest of the span.
+    private func attributes(of client: SocketAddress) {
+        attribute("client.port", client.port)
+        guard case .v4 = client else { return attribute("client.address", client.ipAddress) }
+        // In a `sockaddr_in`, the address follows the family and the port.
+        let address: UInt32 = client.withSockAddr { socket, _ in
+            UnsafeRawPointer(socket).loadUnaligned(fromByteOffset: 4, as: UInt32.self).bigEndian
         }
-        keyValue("client.address") { writer.bytes(1, UnsafeRawBufferPointer(rebasing: host)) }
+        keyValue("client.address") {
+            writer.nested(1) {
+                for index: UInt32 in 0..<4 {
+                    let octet: UInt8 = UInt8(truncatingIfNeeded: address >> (24 - 8 * index))
+                    if index > 0 { writer.output.appendU8(UInt8(ascii: ".")) }
+                    if octet >= 100 { writer.output.appendU8(UInt8(ascii: "0") + octet / 100) }
+                    if octet >= 10 { writer.output.appendU8(UInt8(ascii: "0") + octet / 10 % 10) }
+                    writer.output.appendU8(UInt8(ascii: "0") + octet % 10)
+                }
+            }
+        }
     }
 
     // MARK: Attributes; nil and a duration of zero are omitted

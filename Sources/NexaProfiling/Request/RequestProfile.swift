@@ -38,7 +38,7 @@ package final class RequestProfile: @unchecked Sendable {
         var span: RequestSpan = RequestSpan(parent: trace, startNanoseconds: arrival, operation: type.name)
         (span.queueNanoseconds, span.executeNanoseconds) = (times.queue, times.execute)
         (span.diskNanoseconds, span.replicationNanoseconds) = (times.disk, times.replication)
-        (span.database, span.collection, span.user, span.client) = (database, collection, user, client?.hostAndPort)
+        (span.database, span.collection, span.user, span.client) = (database, collection, user, client)
         (span.plan, span.shape, span.errorCode) = (plan, shape, error?.rawValue)
         (span.documentsExamined, span.documentsReturned) = (examinedCount, returnedCount)
         return span
