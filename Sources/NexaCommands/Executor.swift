@@ -27,7 +27,7 @@ package final class Executor {
     let replicationState: ReplicationState
     /// This thread may wait for the disk and take its time.
     let mayBlock: Bool
-    let fields = RequestFields()
+    package let fields = RequestFields()
     package let messages = MessageTable()
     package let inflater = FrameInflater()
     /// On an event loop: whether it has time for work that would otherwise be offloaded.

@@ -153,6 +153,7 @@ def test_a_wait_for_followers_is_named(cluster):
             follower.freeze()
         assert link.ask(wire.CREATE, {"collection": "c", "data": {}, "wtimeout_ms": 1000}).code == "WRITE_CONCERN_TIMEOUT"
         entry = logged(link, type="CREATE", collection="c", error="WRITE_CONCERN_TIMEOUT")
+        assert metric(c[0], 'nexadb_errors_total{code="WRITE_CONCERN_TIMEOUT"}') == 1
         assert entry["duration_ms"] >= 1000 and max(PHASES, key=entry.get) == "replication_ms"
     c[1].thaw()
     with c[1].wire() as link:

@@ -21,7 +21,7 @@ extension PoolTask {
             meter.examinedCount = examined
         }
         guard case .finished = turn else { return }
-        executor.countLoad(type, of: meter.collectionID)
+        executor.load.count(type, of: meter.collectionID)
         // The shape is made here, since that reads the whole filter.
         if wantsProfile(executor.node, at: now) { meter.profile = makeProfile(executor.node, error: executor.errorCode) }
     }

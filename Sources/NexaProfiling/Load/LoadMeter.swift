@@ -1,3 +1,4 @@
+import NexaWire
 import Synchronization
 
 /// A counter that is kept for each collection.
@@ -27,6 +28,19 @@ package final class LoadMeter: @unchecked Sendable {
     }
 
     deinit { words.deallocate() }
+
+    /// Counts a completed request for its collection.
+    @inline(__always)
+    package func count(_ type: MessageType, of collectionID: UInt32) {
+        switch type {
+        case .read, .multiRead: add(1, to: .reads, of: collectionID)
+        case .create, .update, .delete, .batchWrite, .updateByFilter, .deleteByFilter, .importToon:
+            add(1, to: .writes, of: collectionID)
+        case .query, .count, .distinct, .aggregate, .explain, .vectorSearch, .textSearch, .hybridSearch, .queryToon, .exportToon:
+            add(1, to: .queries, of: collectionID)
+        default: break
+        }
+    }
 
     /// Collection 0 stands for none; it is counted, but never reported.
     @inline(__always)

@@ -23,7 +23,7 @@ extension ConnectionHandler {
             executor.load.add(
                 (now &- start) &* UInt64(RequestSampler.timingWeight), to: .busyNanoseconds, of: executor.collectionID)
         }
-        guard sample.contains(.traced) || executor.hasTraceParent else { return }
+        guard sample.contains(.traced) || executor.fields.has(.traceparent) else { return }
         let parts: QueryParts = executor.queryParts
         guard profiler.traces(parts.trace, isSampled: sample.contains(.traced)) else { return }
         let profile: RequestProfile = loop.node.makeProfile(

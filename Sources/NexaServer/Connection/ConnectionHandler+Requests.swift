@@ -168,8 +168,8 @@ extension ConnectionHandler {
                 from: start, until: hold, commitCount: count, concern: result.concern, requestID: frame.requestID,
                 arrival: arrival, executor.messages.isWrite(type) ? .write : .read, tag: tag)
             if !isHeld { (respondedCount, respondedTag) = (respondedCount + 1, tag) }
-            executor.countLoad(type, of: tag.collectionID)
-            if startedAt != 0 || executor.hasTraceParent { observe(type, executor, start: startedAt, isHeld: isHeld) }
+            executor.load.count(type, of: tag.collectionID)
+            if startedAt != 0 || executor.fields.has(.traceparent) { observe(type, executor, start: startedAt, isHeld: isHeld) }
             if type == .connect { connected() }
         } else {
             carryOut(result.outcome, type, frame, of: frames, payload, wantsToken: wantsToken)

@@ -157,6 +157,7 @@ extension ConnectionHandler {
             let verdict = replicationState.judge(concern, now: now)
             guard verdict != .wait else { return verdict }
             if concern.isWrite { loop.metrics.record(nanoseconds: now &- min(now, concern.heldAt), count: 1, in: .concernWait) }
+            if case .failed(let error) = verdict { loop.metrics.countError(error.code) }
             if case .failed = verdict, let counters = loop.node.replication?.counters {
                 if concern.isWrite { counters.concernTimedOut() } else { counters.recordStaleRead(.commit) }
             }
