@@ -281,6 +281,36 @@ extension Request {
         return request
     }
 
+    /// Begins a transaction on this connection, which needs the feature `transactions`.
+    static func begin(
+        txn: Int, readOnly: Bool? = nil, retry: [UInt8]? = nil, timeoutMilliseconds: Int? = nil,
+        after: DocumentValue? = nil, waitMilliseconds: Int? = nil, maxStalenessMilliseconds: Int? = nil
+    ) -> Request {
+        var request = Request(.begin)
+        request.add("txn", scalar: txn)
+        request.add("read_only", scalar: readOnly)
+        request.add("retry", scalar: retry)
+        request.add("timeout_ms", scalar: timeoutMilliseconds)
+        request.add("after", after)
+        request.add("wait_ms", scalar: waitMilliseconds)
+        request.add("max_staleness_ms", scalar: maxStalenessMilliseconds)
+        return request
+    }
+
+    /// Commits a transaction and ends it, whatever the result.
+    static func commit(database: String? = nil, txn: Int? = nil) -> Request {
+        var request = Request(.commit, isWrite: true, database: database)
+        request.add("txn", scalar: txn)
+        return request
+    }
+
+    /// Ends a transaction and discards its writes.
+    static func abort(txn: Int) -> Request {
+        var request = Request(.abort)
+        request.add("txn", scalar: txn)
+        return request
+    }
+
     /// Lists the databases.
     static func listDatabases(database: String? = nil) -> Request {
         Request(.listDatabases, database: database)

@@ -569,6 +569,48 @@ enum RequestHelp {
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
+        case "BEGIN":
+            #"""
+            BEGIN {"txn": 1}
+                Begins a transaction on this connection, which needs the feature
+                transactions. Unless it is read-only, the node must be the leader.
+            txn: uint
+                The number of a transaction, which the client chooses.
+            read_only?: bool
+                The transaction cannot write, never conflicts, and may run on a follower.
+            retry?: bytes
+                The retry token of the conflict that ended the previous attempt.
+            timeout_ms?: uint
+                The time limit, including any wait for after. Exceeding it is TIMEOUT, or
+                STALE_READ during that wait.
+            after?: Position
+                A position that the read must observe.
+            wait_ms?: uint
+                How long to wait for after.
+            max_staleness_ms?: uint
+                The maximum staleness of a follower.
+            Permission: read.
+            """#
+        case "COMMIT":
+            #"""
+            COMMIT {"txn": 1}
+                Commits a transaction and ends it, whatever the result. Without txn it
+                resolves an earlier COMMIT with this op_id whose outcome is unknown.
+            txn?: uint
+                The number of a transaction, which the client chooses.
+            op_id?: bytes
+                An idempotency key of 24 bytes for retries.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: login.
+            """#
+        case "ABORT":
+            #"""
+            ABORT {"txn": 2}
+                Ends a transaction and discards its writes.
+            txn: uint
+                The number of a transaction, which the client chooses.
+            Permission: login.
+            """#
         case "LIST_DATABASES":
             #"""
             LIST_DATABASES {}
@@ -837,8 +879,8 @@ enum RequestHelp {
             dialect?: Dialect
                 Default: envelope.
             features?: array<string>
-                Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard
-                and traceparent.
+                Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard,
+                traceparent and transactions.
             database?: string
                 The default database of the connection.
             username?: string

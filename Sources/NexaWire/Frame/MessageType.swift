@@ -48,6 +48,9 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case hybridSearch = 0x38
     case slowQueries = 0x39
     case collectionLoad = 0x3A
+    case begin = 0x3B
+    case commit = 0x3C
+    case abort = 0x3D
     case listDatabases = 0x40
     case createDatabase = 0x41
     case dropDatabase = 0x42

@@ -85,6 +85,18 @@ extension MessageType {
                 .collection, .filters, .sort, .limit, .skip, .projection, .hint, .page, .vector, .field, .metric,
                 .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ])
+        case .begin:
+            MessageRow("BEGIN", .read, .loop, fields: [
+                .txn, .timeoutMilliseconds, .after, .waitMilliseconds, .maxStalenessMilliseconds
+            ])
+        case .commit:
+            MessageRow("COMMIT", .login, .loop, isWrite: true, fields: [
+                .txn, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ])
+        case .abort:
+            MessageRow("ABORT", .login, .loop, fields: [
+                .txn
+            ])
         case .listDatabases:
             MessageRow("LIST_DATABASES", .read, .loop, fields: [
                 .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds

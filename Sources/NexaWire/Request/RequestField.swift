@@ -51,6 +51,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
     case waitMilliseconds
     case readConcern
     case traceparent
+    case txn
     case client
     case version
     case username
@@ -119,6 +120,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
         case .waitMilliseconds: "wait_ms"
         case .readConcern: "read_concern"
         case .traceparent: "traceparent"
+        case .txn: "txn"
         case .client: "client"
         case .version: "version"
         case .username: "username"
@@ -158,6 +160,7 @@ public enum RequestField: UInt8, Sendable, CaseIterable {
         case (3, 0x5F): return synonym("_id", .key)
         case (3, 0x6B): return field(.key)
         case (3, 0x72): return field(.rev)
+        case (3, 0x74): return field(.txn)
         case (4, 0x64): return field(.data)
         case (4, 0x68): return field(.hint)
         case (4, 0x6B): return field(.keys)

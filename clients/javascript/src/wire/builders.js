@@ -201,6 +201,27 @@ class ExplainBuilder extends Builder {
   check(value) { this.writer.value('check', value); return this; }
 }
 
+/** Begins a transaction on this connection, which needs the feature `transactions`. */
+class BeginBuilder extends Builder {
+  txn(value) { this.writer.value('txn', value); return this; }
+  readOnly(value) { this.writer.value('read_only', value); return this; }
+  retry(value) { this.writer.value('retry', value); return this; }
+  timeoutMs(value) { this.writer.value('timeout_ms', value); return this; }
+  after(value) { this.writer.value('after', value); return this; }
+  waitMs(value) { this.writer.value('wait_ms', value); return this; }
+  maxStalenessMs(value) { this.writer.value('max_staleness_ms', value); return this; }
+}
+
+/** Commits a transaction and ends it, whatever the result. */
+class CommitBuilder extends Builder {
+  txn(value) { this.writer.value('txn', value); return this; }
+}
+
+/** Ends a transaction and discards its writes. */
+class AbortBuilder extends Builder {
+  txn(value) { this.writer.value('txn', value); return this; }
+}
+
 /** Returns the size of a database. */
 class GetDatabaseStatsBuilder extends Builder {
   scan(value) { this.writer.value('scan', value); return this; }
@@ -332,6 +353,9 @@ const BUILDERS = {
   [Type.TEXT_SEARCH]: TextSearchBuilder,
   [Type.HYBRID_SEARCH]: HybridSearchBuilder,
   [Type.EXPLAIN]: ExplainBuilder,
+  [Type.BEGIN]: BeginBuilder,
+  [Type.COMMIT]: CommitBuilder,
+  [Type.ABORT]: AbortBuilder,
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,
   [Type.DROP_DATABASE]: Builder,

@@ -47,6 +47,9 @@ class Request(IntEnum):
     HYBRID_SEARCH = 0x38
     SLOW_QUERIES = 0x39
     COLLECTION_LOAD = 0x3A
+    BEGIN = 0x3B
+    COMMIT = 0x3C
+    ABORT = 0x3D
     LIST_DATABASES = 0x40
     CREATE_DATABASE = 0x41
     DROP_DATABASE = 0x42
@@ -76,7 +79,7 @@ READS = frozenset({
 #: Writes that take an `op_id`.
 WRITES = frozenset({
     Request.CREATE, Request.UPDATE, Request.DELETE, Request.BATCH_WRITE, Request.DROP_COLLECTION, Request.CREATE_INDEX,
-    Request.DROP_INDEX, Request.UPDATE_BY_FILTER, Request.DELETE_BY_FILTER, Request.CREATE_DATABASE,
+    Request.DROP_INDEX, Request.UPDATE_BY_FILTER, Request.DELETE_BY_FILTER, Request.COMMIT, Request.CREATE_DATABASE,
     Request.DROP_DATABASE, Request.CREATE_COLLECTION
 })
 #: Writes without an `op_id`.
@@ -85,7 +88,7 @@ UNRETRYABLE_WRITES = frozenset({
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
-    Request.COMPACT
+    Request.COMPACT, Request.BEGIN
 })
 
 #: The fields of the compact form, after the collection.

@@ -235,6 +235,26 @@ if TYPE_CHECKING:
         "read_concern": str | None,
     }, total=False)
 
+    BeginOptions = TypedDict("BeginOptions", {
+        "txn": Required[int],
+        "read_only": bool | None,
+        "retry": bytes | None,
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+    }, total=False)
+
+    CommitOptions = TypedDict("CommitOptions", {
+        "txn": int | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    AbortOptions = TypedDict("AbortOptions", {
+        "txn": Required[int],
+    }, total=False)
+
     ListDatabasesOptions = TypedDict("ListDatabasesOptions", {
         "after": Sequence[int] | None,
         "wait_ms": int | None,
@@ -512,6 +532,21 @@ def explain_vector(vector: bytes, limit: bytes, options: ExplainOptions | None =
 def explain_like(limit: bytes, options: ExplainOptions | None = None) -> Message:
     """Runs a query and returns its plan and execution statistics."""
     return Request.EXPLAIN, (limit,), options, ("limit",)
+
+
+def begin(options: BeginOptions) -> Message:
+    """Begins a transaction on this connection, which needs the feature `transactions`."""
+    return Request.BEGIN, (), options, ()
+
+
+def commit(options: CommitOptions | None = None) -> Message:
+    """Commits a transaction and ends it, whatever the result."""
+    return Request.COMMIT, (), options, ()
+
+
+def abort(options: AbortOptions) -> Message:
+    """Ends a transaction and discards its writes."""
+    return Request.ABORT, (), options, ()
 
 
 def list_databases(options: ListDatabasesOptions | None = None) -> Message:
