@@ -14,6 +14,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 HERE = ROOT / "src" / "nexadb"
 FILES = [
     "client.py",
+    "documents.py",
+    "transaction.py",
     "administration.py",
     "collection.py",
     "collection_base.py",
@@ -26,11 +28,14 @@ FILES = [
     "watch.py",
 ]
 REPLACED = [
+    (r"(?m)^ *# .*\n *await asyncio\.sleep\(0\)\n", ""),
+    (r"\bAwaitable\[T\]", "T"),
+    (r"\bimport Awaitable, ", "import "),
     (r"\basync def\b", "def"),
     (r"\basync (with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (
-        r"\bAsync(NexaClient|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|ChangeStream|ExitStack|Iterator)\b",
+        r"\bAsync(NexaClient|Documents|Transaction|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|ChangeStream|ExitStack|Iterator)\b",
         r"\1",
     ),
     (r"\benter_async_context\b", "enter_context"),

@@ -10,6 +10,7 @@ from ._async.bulk import AsyncBulkWriter
 from ._async.client import AsyncNexaClient
 from ._async.collection import AsyncCollection
 from ._async.cursor import AsyncCursor
+from ._async.transaction import AsyncTransaction
 from ._async.watch import AsyncChangeStream
 from ._core.batching import BulkItemError, BulkResult
 from ._core.tracing import trace_context
@@ -17,6 +18,7 @@ from ._sync.bulk import BulkWriter
 from ._sync.client import NexaClient
 from ._sync.collection import Collection
 from ._sync.cursor import Cursor
+from ._sync.transaction import Transaction
 from ._sync.watch import ChangeStream
 from .errors import (
     AuthenticationError,
@@ -42,6 +44,12 @@ from .errors import (
     StaleReadError,
     TimeoutError,
     TooLargeError,
+    TransactionAbortedError,
+    TransactionConflictError,
+    TransactionError,
+    TransactionLostError,
+    TransactionTimeoutError,
+    TransactionTooLargeError,
     UnknownOutcomeError,
     ValidationError,
     WriteConcernError,
@@ -60,6 +68,7 @@ __all__ = [
     "AsyncCollection",
     "AsyncCursor",
     "AsyncNexaClient",
+    "AsyncTransaction",
     "AuthenticationError",
     "BulkItemError",
     "BulkResult",
@@ -103,6 +112,13 @@ __all__ = [
     "TextHit",
     "TimeoutError",
     "TooLargeError",
+    "Transaction",
+    "TransactionAbortedError",
+    "TransactionConflictError",
+    "TransactionError",
+    "TransactionLostError",
+    "TransactionTimeoutError",
+    "TransactionTooLargeError",
     "UnknownOutcomeError",
     "UpdateResult",
     "ValidationError",

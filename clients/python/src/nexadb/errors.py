@@ -13,6 +13,9 @@
             ValidationError            the request is invalid (the client may detect this before sending)
             AuthenticationError, PermissionError, NotFoundError, DuplicateKeyError, ConflictError, TooLargeError,
             NotLeaderError, StaleReadError, OverloadedError, WriteConcernError, ReadOnlyError, CancelledError, HistoryLostError
+            TransactionError           a transaction was not committed
+                TransactionConflictError, TransactionLostError, TransactionAbortedError, TransactionTimeoutError,
+                TransactionTooLargeError
         BulkWriteError                 items of a bulk write failed; `result` contains the result of each item
         IncompleteWriteError           a change of many documents stopped before the end; `__cause__` is the reason
 
@@ -196,6 +199,30 @@ class HistoryLostError(ServerError):
     """A change stream cannot continue, because no node has that part of the log any more."""
 
 
+class TransactionError(ServerError):
+    """A transaction has ended without committing."""
+
+
+class TransactionConflictError(TransactionError):
+    """Data that the transaction read has changed. `details` has `database`, `collection`, and `id` or `index`."""
+
+
+class TransactionLostError(TransactionError):
+    """The leadership or the connection was lost before the transaction committed."""
+
+
+class TransactionAbortedError(TransactionError):
+    """One of the transaction's writes failed, it was killed, or its function left requests running."""
+
+
+class TransactionTimeoutError(TransactionError):
+    """The transaction was open for longer than the node allows. `details` has `setting`."""
+
+
+class TransactionTooLargeError(TransactionError):
+    """The transaction's read set or write set exceeds a limit. `details` has `setting`."""
+
+
 class BulkWriteError(NexaError):
     """Items of a bulk write failed. The other items stay written."""
 
@@ -246,6 +273,11 @@ _BY_CODE: dict[str, type[ServerError]] = {
     "TOKEN_LOST": StaleReadError,
     "WRITE_CONCERN_TIMEOUT": WriteConcernError,
     "HISTORY_LOST": HistoryLostError,
+    "TRANSACTION_CONFLICT": TransactionConflictError,
+    "TRANSACTION_LOST": TransactionLostError,
+    "TRANSACTION_ABORTED": TransactionAbortedError,
+    "TRANSACTION_TIMEOUT": TransactionTimeoutError,
+    "TRANSACTION_TOO_LARGE": TransactionTooLargeError,
 }
 _RETRYABLE = frozenset({"OVERLOADED", "NOT_LEADER", "SHUTTING_DOWN", "STALE_READ"})
 

@@ -44,7 +44,7 @@ class AsyncCollection(AsyncText[T]):
     ) -> AsyncCollection[T]:
         """The same collection with other options for its reads and writes."""
         write = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
-        return AsyncCollection(
+        return type(self)(
             self._runner,
             self.name,
             self._shape,
@@ -64,7 +64,7 @@ class AsyncCollection(AsyncText[T]):
 
     async def insert_many(self, documents: Iterable[T]) -> list[str]:
         """Stores all documents or none in one request, and returns their keys. For more than one frame use `bulk_writer`."""
-        call = batch_call(self._runner.engine, self.name, documents, None, self._write, self.database)
+        call = batch_call(self._runner, self.name, documents, None, self._write, self.database)
         return list(document_of(await self._result(call))["ids"])
 
     async def update(self, key: str, updates: Mapping[str, Any], *, upsert: bool = False, if_match: int | None = None) -> T | None:
@@ -76,7 +76,7 @@ class AsyncCollection(AsyncText[T]):
     async def put(self, key: str, document: T) -> None:
         """Stores a document, and replaces it if the key exists."""
         operation = {"op": "put", "key": checked_key(key), "data": document}
-        await self._result(batch_call(self._runner.engine, self.name, None, [operation], self._write, self.database))
+        await self._result(batch_call(self._runner, self.name, None, [operation], self._write, self.database))
 
     async def delete(self, key: str, *, if_match: int | None = None) -> bool:
         """Deletes a document. Returns whether it existed."""

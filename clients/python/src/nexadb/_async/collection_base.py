@@ -44,7 +44,7 @@ class AsyncCollectionBase(Generic[T]):
         defaults = self._write if kind in WRITES else self._read
         if defaults:
             message = kind, values, {**defaults, **options} if options else defaults, names
-        return self._runner.engine.call(message, self.name, database=self.database, preference=self._preference)
+        return self._runner.call(message, self.name, database=self.database, preference=self._preference)
 
     async def _result(self, call: Call) -> Any:
         return self._runner.engine.result(await self._runner.run(call, self._timeout_ms))

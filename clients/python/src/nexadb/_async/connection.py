@@ -273,6 +273,10 @@ class Connection(asyncio.Protocol):
     def abandon(self, request_id: int) -> None:
         self._send(self.link.abandon(request_id))
 
+    def abort(self, transaction: int) -> None:
+        if self.is_usable:
+            self._send(self.link.abort(transaction))
+
     def credit(self, state: StreamState) -> None:
         if state.stream is not None:
             self._send(self.link.credit(state.stream, 1))

@@ -29,6 +29,7 @@ class AsyncCursor(Generic[T]):
     """
 
     _sink: Sink | None = None
+    _closed_message = "this cursor was closed"
 
     def __init__(self, runner: Runner, call: Call, timeout_ms: int | None, shape: Shape[T]):
         self._runner, self._call, self._timeout_ms, self._shape = runner, call, timeout_ms, shape
@@ -36,6 +37,7 @@ class AsyncCursor(Generic[T]):
         self._chunk: list[Document] = []
         self._place = 0
         self._is_started = self._is_over = self._is_closed = False
+        runner.adopt(self._close)
 
     def __aiter__(self) -> AsyncCursor[T]:
         return self
@@ -43,7 +45,7 @@ class AsyncCursor(Generic[T]):
     async def __anext__(self) -> T:
         while self._place >= len(self._chunk):
             if self._is_closed:
-                raise ClosedError("this cursor was closed")
+                raise ClosedError(self._closed_message)
             if self._is_over:
                 raise StopAsyncIteration
             await self._advance()
@@ -70,7 +72,10 @@ class AsyncCursor(Generic[T]):
 
     async def close(self) -> None:
         """Drops the remaining documents. Further calls do nothing."""
-        self._is_closed = True
+        self._close(self._closed_message)
+
+    def _close(self, message: str) -> None:
+        self._is_closed, self._closed_message = True, message
         self._chunk, self._place = [], 0
         if self._sink is not None:
             self._sink.close()
@@ -94,7 +99,7 @@ class AsyncCursor(Generic[T]):
                 sink, reply = await self._runner.open_stream(self._call, self._timeout_ms)
                 self._sink = sink
                 if self._is_closed:
-                    raise ClosedError("this cursor was closed")
+                    raise ClosedError(self._closed_message)
             elif self._sink is not None:
                 reply = await self._sink.next(self._runner.engine.deadline(self._timeout_ms, clock()))
             else:
@@ -105,9 +110,11 @@ class AsyncCursor(Generic[T]):
             raise self._runner.engine.timed_out(self._call) from None
         except Sent as error:
             await self.close()
+            self._runner.report(error)
             raise midway(error) from error.__cause__
-        except BaseException:
+        except BaseException as error:
             await self.close()
+            self._runner.report(error)
             raise
 
     def _take(self, reply: Reply) -> None:

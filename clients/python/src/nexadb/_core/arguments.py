@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import fields
-from typing import Any
+from typing import Any, Protocol
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
 from ..options import DEFAULT_PORT, ClientOptions
@@ -14,7 +14,6 @@ from . import requests
 from .calls import Call
 from .codec import encode
 from .conditions import check_operations, packed_conditions
-from .engine import Engine
 
 log = logging.getLogger("nexadb")
 _EMPTY_MAP = encode({})
@@ -105,8 +104,14 @@ def _host_alone(host: str) -> str:
     return address
 
 
+class CallFactory(Protocol):
+    """An engine, or a runner, whose calls may belong to a transaction."""
+
+    def call(self, message: requests.Message, collection: str | None = None, *, database: str | None = None) -> Call: ...
+
+
 def batch_call(
-    engine: Engine,
+    engine: CallFactory,
     collection: str,
     documents: Iterable[object] | None,
     operations: Iterable[Mapping[str, Any]] | None,

@@ -11,7 +11,7 @@ import struct
 from collections.abc import Mapping
 from typing import Any
 
-from ..errors import invalid
+from ..errors import NexaError, invalid
 from .codec import encode
 from .conditions import check_options
 from .messages import NAMES, READS, Request
@@ -27,6 +27,14 @@ _TRACEPARENT = encode("traceparent")
 _POSITION = struct.Struct(">BBQBQ")
 
 Position = tuple[int, int]
+
+
+class Begin:
+    """The BEGIN of a transaction. The link sends it in front of the first statement, and stores its error."""
+
+    payload = b""
+    is_sent = False
+    error: NexaError | None = None
 
 
 class Call:
@@ -62,6 +70,8 @@ class Call:
     is_counted = False
     #: Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore.
     has_guards = False
+    #: Set for a statement of a transaction.
+    begin: Begin | None = None
     preference = "primary"
     #: The caller's trace context; sent only to a node with the feature `traceparent`.
     traceparent: str | None = None

@@ -139,7 +139,7 @@ class Engine:
             call.is_write = call.wants_position = True
             defaults = self._write_options
             if self.options.retry_writes:
-                call.op_id = self._client_id + next(self._counter).to_bytes(8, "big")
+                call.op_id = self.new_op_id()
         elif kind in UNRETRYABLE_WRITES:
             call.is_write = True
             defaults = self._write_options
@@ -159,6 +159,9 @@ class Engine:
         if names is not None:
             call.names = names
         return call
+
+    def new_op_id(self) -> bytes:
+        return self._client_id + next(self._counter).to_bytes(8, "big")
 
     def deadline(self, timeout_ms: int | None, now: float) -> float:
         budget = self.options.timeout_ms if timeout_ms is None else timeout_ms
@@ -195,7 +198,7 @@ class Engine:
                 remaining = 1
         after = self.position
         if after is not None:
-            if link.is_alone or call.type not in POSITIONED_READS:
+            if link.is_alone or call.type not in POSITIONED_READS or call.begin is not None:
                 after = None
             call.follows_read = after != self.required
         return link.submit(call, waiter, remaining, call.op_id, after)
@@ -237,9 +240,8 @@ class Engine:
             return TimeoutError(f"the node gave up: {error}")
         return error
 
-    def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
-        """The seconds until the next attempt of a failed call. Raises the error if there is none."""
-        window = server.info.op_id_window_seconds if server is not None and server.info is not None else 0.0
+    def observe(self, call: Call, server: Server | None, error: NexaError, now: float) -> None:
+        """Records what an error says about the call, the node and the client's position."""
         if server is not None and server.info is not None and server.info.role != "single":
             call.is_clustered = True
         if error.code == "TOKEN_LOST":
@@ -260,6 +262,11 @@ class Engine:
             elif needs_failover or error.code == "STALE_READ":
                 call.preference = "primary"
                 self.topology.poll_soon()
+
+    def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
+        """The seconds until the next attempt of a failed call. Raises the error if there is none."""
+        self.observe(call, server, error, now)
+        window = server.info.op_id_window_seconds if server is not None and server.info is not None else 0.0
         awake_or_not = now + slept() - call.slept if call.is_write else now
         pause = retry.after_failure(call, error, self.options, has_op_id, window, awake_or_not, self.rng)
         if now + pause + _ATTEMPT_SECONDS >= call.deadline:

@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar, cast
 from ..errors import ConnectionError, ProtocolError, server_error
 from ..options import ClientOptions
 from . import lz4
-from .calls import COMPACT_HEADS, Call, Position, payload, timeouts
+from .calls import COMPACT_HEADS, Begin, Call, Position, payload, timeouts
 from .codec import decode, encode
 from .frames import (
     COPY_BYTE_COUNT,
@@ -124,14 +124,14 @@ class Bind:
         self.key = key
 
 
-_OWN = frozenset({Tombstone, Bind})
+_OWN = frozenset({Tombstone, Bind, Begin})
 
 
 class Link(Generic[W]):
     def __init__(self, options: ClientOptions):
         self.options = options
         self.framer = Framer(min(options.max_frame_bytes, 16 << 20))
-        self.pending: dict[int, W | Tombstone | Bind] = {}
+        self.pending: dict[int, W | Tombstone | Bind | Begin] = {}
         self.info: ServerInfo | None = None
         self.has_ids = self.has_compact = self.has_lz4 = self.has_tokens = self.has_op_ids = self.has_streams = False
         self.has_traces = False
@@ -150,7 +150,7 @@ class Link(Generic[W]):
 
     def greeting(self) -> bytes:
         options = self.options
-        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent"]
+        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions"]
         if options.compress == "lz4" and lz4.IS_AVAILABLE:
             features.append("lz4")
         fields: dict[str, Any] = {
@@ -231,12 +231,14 @@ class Link(Generic[W]):
         if byte_count > self.request_max:
             # Nothing of this link may have changed yet, because nothing is sent.
             raise too_large(call, byte_count, self.request_max)
-        bind = self._bind(unbound) if unbound is not None else b""
+        before = self._bind(unbound) if unbound is not None else b""
+        if call.begin is not None and not call.begin.is_sent:
+            before += self._begin(call.begin)
         request_id = self._take_id()
         self.pending[request_id] = waiter
         if call.type is _SUBSCRIBE:
             self._subscriptions.add(request_id)
-        return bind + self._frame(call.type, flags, request_id, body), request_id
+        return before + self._frame(call.type, flags, request_id, body), request_id
 
     def _frame(self, kind: int, flags: int, request_id: int, body: bytes) -> bytes:
         if self.has_ids:
@@ -272,10 +274,22 @@ class Link(Generic[W]):
         self.pending[request_id] = Bind(key)
         return self._frame(Request.BIND, 0, request_id, encode(fields))
 
+    def _begin(self, begin: Begin) -> bytes:
+        begin.is_sent = True
+        request_id = self._take_id()
+        self.pending[request_id] = begin
+        return self._frame(Request.BEGIN, 0, request_id, begin.payload)
+
+    def abort(self, transaction: int) -> bytes:
+        """The frame of an ABORT, whose response is dropped."""
+        request_id = self._take_id()
+        self.pending[request_id] = Tombstone()
+        return self._frame(Request.ABORT, 0, request_id, encode({"txn": transaction}))
+
     def abandon(self, request_id: int) -> bytes:
         """Cancels a request, whose response will be dropped. Returns the frame that tells the node; it may be empty."""
         waiting = self.pending.get(request_id)
-        if waiting is None or isinstance(waiting, (Tombstone, Bind)):
+        if waiting is None or isinstance(waiting, (Tombstone, Bind, Begin)):
             return b""
         self.pending[request_id] = Tombstone()
         self._subscriptions.discard(request_id)
@@ -361,6 +375,8 @@ class Link(Generic[W]):
                 raise ConnectionError("the node went on with a stream that was cancelled")
         elif isinstance(waiter, Bind):
             self._bound(waiter, kind, body)
+        elif isinstance(waiter, Begin):
+            waiter.error = server_error(decode(body)) if kind == ERROR else None
         elif waiter is not None:
             return waiter, (kind, flags, body, position)
         return None
@@ -395,4 +411,4 @@ class Link(Generic[W]):
             self.prefixes[bind.key] = encode(handle)
 
     def waiters(self) -> list[W]:
-        return [each for each in self.pending.values() if not isinstance(each, (Tombstone, Bind))]
+        return [each for each in self.pending.values() if not isinstance(each, (Tombstone, Bind, Begin))]

@@ -52,7 +52,7 @@ def after_failure(
 ) -> float:
     """The seconds until the next attempt. Raises the error if there is none."""
     if isinstance(error, NotSent):
-        return _backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if call.attempts > 1 else 0.0
+        return backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if call.attempts > 1 else 0.0
     if isinstance(error, Sent):
         return _after_loss(call, error, options, has_op_id, window, now, rng)
     if not isinstance(error, ServerError):
@@ -60,15 +60,15 @@ def after_failure(
     tries = call.attempts - call.redirects
     if call.attempts <= _REDIRECTS_MAX.get(error.code, 0) and (error.code != "UNAUTHENTICATED" or options.has_credentials):
         call.redirects += 1
-        return _backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng)
+        return backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng)
     if isinstance(error, OverloadedError) and tries <= _OVERLOAD_RETRIES_MAX:
         base = error.retry_after_seconds or _OVERLOAD_BASE
-        return _backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
+        return backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
     if (error.code == "STALE_READ" and tries <= 1) or (error.code == "TOKEN_LOST" and call.follows_read and tries < _LOST_ATTEMPTS_MAX):
         return 0.0
     if needs_failover(call, error) and tries <= _FAILOVER_RETRIES_MAX[error.code] and _may_resend(call, options, has_op_id, window, now):
         # After a change of leadership, server selection does the waiting.
-        return 0.0 if is_deposed(error) else _backoff(tries, _FAILOVER_BASE, _FAILOVER_MAX, rng)
+        return 0.0 if is_deposed(error) else backoff(tries, _FAILOVER_BASE, _FAILOVER_MAX, rng)
     raise refused(call, error)
 
 
@@ -111,7 +111,7 @@ def _after_loss(call: Call, error: Sent, options: ClientOptions, has_op_id: bool
     tries = call.attempts - call.redirects
     most = _LOST_ATTEMPTS_MAX if call.is_write or call.is_clustered else 2
     if tries < most and _may_resend(call, options, has_op_id, window, now):
-        return _backoff(tries, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if tries > 1 else 0.0
+        return backoff(tries, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if tries > 1 else 0.0
     if not call.is_write:
         raise ConnectionError(str(error)) from cause
     raise UnknownOutcomeError(f"a write was sent and its answer never came: {error}") from cause
@@ -164,7 +164,7 @@ def _still_unknown(error: NexaError) -> UnknownOutcomeError:
     return unknown
 
 
-def _backoff(attempt: int, base: float, ceiling: float, rng: random.Random) -> float:
+def backoff(attempt: int, base: float, ceiling: float, rng: random.Random) -> float:
     """Exponential pauses, of which the second half is random."""
     most: float = min(ceiling, base * 2 ** min(attempt - 1, 16))
     return rng.uniform(most / 2, most)

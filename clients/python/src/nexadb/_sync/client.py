@@ -3,41 +3,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import TracebackType
-from typing import Any, TypeVar, overload
+from typing import Any, TypeVar
 
 from .._core import requests
 from .._core.arguments import (
-    batch_call,
     client_options,
-    document_of,
     documents_of,
-    packed_document,
-    packed_filter,
-    packed_key,
-    packed_keys,
 )
 from .._core.calls import Position
-from .._core.codec import decode
 from .._core.engine import Engine
-from .._core.messages import NOT_FOUND, SUCCESS
+from .._core.transaction import TransactionState
 from .._core.typed import Shape
 from .._core.vectors import search
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort
+from ..types import Document, Filter, Sort
 from ..vector import VectorLike
 from .administration import Administration
-from .collection import Collection
-from .cursor import Cursor
+from .documents import Documents
 from .runner import Runner
+from .transaction import Transaction, run_transaction
 from .watch import ChangeStream
 
 T = TypeVar("T")
 
 
-class NexaClient(Administration):
+class NexaClient(Documents, Administration):
     """A client for any number of threads at once.
 
     >>> with NexaClient("nexadb://localhost") as db:
@@ -82,206 +75,30 @@ class NexaClient(Administration):
     def position(self, value: Position | None) -> None:
         self._engine.position = self._engine.required = value
 
-    # Documents
+    # Transactions
 
-    def create(
+    def transaction(
         self,
-        collection: str,
-        data: object,
+        function: Callable[[Transaction], T],
         *,
-        database: str | None = None,
+        read_only: bool = False,
+        read_preference: ReadPreference | None = None,
         w: WriteConcern | None = None,
         wtimeout_ms: int | None = None,
         durability: Durability | None = None,
         timeout_ms: int | None = None,
-    ) -> Document:
-        """Stores a document and returns it. Its key is `_id` or `id`, if given. Raises DuplicateKeyError if the key exists."""
-        options: requests.CreateOptions = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
-        call = self._engine.call(requests.create(packed_document(data), options), collection, database=database)
-        reply = self._runner.run(call, timeout_ms)
-        return document_of(self._engine.result(reply))
+        max_attempts: int | None = None,
+    ) -> T:
+        """Runs `function` in a serializable transaction, commits it exactly once, and returns the function's result.
 
-    def get(
-        self,
-        collection: str,
-        key: str,
-        *,
-        database: str | None = None,
-        rev: bool | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-    ) -> Document | None:
-        """The document with this key, or None. `rev` adds its revision as `_rev`."""
-        options: requests.ReadOptions | None = {"rev": rev, "read_concern": read_concern} if rev or read_concern else None
-        reply = self._runner.read(collection, packed_key(key), options, database, read_preference, timeout_ms)
-        if reply[0] == SUCCESS:
-            return document_of(decode(reply[2]))
-        return None if reply[0] == NOT_FOUND else document_of(self._engine.result(reply))
+        After a conflict or a failover the function runs again, so it should have no other side effects. `timeout_ms` (by
+        default the client's) limits all attempts together. If the function raises, nothing is committed.
+        """
+        concern: requests.CommitOptions = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
+        state = TransactionState(self._engine, read_only, read_preference, concern, timeout_ms, max_attempts)
+        return run_transaction(self._runner, state, lambda runner: function(Transaction(runner, type(self))))
 
-    def get_many(
-        self,
-        collection: str,
-        keys: Iterable[str],
-        *,
-        database: str | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-    ) -> list[Document | None]:
-        """The documents with these keys, in the same order; None for missing ones."""
-        call = self._engine.call(
-            requests.multi_read(packed_keys(keys), {"read_concern": read_concern}),
-            collection,
-            database=database,
-            preference=read_preference,
-        )
-        found: list[Document | None] = list(documents_of(self._engine.result(self._runner.run(call, timeout_ms))))
-        return found
-
-    def update(
-        self,
-        collection: str,
-        key: str,
-        updates: Mapping[str, Any],
-        *,
-        upsert: bool = False,
-        if_match: int | None = None,
-        database: str | None = None,
-        w: WriteConcern | None = None,
-        wtimeout_ms: int | None = None,
-        durability: Durability | None = None,
-        timeout_ms: int | None = None,
-    ) -> Document | None:
-        """Replaces the given fields and returns the updated document; None if it does not exist (without `upsert`)."""
-        options: requests.UpdateOptions = {
-            "upsert": upsert or None,
-            "if_match": if_match,
-            "w": w,
-            "wtimeout_ms": wtimeout_ms,
-            "durability": durability,
-        }
-        call = self._engine.call(requests.update(packed_key(key), packed_document(updates), options), collection, database=database)
-        reply = self._runner.run(call, timeout_ms)
-        return None if reply[0] == NOT_FOUND else document_of(self._engine.result(reply))
-
-    def delete(
-        self,
-        collection: str,
-        key: str,
-        *,
-        if_match: int | None = None,
-        database: str | None = None,
-        w: WriteConcern | None = None,
-        wtimeout_ms: int | None = None,
-        durability: Durability | None = None,
-        timeout_ms: int | None = None,
-    ) -> bool:
-        """Deletes a document. Returns whether it existed."""
-        options: requests.DeleteOptions = {"if_match": if_match, "w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
-        call = self._engine.call(requests.delete(packed_key(key), options), collection, database=database)
-        return self._engine.result(self._runner.run(call, timeout_ms)) is not None
-
-    # Queries
-
-    def query(
-        self,
-        collection: str,
-        filters: Filter | None = None,
-        *,
-        sort: Sort | None = None,
-        limit: int | None = None,
-        skip: int | None = None,
-        projection: Projection | None = None,
-        database: str | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-        hint: str | None = None,
-    ) -> list[Document]:
-        """All matching documents as a list, without a limit unless one is given. For large results use `find`."""
-        options: requests.QueryOptions = {
-            "sort": sort,
-            "limit": limit,
-            "skip": skip,
-            "projection": projection,
-            "hint": hint,
-            "read_concern": read_concern,
-        }
-        call = self._engine.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
-        return self._runner.documents(call, timeout_ms)
-
-    def find(
-        self,
-        collection: str,
-        filters: Filter | None = None,
-        *,
-        sort: Sort | None = None,
-        limit: int | None = None,
-        skip: int | None = None,
-        projection: Projection | None = None,
-        batch_size: int | None = None,
-        database: str | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-        hint: str | None = None,
-    ) -> Cursor[Document]:
-        """A cursor over all matching documents, which are sent as they are read. The time limit applies to each step."""
-        options: requests.QueryOptions = {
-            "sort": sort,
-            "limit": limit,
-            "skip": skip,
-            "projection": projection,
-            "batch_size": batch_size,
-            "stream": True,
-            "hint": hint,
-            "read_concern": read_concern,
-        }
-        call = self._engine.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
-        return Cursor(self._runner, call, timeout_ms, Shape[Document](None))
-
-    def count(
-        self,
-        collection: str,
-        filters: Filter | None = None,
-        *,
-        database: str | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-        hint: str | None = None,
-    ) -> int:
-        call = self._engine.call(
-            requests.count(packed_filter(filters), {"hint": hint, "read_concern": read_concern}),
-            collection,
-            database=database,
-            preference=read_preference,
-        )
-        return int(document_of(self._engine.result(self._runner.run(call, timeout_ms)))["count"])
-
-    def aggregate(
-        self,
-        collection: str,
-        pipeline: Sequence[Mapping[str, Any]],
-        *,
-        batch_size: int | None = None,
-        hint: str | None = None,
-        database: str | None = None,
-        read_preference: ReadPreference | None = None,
-        read_concern: ReadConcern | None = None,
-        timeout_ms: int | None = None,
-    ) -> Cursor[Document]:
-        """A cursor over the results of an aggregation pipeline: `[{"$match": {...}}, {"$group": {...}}]`."""
-        options: requests.AggregateOptions = {
-            "pipeline": list(pipeline),
-            "batch_size": batch_size,
-            "stream": True,
-            "hint": hint,
-            "read_concern": read_concern,
-        }
-        call = self._engine.call(requests.aggregate(options), collection, database=database, preference=read_preference)
-        return Cursor(self._runner, call, timeout_ms, Shape[Document](None))
+    # Searches
 
     def vector_search(
         self,
@@ -319,34 +136,6 @@ class NexaClient(Administration):
         call = self._engine.call(search(vector, like, limit, options), collection, database=database, preference=read_preference)
         return documents_of(self._engine.result(self._runner.run(call, timeout_ms)))
 
-    def batch_write(
-        self,
-        collection: str,
-        documents: Iterable[object] | None = None,
-        *,
-        operations: Iterable[Mapping[str, Any]] | None = None,
-        atomic: bool = True,
-        ordered: bool = True,
-        database: str | None = None,
-        w: WriteConcern | None = None,
-        wtimeout_ms: int | None = None,
-        durability: Durability | None = None,
-        timeout_ms: int | None = None,
-    ) -> Document:
-        """Sends many documents or `operations` in one request. Returns `{ids, count}`, and `errors` if not atomic.
-
-        An update, put or delete operation can have `filters`: it fails with CONFLICT unless its document matches.
-        """
-        options: requests.BatchWriteOptions = {
-            "atomic": atomic,
-            "ordered": ordered,
-            "w": w,
-            "wtimeout_ms": wtimeout_ms,
-            "durability": durability,
-        }
-        call = batch_call(self._engine, collection, documents, operations, options, database)
-        return document_of(self._engine.result(self._runner.run(call, timeout_ms)))
-
     # Indexes
 
     def create_index(
@@ -378,17 +167,7 @@ class NexaClient(Administration):
         """All indexes with `name`, `keys`, options, `state`, `entries`, `uses` and `last_used`."""
         return self.collection(collection, database=database).list_indexes()
 
-    # Collections
-
-    @overload
-    def collection(self, name: str, *, database: str | None = None) -> Collection[Document]: ...
-
-    @overload
-    def collection(self, name: str, shape: type[T], *, database: str | None = None) -> Collection[T]: ...
-
-    def collection(self, name: str, shape: type[Any] | None = None, *, database: str | None = None) -> Collection[Any]:
-        """A collection. `shape` is the type of its documents: a TypedDict, a dataclass or a pydantic model."""
-        return Collection(self._runner, name, Shape(shape), database)
+    # Change streams
 
     def watch(
         self,

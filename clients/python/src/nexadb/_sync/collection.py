@@ -45,7 +45,7 @@ class Collection(Text[T]):
     ) -> Collection[T]:
         """The same collection with other options for its reads and writes."""
         write = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
-        return Collection(
+        return type(self)(
             self._runner,
             self.name,
             self._shape,
@@ -65,7 +65,7 @@ class Collection(Text[T]):
 
     def insert_many(self, documents: Iterable[T]) -> list[str]:
         """Stores all documents or none in one request, and returns their keys. For more than one frame use `bulk_writer`."""
-        call = batch_call(self._runner.engine, self.name, documents, None, self._write, self.database)
+        call = batch_call(self._runner, self.name, documents, None, self._write, self.database)
         return list(document_of(self._result(call))["ids"])
 
     def update(self, key: str, updates: Mapping[str, Any], *, upsert: bool = False, if_match: int | None = None) -> T | None:
@@ -77,7 +77,7 @@ class Collection(Text[T]):
     def put(self, key: str, document: T) -> None:
         """Stores a document, and replaces it if the key exists."""
         operation = {"op": "put", "key": checked_key(key), "data": document}
-        self._result(batch_call(self._runner.engine, self.name, None, [operation], self._write, self.database))
+        self._result(batch_call(self._runner, self.name, None, [operation], self._write, self.database))
 
     def delete(self, key: str, *, if_match: int | None = None) -> bool:
         """Deletes a document. Returns whether it existed."""

@@ -284,6 +284,12 @@ class Connection:
         if frame:
             self._send_quietly(frame)
 
+    def abort(self, transaction: int) -> None:
+        with self._lock:
+            frame = self.link.abort(transaction) if self.is_usable else b""
+        if frame:
+            self._send_quietly(frame)
+
     def give_up(self, sink: Sink) -> None:
         """Cancels a stream. If a thread waits for its next frame, that thread gets an error."""
         with self._lock:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 
 from .._core import requests
@@ -42,6 +42,18 @@ class Runner:
         self._pool: Pool | None = None
         self._is_closed = False
         engine.on_fork = self._forget
+
+    def call(
+        self, message: requests.Message, collection: str | None = None, *, database: str | None = None, preference: str | None = None
+    ) -> Call:
+        """The call for a request that can be part of a transaction."""
+        return self.engine.call(message, collection, database=database, preference=preference)
+
+    def adopt(self, close: Callable[[str], None]) -> None:
+        """Registers a cursor. A transaction closes its cursors when it ends."""
+
+    def report(self, error: BaseException) -> None:
+        """Reports a cursor's error, which may end a transaction."""
 
     def _forget(self) -> None:
         """In a child process, drops the connections, which belong to the parent process."""

@@ -1,0 +1,263 @@
+"""`AsyncTransaction`, and the loop that runs a function in a transaction until it commits."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+from collections.abc import Awaitable, Callable, Generator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+
+from .._core import requests
+from .._core.calls import Call
+from .._core.engine import clock
+from .._core.link import FLOOD_CHUNK_COUNT, Reply
+from .._core.messages import WRITES, Request
+from .._core.retry import NotSent, backoff
+from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, unsupported
+from ..errors import AuthenticationError, ClosedError, NexaError, TransactionConflictError, TransactionLostError, UnknownOutcomeError
+from ..types import Document
+from .collection import AsyncCollection
+from .connection import Connection, Sink
+from .documents import AsyncDocuments
+from .runner import Runner
+
+T = TypeVar("T")
+
+_RESOLVE_BASE, _RESOLVE_MAX = 0.01, 0.25
+
+
+def _refusal(what: str) -> Callable[..., NoReturn]:
+    def refuse(*arguments: Any, **options: Any) -> NoReturn:
+        raise unsupported(what)
+
+    return refuse
+
+
+def _guarded(write: Callable[..., Any]) -> Callable[..., Any]:
+    """Makes every failure of a write method fatal to the attempt, even one before anything is sent."""
+
+    @functools.wraps(write)
+    async def guarded(self: Any, *arguments: Any, **options: Any) -> Any:
+        try:
+            return await write(self, *arguments, **options)
+        except BaseException as error:
+            self._runner.attempt.fail(error, is_write=True)
+            raise
+
+    return guarded
+
+
+class TransactionCollection(AsyncCollection[Any]):
+    bulk_writer = _refusal("a bulk writer")
+    watch = _refusal("a change stream")
+
+
+class AsyncTransaction(AsyncDocuments):
+    """The argument of a transaction's function. It and its collections and cursors are valid until the function returns."""
+
+    _collection = TransactionCollection
+
+    def __init__(self, runner: Runner, client: type):
+        self._engine, self._runner, self._client = runner.engine, runner, client
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            if name.startswith("_") or not callable(getattr(self._client, name, None)):
+                raise AttributeError(f"a transaction has no attribute {name!r}")
+            return _refusal("another transaction" if name == "transaction" else name)
+
+
+for _class in (AsyncTransaction, TransactionCollection):
+    for _name in dir(_class):
+        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name == "create":
+            setattr(_class, _name, _guarded(getattr(_class, _name)))
+
+
+class AttemptRunner(Runner):
+    """Runs the calls of one attempt on one connection, and never repeats them. Without a pool, it takes no fast path."""
+
+    def __init__(self, client: Runner, state: TransactionState):
+        self.engine, self._pool = client.engine, None
+        self.attempt = Attempt(state)
+        self._client, self._state = client, state
+        self._pinned: list[Connection] = []
+        self._running: list[Call] = []
+        self._cursors: list[Callable[[str], None]] = []
+        self._has_ended = self._is_settled = False
+
+    # Statements
+
+    def call(
+        self, message: requests.Message, collection: str | None = None, *, database: str | None = None, preference: str | None = None
+    ) -> Call:
+        self._check_open()
+        return self.attempt.statement(message, collection, database, preference)
+
+    def adopt(self, close: Callable[[str], None]) -> None:
+        self._cursors.append(close)
+
+    def report(self, error: BaseException) -> None:
+        self.attempt.fail(error)
+
+    async def read(
+        self,
+        collection: str,
+        key: bytes,
+        options: requests.ReadOptions | None,
+        database: str | None,
+        preference: str | None,
+        timeout_ms: int | None,
+    ) -> Reply:
+        return await self.run(self.call(requests.read(key, options), collection, database=database, preference=preference), timeout_ms)
+
+    async def run(self, call: Call, timeout_ms: int | None = None) -> Reply:
+        with self._statement(call):
+            return await super().run(call, timeout_ms)
+
+    async def open_stream(self, call: Call, timeout_ms: int | None, excess_max: int = FLOOD_CHUNK_COUNT) -> tuple[Sink, Reply]:
+        with self._statement(call):
+            return await super().open_stream(call, timeout_ms, excess_max)
+
+    async def documents(self, call: Call, timeout_ms: int | None) -> list[Document]:
+        with self._statement(call):
+            return await super().documents(call, timeout_ms)
+
+    def _check_open(self) -> None:
+        if self._has_ended:
+            raise ClosedError("this transaction has ended")
+
+    @contextmanager
+    def _statement(self, call: Call) -> Generator[None, None, None]:
+        if call.begin is None:
+            raise unsupported(Request(call.type).name)
+        # Registered before the check, so that `commit` either sees the call or makes it fail.
+        self._running.append(call)
+        try:
+            self._check_open()
+            self.attempt.check()
+            if call.type in WRITES:
+                self.attempt.has_writes = True
+            yield
+        except BaseException as error:
+            self.attempt.fail(error)
+            if isinstance(error, NexaError) and (shown := public(error)) is not error:
+                raise shown from error.__cause__
+            raise
+        finally:
+            self._running.remove(call)
+
+    async def _connection(self, call: Call, started: float) -> Connection:
+        self._state.remaining_ms()
+        call.deadline = min(call.deadline, self._state.deadline)
+        if not self._pinned:
+            try:
+                connection = await self._client._connection(self._state.route, started)
+                self.attempt.prepare(connection.link.info)
+            except NexaError as error:
+                self.attempt.failure = self.attempt.failure or error
+                raise
+            # Of concurrent first statements, the earliest decides.
+            self._pinned.append(connection)
+            self._check_open()
+        if not self._pinned[0].is_usable:
+            raise NotSent("its connection was closed")
+        return self._pinned[0]
+
+    def _after(self, call: Call, connection: Connection, error: NexaError) -> float:
+        # If BEGIN failed, the statements behind it report only that the transaction is not open.
+        error = self.attempt.begin.error or error
+        if not self._client._is_closed:
+            pool = self._client.pool
+            if isinstance(error, AuthenticationError):
+                pool.log_in_again(connection, error)
+
+            def observe() -> float:
+                self.engine.observe(self._state.route, connection.server, error, clock())
+                return 0.0
+
+            pool.changed(observe)
+        raise error
+
+    # The end
+
+    async def commit(self) -> None:
+        # Tasks that the function created but did not await get a turn to start.
+        await asyncio.sleep(0)
+        self._end()
+        is_running = bool(self._running)
+        self.attempt.check()
+        if is_running:
+            raise aborted("its function returned while requests were still running")
+        if not self.attempt.begin.is_sent:
+            return
+        call = self.attempt.commit()
+        try:
+            try:
+                self.engine.result(await super().run(call, self._state.remaining_ms()))
+                self._is_settled = True
+            except NexaError as error:
+                self._is_settled = isinstance(error, TransactionConflictError)
+                if not (call.attempts and is_unknown(error)):
+                    raise
+                if not call.is_write:
+                    raise NotSent(f"its commit was not confirmed: {error}") from error.__cause__
+                await self._resolve(call, error)
+        except NexaError as error:
+            self.attempt.failure = error
+            if (shown := public(error)) is not error:
+                raise shown from None
+            raise
+
+    async def _resolve(self, commit: Call, error: NexaError) -> None:
+        """Returns if an unanswered COMMIT has committed. Raises TransactionLostError if it never will."""
+        info = self._pinned[0].link.info
+        # Half of the window, as for any write: a node that has forgotten the `op_id` would report a loss.
+        window = info.op_id_window_seconds / 2 if info is not None and info.op_id_window_seconds else float("inf")
+        deadline = min(self._state.deadline, commit.first_sent_at + window)
+        failures = 0
+        while clock() < deadline and not self._client._is_closed:
+            call = self.attempt.commit(commit.op_id)
+            call.is_in_doubt, call.first_sent_at, call.slept = True, commit.first_sent_at, commit.slept
+            call.attempts, call.deadline = 1, deadline
+            try:
+                self.engine.result(await self._client.run(call))
+                return
+            except TransactionLostError:
+                raise
+            except NexaError as problem:
+                error, failures = problem, failures + 1
+            await asyncio.sleep(max(0.0, min(deadline - clock(), backoff(failures, _RESOLVE_BASE, _RESOLVE_MAX, self.engine.rng))))
+        message = f"the outcome of the transaction is unknown: COMMIT was sent, and then: {error}"
+        raise UnknownOutcomeError(message, timeout=clock() >= deadline) from error
+
+    def _end(self) -> None:
+        self._has_ended = True
+        while self._cursors:
+            self._cursors.pop()("the transaction of this cursor has ended")
+
+    def release(self) -> None:
+        """Ends the attempt, and aborts it if the node may still have it open."""
+        self._end()
+        if self.attempt.begin.is_sent and not self._is_settled:
+            self._pinned[0].abort(self.attempt.number)
+
+
+async def run_transaction(client: Runner, state: TransactionState, function: Callable[[Runner], Awaitable[T]]) -> T:
+    while True:
+        if not state.read_only and state.engine.pace.pause:
+            await asyncio.sleep(state.engine.pace.pause)
+        runner = AttemptRunner(client, state)
+        try:
+            result = await function(runner)
+            await runner.commit()
+            return result
+        except Exception:
+            # The function may have replaced a retryable error with one of its own.
+            failure = runner.attempt.failure
+            if not (isinstance(failure, NexaError) and state.is_retried(failure)):
+                raise
+        finally:
+            runner.release()
+        await asyncio.sleep(state.pause_after(failure))
