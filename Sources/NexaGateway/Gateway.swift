@@ -193,6 +193,7 @@ extension Exchange {
         case (.databaseStatistics(let name), _): try await databaseStatistics(name)
         case (.logIn, _): try await logIn()
         case (.session, _): try await session()
+        case (.batch(let database), _): try await batch(in: database)
         case (.changes, _): try await changes()
         case (.users, .post), (.newUser, _): try await createUser()
         case (.users, _): try await listUsers()

@@ -13,7 +13,7 @@ import Testing
     private static let routes: [Route] =
         [
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
-            .session, .changes,
+            .session, .changes, .batch(database: nil), .batch(database: "d"),
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
             .slowQueries, .load,
@@ -41,6 +41,7 @@ import Testing
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
         case .session: "/auth/session"
+        case .batch(let database): database == nil ? "/batch" : "/databases/{database}/batch"
         case .changes: "/changes"
         case .users: "/users"
         case .newUser: "/users/create"

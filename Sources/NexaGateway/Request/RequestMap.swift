@@ -56,10 +56,13 @@ struct RequestMap {
             fields.lazy.map { UnsafeRawBufferPointer(rebasing: bytes[$0.name]) }
                 .first { field in !names.contains { field.equals($0) } }.map { String(decoding: $0, as: UTF8.self) }
         }
-        guard let other else { return }
-        if let problem = Self.misspelling(other, of: names) { throw problem }
+        if let other { throw Self.unknownField(other, among: names) }
+    }
+
+    static func unknownField(_ other: String, among names: [StaticString]) -> Problem {
+        if let problem = misspelling(other, of: names) { return problem }
         let known = names.map { "'\($0)'" }.joined(separator: ", ")
-        throw Problem(
+        return Problem(
             .badRequest, "Unknown field '\(other)'; valid fields are \(known)", details: [.init("field", .string(other))])
     }
 

@@ -27,6 +27,7 @@ extension Route {
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
         case .session: "/auth/session"
+        case .batch: "/batch"
         case .changes: "/changes"
         case .users: "/users"
         case .newUser: "/users/create"

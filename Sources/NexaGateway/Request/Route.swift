@@ -46,6 +46,7 @@ package enum Route: Equatable, Sendable {
     case databases
     case database(String)
     case databaseStatistics(String)
+    case batch(database: String?)
     case changes
     case logIn
     case session
@@ -91,10 +92,12 @@ package enum Route: Equatable, Sendable {
         case ("databases", 2): .database(path[1])
         case ("databases", 3) where path[2] == "stats": .databaseStatistics(path[1])
         case ("databases", 3) where path[2] == "collections": .collections(database: path[1])
+        case ("databases", 3) where path[2] == "batch": .batch(database: path[1])
         case ("databases", 4...) where path[2] == "collections":
             inDatabase(Target(database: path[1], collection: path[3]), path.dropFirst(4), method)
         case ("auth", 2) where path[1] == "login": .logIn
         case ("auth", 2) where path[1] == "session": .session
+        case ("batch", 1): .batch(database: nil)
         case ("changes", 1): .changes
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
@@ -145,7 +148,7 @@ package enum Route: Equatable, Sendable {
         case .document, .namedDocument: [.get, .head, .put, .patch, .delete]
         case .action(_, .indexes): [.get, .head, .post]
         case .index: [.delete]
-        case .action, .logIn, .newUser, .compactions: [.post]
+        case .action, .batch, .logIn, .newUser, .compactions: [.post]
         case .compaction, .session: [.get, .head]
         case .changes: [.get]
         case .databases, .users: [.get, .head, .post]

@@ -24,7 +24,7 @@ def aliases(route: Route) -> dict[str, str]:
         return {IN_DATABASE + COLLECTION: own} | ({} if route.method == "DELETE" else {f"{IN_DATABASE}{COLLECTION}/documents": documents})
     if route.path == COLLECTION + "/{id}":
         return {"/document": "Named", f"{IN_DATABASE}{COLLECTION}/documents/{{id}}": "In"}
-    return {IN_DATABASE + route.path: "In"} if route.path.startswith(COLLECTION) else {}
+    return {IN_DATABASE + route.path: "In"} if route.path.startswith((COLLECTION, "/batch")) else {}
 
 
 class RouteWriter:

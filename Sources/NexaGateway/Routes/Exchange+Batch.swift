@@ -1,0 +1,99 @@
+/// POST /batch: guarded writes to several collections of a database, as one BATCH_WRITE.
+///
+/// The node ignores unknown fields of an operation, so a misspelled guard would make a write
+/// unconditional. The gateway checks the field names, and the node their values.
+
+import HTTPTypes
+import NIOCore
+import NexaServer
+import NexaWire
+
+extension Exchange {
+    func batch(in database: String?) async throws(Problem) -> Answer {
+        try checkTagless()
+        let text: ByteBuffer = try await body()
+        let frame: OutputBytes = try await work(on: text.readableBytes) { () throws(Problem) in
+            try operationsFrame(database ?? self.database, try RequestMap(try Self.parse(text)))
+        }
+        let response: LocalFrame = try await ask(frame, isWrite: true)
+        let json: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in
+            try batchResult(try RequestMap(Array(buffer: response.payload)))
+        }
+        return finish(Answer(status: 200, json: json), response)
+    }
+
+    private func operationsFrame(_ database: String?, _ map: RequestMap) throws(Problem) -> OutputBytes {
+        try map.check(onlyHas: "operations", "atomic", "ordered")
+        let operations: [UInt8] = map.value("operations") ?? []
+        if let problem = operations.withUnsafeBytes(BatchOperations.problem) { throw problem }
+        var batch = NodeRequest(.batchWrite, capacity: operations.count + 256)
+        batch.add("database", optional: database)
+        operations.withUnsafeBytes { batch.add("operations", raw: $0) }
+        batch.add("atomic", from: map, "atomic")
+        batch.add("ordered", from: map, "ordered")
+        try batch.addWriteOptions(self)
+        try batch.addTimeout(self)
+        return batch.frame()
+    }
+
+    /// `{status, document_ids, count, errors?}`. The node's `message` speaks of inserts only.
+    private func batchResult(_ response: RequestMap) throws(Problem) -> OutputBytes {
+        let body = JSONBody(style: style)
+        body.append("{\"status\":")
+        body.appendString(response.value("errors") == nil ? "success" : "partial")
+        for name: StaticString in ["document_ids", "count", "errors"] {
+            guard let value = response.value(name) else { continue }
+            body.append(",\"\(name)\":")
+            let isWritten: Bool = value.withUnsafeBytes { (try? body.append(raw: $0)) != nil }
+            guard isWritten else { throw JSONBody.unreadable }
+        }
+        body.append("}")
+        return body.output
+    }
+}
+
+/// Finds a field that the node would ignore, in one pass over the operations.
+private enum BatchOperations {
+    private static let fields: [StaticString] = [
+        "op", "collection", "key", "data", "updates", "upsert", "if_match", "filters", "filter",
+    ]
+
+    static func problem(in operations: UnsafeRawBufferPointer) -> Problem? {
+        var reader = MessagePackReader(operations)
+        guard let count = try? reader.readArrayHeader() else {
+            return Problem(.badRequest, "'operations' must be an array", details: [.init("field", "operations")])
+        }
+        for index in 0..<count {
+            guard var problem = problem(inNext: &reader) else { continue }
+            problem.details.append(.init("index", .int(Int64(index))))
+            return problem
+        }
+        return nil
+    }
+
+    private static func problem(inNext reader: inout MessagePackReader) -> Problem? {
+        guard let count = try? reader.readMapHeader() else { return bad("op", "An operation must be an object with 'op'") }
+        var (isUpdate, isDelete, hasData, hasUpdates): (Bool, Bool, Bool, Bool) = (false, false, false, false)
+        for _ in 0..<count {
+            guard let name = try? reader.readStringBytes(), let bytes = try? reader.readRawValue() else {
+                return bad("op", "An operation must be an object with 'op'")
+            }
+            guard let field = fields.first(where: { name.equals($0) }) else {
+                return RequestMap.unknownField(String(decoding: name, as: UTF8.self), among: fields)
+            }
+            var value = MessagePackReader(bytes)
+            if value.readNilIfPresent() { return bad("\(field)", "'\(field)' must not be null") }
+            if name.equals("op"), let kind = try? value.readStringBytes() {
+                (isUpdate, isDelete) = (kind.equals("update"), kind.equals("delete"))
+            }
+            hasData = hasData || name.equals("data")
+            hasUpdates = hasUpdates || name.equals("updates")
+        }
+        if hasData, isUpdate || isDelete { return bad("data", "Only create and put take 'data'") }
+        return hasUpdates && !isUpdate ? bad("updates", "Only update takes 'updates'") : nil
+    }
+
+    private static func bad(_ field: String, _ detail: String) -> Problem {
+        Problem(.badRequest, detail, details: [.init("field", .string(field))])
+    }
+}
