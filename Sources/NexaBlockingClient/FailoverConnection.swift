@@ -7,7 +7,7 @@ import NexaWire
 /// are executed once. A read that times out on a responsive node is not retried: it would only
 /// repeat the load. Confined to one thread.
 package final class FailoverConnection {
-    private let topology: Topology
+    let topology: Topology
     private let notify: (String) -> Void
     private var current: ClientConnection
     private var interruption: Interruption?

@@ -19,6 +19,16 @@ import Testing
         #expect(try parse("db.dropDatabase()") == .dropDatabase())
     }
 
+    @Test func readsTransactionStatements() throws {
+        #expect(try ShellParser.parse("begin\nping\nabort") == [.begin([:]), .ping, .abort([:])])
+        #expect(try parse("begin read only {timeout_ms: 5}") == .begin(["timeout_ms": 5, "read_only": true]))
+        #expect(try parse("BEGIN {txn: 7} // first") == .begin(["txn": 7]))
+        #expect(try parse("commit {w: 2}") == .commit(["w": 2]))
+        for text in ["begin read", "begin write", "begin 7", "commit read only", "commit {W: 2}", "abort {w: 2}"] {
+            #expect(throws: TextProblem.self, "\(text)") { try ShellParser.parse(text) }
+        }
+    }
+
     @Test func readsFindWithItsChain() throws {
         var find = ShellCommand.Find(collection: "users", filters: ["age": ["$gte": 25]])
         find.projection = ["name": 1]

@@ -22,6 +22,10 @@ package enum ShellCommand: Equatable {
     case setting(ShellSetting)
     /// Executes the statements in a file.
     case script(path: String)
+    /// Each with the fields of its request.
+    case begin(MessagePackValue)
+    case commit(MessagePackValue)
+    case abort(MessagePackValue)
     /// Sends a message by its name, with the given payload.
     case raw(MessageType, MessagePackValue)
     case createCollection(String, MessagePackValue?)

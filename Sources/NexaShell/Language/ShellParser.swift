@@ -49,6 +49,9 @@ package struct ShellParser {
             let start = scanner.position
             guard let name = try nameOrText() else { throw scanner.problem("use needs the name of a database") }
             return .use(try notEmpty(name, "the name of the database", at: start))
+        case "begin", "BEGIN": return try transactionStatement(.begin, at: start)
+        case "commit", "COMMIT": return try transactionStatement(.commit, at: start)
+        case "abort", "ABORT": return try transactionStatement(.abort, at: start)
         case "db": return try database()
         default:
             // CURSOR_CREDIT has no answer to show.
@@ -86,7 +89,7 @@ package struct ShellParser {
     }
 
     /// Reads the payload after the name of a message; an empty map if there is none.
-    private mutating func payload() throws(TextProblem) -> MessagePackValue {
+    mutating func payload() throws(TextProblem) -> MessagePackValue {
         let before = scanner.position
         scanner.skipSpace()
         let isOnSameLine = !scanner.bytes[before..<scanner.position].contains(10)

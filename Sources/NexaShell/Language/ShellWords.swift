@@ -2,7 +2,9 @@ import NexaWire
 
 /// The words of the shell's language, for the parser, for completion, and for suggestions after a misspelt word.
 package enum ShellWords {
-    package static let commands = ["db", "exit", "help", "it", "ping", "quit", "show", "status", "use"]
+    package static let commands = [
+        "abort", "begin", "commit", "db", "exit", "help", "it", "ping", "quit", "show", "status", "use",
+    ]
     package static let showable = ["collections", "databases", "load", "operations", "slow queries", "users"]
     package static let dotCommands = [
         "exit", "help", "max_staleness", "mode", "output", "quit", "read", "read_concern", "timer",

@@ -25,6 +25,7 @@ package enum HelpText {
         db.users.createIndex({email: 1}, {unique: true})   getIndexes()   dropIndex
         db.users.aggregate([{$group: {_id: "$city", n: {$sum: 1}}}])
         db.users.stats()   db.users.drop()
+        begin [read only]   commit   abort            a transaction
         show operations   db.killOp(ID)               running operations
         show slow queries   show load                 what takes the time
         ping | status | it (more of the last find) | exit
@@ -33,7 +34,7 @@ package enum HelpText {
         READ {collection: "users", key: "KEY"}        any request; see help READ
 
         Topics: catalog, changes, filters, indexes, keys, modes, operations,
-        queries, reads, text, values, vectors.
+        queries, reads, text, transactions, values, vectors.
         The syntax resembles the MongoDB shell, but is not JavaScript.
         """
 
@@ -124,6 +125,16 @@ package enum HelpText {
             "red mug"     a required phrase
             -blue  -"tea pot"   exclusions        mu*   a prefix
             In a filter: db.c.find({$text: {$search: "red mug"}})
+            """
+        ),
+        (
+            "transactions",
+            """
+            \(RequestHelp.transactions)
+
+            Options: begin {timeout_ms: 5000}   commit {w: "majority"}
+            A statement that fails aborts the transaction, and further ones are
+            rejected until abort. After a conflict, run it again from begin.
             """
         ),
         (

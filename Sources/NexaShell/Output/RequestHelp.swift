@@ -118,6 +118,18 @@ enum RequestHelp {
             Creates a text index; also takes default_language.
         """#
 
+    static let transactions =
+        #"""
+        begin
+            Begins a transaction.
+        begin read only
+            Begins one that cannot write, and may run on a follower.
+        commit
+            Commits it; takes the options of a write.
+        abort
+            Discards its writes.
+        """#
+
     static let vectors =
         #"""
         db.c.vectorSearch([0.1, 0.2], {limit: 5, effort: "fast"})

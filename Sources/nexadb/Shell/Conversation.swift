@@ -30,6 +30,7 @@ struct Conversation {
 
     /// Until exit or the end of the input.
     mutating func run() {
+        defer { try? session.finish() }
         while let text = nextStatement() {
             if let line = HistoryLine.of(text) {
                 editor.remember(line)
@@ -48,7 +49,7 @@ struct Conversation {
     private func nextStatement() -> String? {
         // A Ctrl-C that arrived while results were printed must not affect the next statement.
         _ = interruption?.take()
-        let prompt = session.database + "> "
+        let prompt = session.prompt
         let continued = String(repeating: ".", count: prompt.count - 1) + " "
         var lines = StatementLines()
         while true {

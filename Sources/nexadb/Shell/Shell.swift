@@ -63,13 +63,16 @@ struct Shell: ParsableCommand {
             }
             let texts = commands + (try files.map(ScriptCheck.read))
             var check = ScriptCheck()
+            // A failed `get` ends a script without having aborted its transaction.
+            defer { session.failTransaction() }
             if !texts.isEmpty {
                 let scripts: [[ShellCommand]] = try texts.map { try check.parse($0) }
-                for (script, text) in zip(scripts, texts) where try !session.execute(script, from: text) { return }
+                for (script, text) in zip(scripts, texts) where try !session.execute(script, from: text) { break }
             } else {
                 try check.parseStandardInput()
                 while let text = StatementLines.next(from: { readLine() }), try session.execute(text) {}
             }
+            try session.finish()
         }
     }
 

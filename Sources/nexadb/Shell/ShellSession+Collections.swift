@@ -7,14 +7,14 @@ extension ShellSession {
     /// Runs a find. If it shows only one page, `pending` stores the query for the next page, which `it` requests.
     mutating func runFind(_ find: ShellCommand.Find) throws -> Int {
         pending = nil
-        guard find.limit == nil, let findLimit else { return try query(payload(find.fields + reads.fields)) }
+        guard find.limit == nil, let findLimit else { return try query(payload(find.fields + readFields)) }
         var page = find
         // Requests one more document than it shows, to know whether there are more.
         page.limit = findLimit + 1
         // The next page begins after the last key of this one.
         page.sort = find.sort ?? [["_id", 1]]
         var (shown, hasMore, last) = (Int64(0), false, MessagePackValue.null)
-        let count = try query(payload(page.fields + reads.fields)) { document in
+        let count = try query(payload(page.fields + readFields)) { document in
             hasMore = shown == findLimit
             if !hasMore {
                 last = document
@@ -38,18 +38,18 @@ extension ShellSession {
         switch command {
         case .findOne(let find):
             var document = MessagePackValue.null
-            _ = try connection.query(payload(find.fields + reads.fields)) { document = $0 }
+            try documents(of: .query, payload(find.fields + readFields)) { document = $0 }
             return try show(document)
         case .count(let find):
-            let answer = try send(.count, find.fields + reads.fields)
+            let answer = try send(.count, find.fields + readFields)
             return try show(answer["count"] ?? answer)
         case .distinct(let collection, let field, let filters):
             var fields = Self.name(collection) + [.init("field", .string(field))]
             if let filters { fields.append(.init("filters", filters)) }
-            let answer = try send(.distinct, fields + reads.fields)
+            let answer = try send(.distinct, fields + readFields)
             return try show(answer["values"] ?? answer)
-        case .explain(let find): return try showPlans(try send(.explain, find.fields + reads.fields))
-        case .get(let collection, let key): return try show(try send(.read, Self.name(collection, key) + reads.fields))
+        case .explain(let find): return try showPlans(try send(.explain, find.fields + readFields))
+        case .get(let collection, let key): return try show(try send(.read, Self.name(collection, key) + readFields))
         case .insert(let collection, let document, let options):
             return try show(try send(.create, Self.name(collection) + [.init("data", document)], options))
         case .insertMany(let collection, let documents, let options):
@@ -75,16 +75,16 @@ extension ShellSession {
             return try show(try send(.dropIndex, Self.name(collection) + [.init("name", .string(name))]))
         case .showIndexes(let collection): return try listIndexes(collection)
         case .aggregate(let collection, let pipeline, let options):
-            let fields = Self.name(collection) + [.init("pipeline", pipeline)] + reads.fields
+            let fields = Self.name(collection) + [.init("pipeline", pipeline)] + readFields
             return try query(payload(fields, options), type: .aggregate)
         case .drop(let collection, let options): return try show(try send(.dropCollection, Self.name(collection), options))
         case .stats(let collection): return try show(try send(.collectionStats, Self.name(collection)))
         case .vectorSearch(let collection, let vector, let options):
-            return try show(try send(.vectorSearch, Self.search(collection, vector) + reads.fields, options))
+            return try show(try send(.vectorSearch, Self.search(collection, vector) + readFields, options))
         case .explainVectorSearch(let collection, let vector, let options):
-            return try show(try send(.explain, Self.search(collection, vector) + reads.fields, options))
+            return try show(try send(.explain, Self.search(collection, vector) + readFields, options))
         case .textSearch(let type, let collection, let fields):
-            let response: MessagePackValue = try send(type, Self.name(collection) + reads.fields, fields)
+            let response: MessagePackValue = try send(type, Self.name(collection) + readFields, fields)
             return try results.write { writer in for row in response.arrayValue ?? [response] { writer.add(row) } }
         default: preconditionFailure("not a command on a collection")
         }

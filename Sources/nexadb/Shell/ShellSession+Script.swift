@@ -11,14 +11,34 @@ extension ShellSession {
     /// code.
     mutating func execute(_ text: String) throws(ExitCode) -> Bool {
         var check = ScriptCheck()
-        return try execute(try check.parse(text), from: text)
+        let commands: [ShellCommand]
+        do throws(ExitCode) {
+            commands = try check.parse(text)
+        } catch {
+            failTransaction()
+            throw error
+        }
+        return try execute(commands, from: text)
     }
 
     /// Runs the statements that were parsed from `text`.
     mutating func execute(_ commands: [ShellCommand], from text: String) throws(ExitCode) -> Bool {
+        for command in commands {
+            do throws(ExitCode) {
+                if try !execute(command, from: text) { return false }
+            } catch {
+                // That a document is missing is a result on which the transaction may build.
+                if case .get = command, error == ToolExit.notFound { throw error }
+                failTransaction()
+                throw error
+            }
+        }
+        return true
+    }
+
+    private mutating func execute(_ command: ShellCommand, from text: String) throws(ExitCode) -> Bool {
         do {
-            for command in commands where try !run(command) { return false }
-            return true
+            return try run(command)
         } catch let code as ExitCode {
             throw code
         } catch let error as ClientError {
@@ -48,7 +68,7 @@ extension ShellSession {
             case .notFound(let message): (message, ToolExit.notFound)
             case .duplicate(let message): (message, ToolExit.conflict)
             case .usage(let message): (message, ToolExit.usage)
-            case .file(let message): (message, ToolExit.failed)
+            case .file(let message), .aborted(let message): (message, ToolExit.failed)
             }
         Console.complain(TerminalText.visible(message))
         return code

@@ -12,6 +12,7 @@ struct ShellSession {
     let results: Results
     var database: String
     var reads: ReadOptions
+    var transaction: TransactionState = .idle
     var isTimed = false
     /// The number of documents that a find shows if it has no limit; nil: all.
     let findLimit: Int64?
@@ -42,6 +43,7 @@ struct ShellSession {
         case duplicate(String)
         case usage(String)
         case file(String)
+        case aborted(String)
     }
 
     init(
@@ -99,6 +101,9 @@ struct ShellSession {
         case .dropDatabase(let options): try show(try send(.dropDatabase, [], options))
         case .createCollection(let name, let options):
             try show(try send(.createCollection, [.init("collection", .string(name))], options))
+        case .begin(let options): try begin(options)
+        case .commit(let options): try commit(options)
+        case .abort(let options): try abort(options)
         case .raw(let type, let payload): try runRaw(type, payload)
         case .find(let find): try runFind(find)
         case .more: try runMore()
@@ -117,12 +122,17 @@ struct ShellSession {
     func send(
         _ type: MessageType, _ fields: [MessagePackValue.Entry] = [], _ options: MessagePackValue? = nil
     ) throws -> MessagePackValue {
-        let reply = try connection.request(type, payload(fields, options))
+        let reply = try reply(to: type, payload(fields, options))
         if reply.isSlowDown { Console.note("the node asks for slower writes") }
+        try Self.expectSuccess(reply)
+        return reply.payload
+    }
+
+    static func expectSuccess(_ reply: Reply) throws(Failure) {
         switch reply.type {
         case .notFound: throw Failure.notFound(reply.payload["error"]?.stringValue ?? "Not found")
         case .duplicate: throw Failure.duplicate(reply.payload["error"]?.stringValue ?? "duplicate key")
-        default: return reply.payload
+        default: break
         }
     }
 
@@ -130,7 +140,7 @@ struct ShellSession {
         // A page that is no stream comes as one map, with the token of the next page.
         let isPage = ![.null, false].contains(payload["page"] ?? .null) && payload["stream"] != true
         if type == .aggregate || (type == .query && !isPage) { return try query(payload, type: type) }
-        let reply = try connection.request(type, payload)
+        let reply = try reply(to: type, payload)
         if reply.type != .success { Console.note(reply.type.name) }
         return try show(reply.payload)
     }
@@ -139,7 +149,7 @@ struct ShellSession {
     func query(
         _ payload: MessagePackValue, type: MessageType = .query, _ each: (MessagePackValue) -> Bool = { _ in true }
     ) throws -> Int {
-        return try results.write { writer in _ = try connection.query(payload, type: type) { if each($0) { writer.add($0) } } }
+        return try results.write { writer in try documents(of: type, payload) { if each($0) { writer.add($0) } } }
     }
 
     // MARK: Results

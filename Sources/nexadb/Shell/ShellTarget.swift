@@ -14,7 +14,7 @@ struct ShellTarget {
     private(set) var reads = ShellSession.ReadOptions()
     private(set) var warnings: [String] = []
 
-    private static let features = ["stream", "request_id", "op_id", "guard"]
+    private static let features = ["stream", "request_id", "op_id", "guard", "transactions"]
 
     /// The options of a connection string that apply to the shell; the others are only for the client libraries.
     private static let heeded: Set = [

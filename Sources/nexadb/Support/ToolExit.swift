@@ -19,8 +19,9 @@ enum ToolExit {
         case .refused(let refusal):
             switch refusal.code {
             case "NO_SUCH_COLLECTION", "NO_SUCH_DATABASE", "NO_SUCH_INDEX", "NO_SUCH_USER": notFound
-            case "DUPLICATE", "CONFLICT": conflict
+            case "DUPLICATE", "CONFLICT", "TRANSACTION_CONFLICT": conflict
             case "TIMEOUT", "WRITE_CONCERN_TIMEOUT", "OVERLOADED", "SHUTTING_DOWN": unavailable
+            case "TRANSACTION_LOST", "TRANSACTION_TIMEOUT": unavailable
             case "BAD_REQUEST", "BAD_FILTER", "BAD_UPDATE", "BAD_PAYLOAD": usage
             default: failed
             }

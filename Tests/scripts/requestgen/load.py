@@ -12,7 +12,7 @@ from .section import Section, unknown
 
 PERMISSIONS = ("none", "login", "read", "write", "admin")
 PLACES = ("loop", "pool", "connection")
-SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "vectors")
+SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "transactions", "vectors")
 REQUEST_KEYS = (
     "byte", "permission", "runs", "access", "help", "fields", "compact", "variants", "legacy_fields", "strict", "legacy",
     "response", "example", "returns", "shell", "http",
