@@ -55,6 +55,9 @@ struct MessageTableTests {
         38 HYBRID_SEARCH read pool @reading collection vector limit skip filters field metric projection rev include_vector
         39 SLOW_QUERIES login loop limit
         3A COLLECTION_LOAD login loop
+        3B BEGIN read loop txn timeout_ms after wait_ms max_staleness_ms
+        3C COMMIT login loop changes txn @writing op_id
+        3D ABORT login loop txn
         40 LIST_DATABASES read loop @reading
         41 CREATE_DATABASE write pool changes @writing op_id name
         42 DROP_DATABASE admin pool changes @writing op_id name
@@ -146,8 +149,8 @@ struct MessageTableTests {
         let repeatable = MessageType.allCases.filter { $0.takes(.opID) }.map(\.name).sorted()
         #expect(
             repeatable == [
-                "BATCH_WRITE", "CREATE", "CREATE_COLLECTION", "CREATE_DATABASE", "CREATE_INDEX", "DELETE", "DELETE_BY_FILTER",
-                "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "UPDATE", "UPDATE_BY_FILTER",
+                "BATCH_WRITE", "COMMIT", "CREATE", "CREATE_COLLECTION", "CREATE_DATABASE", "CREATE_INDEX", "DELETE",
+                "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "UPDATE", "UPDATE_BY_FILTER",
             ])
     }
 

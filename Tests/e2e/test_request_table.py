@@ -112,8 +112,10 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
             (wire.CREATE, {"collection": "items", "data": {"_id": "mug", "vector": [1, 0]}}),
             (wire.CREATE, {"database": "shop", "collection": "orders", "data": {"n": 1}}),
             (wire.CREATE_INDEX, {"collection": "users", "keys": {"age": 1}}),
-            (wire.CONNECT, {"dialect": "plain", "features": ["compact"]}),
+            (wire.CONNECT, {"dialect": "plain", "features": ["compact", "transactions"]}),
         ]
+        if entry.name == "COMMIT":
+            setup.append((wire.BEGIN, {"txn": 1}))
         if '"articles"' in entry.example:
             setup += [
                 (wire.CREATE, {"collection": "articles", "data": {"title": "Red mug", "vector": [1, 0]}}),

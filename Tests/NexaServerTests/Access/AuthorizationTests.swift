@@ -8,12 +8,12 @@ import Testing
     private static let open: Set<MessageType> = [.connect, .ping, .disconnect]
     private static let anyUser: Set<MessageType> = [
         .status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword, .listOperations, .killOperation,
-        .slowQueries, .collectionLoad,
+        .slowQueries, .collectionLoad, .commit, .abort,
     ]
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
-        .textSearch, .hybridSearch,
+        .textSearch, .hybridSearch, .begin,
     ]
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
