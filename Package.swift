@@ -120,7 +120,8 @@ let engine: [Target] = [
     module("NexaSystem", ["CSupport", "CUring"], inlined),
     module("NexaWAL", ["NexaSystem"], inlined),
     module("NexaTable", ["NexaSystem"], inlined),
-    module("NexaStorage", ["NexaTable", "NexaWAL"]),
+    module("NexaWorkspace", ["NexaSystem"], inlined),
+    module("NexaStorage", ["NexaTable", "NexaWAL", "NexaWorkspace"]),
 ]
 
 let documents: [Target] = [
@@ -140,11 +141,12 @@ let server: [Target] = [
     module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
     module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
     module("NexaProfiling", ["NexaTracing"], inlined),
+    module("NexaTransactions", ["NexaSettings"]),
     module("NexaWitness", ["NexaSettings"]),
     module(
         "NexaCommands",
         [
-            "NexaAggregation", "NexaCluster", "NexaProfiling", "NexaTextSearch", "NexaVectorSearch",
+            "NexaAggregation", "NexaCluster", "NexaProfiling", "NexaTextSearch", "NexaTransactions", "NexaVectorSearch",
             .product(name: "HeapModule", package: "swift-collections"),
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),

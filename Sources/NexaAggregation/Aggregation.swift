@@ -45,7 +45,8 @@ package final class Aggregation {
         work = WorkClock(worker.context, deadline: spec.deadline)
         let source: PipelineSource = PipelineSource(
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
-            atLeast: spec.atLeast, shape: spec.shape)
+            atLeast: spec.atLeast, shape: spec.shape, transaction: worker.transaction,
+            snapshot: worker.transaction?.makeSnapshot())
         var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
         try compiler.compile(spec.pipeline)
         computed = compiler.fields.computed

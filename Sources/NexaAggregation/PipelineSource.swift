@@ -13,6 +13,9 @@ struct PipelineSource {
     let catalog: CatalogView
     let atLeast: LSN
     let shape: DocumentShape
+    /// Both are nil outside transactions.
+    let transaction: Transaction?
+    let snapshot: Snapshot?
     /// When the pipeline began, in microseconds since 1970.
     let now: Int64 = WallClock.system.microseconds()
 
@@ -29,7 +32,7 @@ struct PipelineSource {
         request.count = count
         request.hint = hint
         request.context = context
-        request.atLeast = atLeast
+        (request.atLeast, request.snapshot) = (atLeast, snapshot)
         let compiled: CompiledFilter = try CompiledFilter.compile(filter, shape: shape, text: collection, limits: limits)
         let scan = try MatchScan(store, collection, compiled, request)
         return (scan, scan.isOrdered)
@@ -51,5 +54,9 @@ struct PipelineSource {
     }
 
     /// Another collection of the same database; nil: there is none.
-    func collection(_ name: String) -> Collection? { catalog.collection(database: database, name: name) }
+    func collection(_ name: String) -> Collection? {
+        let found: Collection? = catalog.collection(database: database, name: name)
+        transaction?.note(found, named: CollectionName(database: database, collection: name))
+        return found
+    }
 }

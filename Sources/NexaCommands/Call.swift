@@ -8,7 +8,7 @@ struct Call {
     let type: MessageType
     let requestID: UInt32?
     /// The response carries a position token.
-    let wantsToken: Bool
+    var wantsToken: Bool
     /// The response carries the back-pressure flag.
     let isSlowed: Bool
     /// The newest write of this connection: reads see at least this.

@@ -24,6 +24,8 @@ extension Executor {
         case .explain: return try explain(&call, payload, session)
         case .vectorSearch: return try vectorSearch(&call, payload, session, output)
         case .textSearch, .hybridSearch: return try textSearch(&call, payload, session, output)
+        case .commit: return try resolveCommit(&call, session, output)
+        case .begin, .abort: throw DocumentError(RequestFields.missing(.txn))
         case .connect: return try connect(call, as: principal, &session, output)
         case .bind: return try bind(call, &session, output)
         case .disconnect: return disconnect(call, session, output)

@@ -14,7 +14,9 @@ import NexaQuery
 import NexaSettings
 import NexaStorage
 import NexaSystem
+import NexaTransactions
 import NexaWire
+import Synchronization
 
 package final class Executor {
     package let node: NodeContext
@@ -35,7 +37,12 @@ package final class Executor {
     let access: AccessCheck
     let admitter: WriteAdmitter
     let readConcern: ReadConcernCheck
+    let claims: Claims
     package let load: LoadMeter
+    /// The transaction of the `LongWork` that the last request returned, for its task to take.
+    var statementTransaction: OpenTransaction?
+    /// The `txn` of the last request.
+    package internal(set) var transactionNumber: UInt64?
     /// The collection of the last request; 0: none.
     package internal(set) var collectionID: UInt32 = 0
     /// The error of the last request; nil if it succeeded.
@@ -55,6 +62,7 @@ package final class Executor {
         access = AccessCheck(node: node, fields: fields)
         admitter = WriteAdmitter(node: node, fields: fields)
         readConcern = ReadConcernCheck(node: node, fields: fields)
+        claims = node.transactions.claims
         load = node.load.makeMeter(slotCount: mayBlock ? 16 : 256)
     }
 
@@ -70,7 +78,7 @@ package final class Executor {
         var call = Call(
             type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: isSlowed, floor: floor, wait: wait)
         let start = output.byteCount
-        (collectionID, errorCode) = (0, nil)
+        (collectionID, errorCode, transactionNumber) = (0, nil, nil)
         var isParsed: Bool = false
         do throws(DocumentError) {
             if case .ping = type {
@@ -85,13 +93,20 @@ package final class Executor {
                 try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
             }
             isParsed = true
+            if fields.has(.txn), fields.raw(.txn) != nil {
+                let outcome: Outcome = try executeInTransaction(&call, payload, &session, task, output)
+                return ExecutionResult(outcome: outcome, concern: call.concern)
+            }
             try admit(&call, session, task)
             let outcome = try dispatch(&call, payload, &session, principal, output)
             return ExecutionResult(outcome: outcome, concern: call.concern)
         } catch {
             output.truncate(to: start)
-            // The fields may point into the payload of an earlier request.
-            if !isParsed { try? fields.parse(UnsafeRawBufferPointer(start: nil, count: 0), type: type, acceptsCompact: false) }
+            if !isParsed {
+                // The fields may point into the payload of an earlier request.
+                try? fields.parse(UnsafeRawBufferPointer(start: nil, count: 0), type: type, acceptsCompact: false)
+                if messages.isWrite(type) { session.transactions?.abortAll(error) }
+            }
             let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
             if error.isWouldBlock {
                 return ExecutionResult(outcome: call.pendingWait.map { .wait($0) } ?? .offload, concern: nil)
@@ -122,10 +137,11 @@ package final class Executor {
 
     /// The checks that precede every command.
     @inline(__always)
-    private func admit(_ call: inout Call, _ session: Session, _ task: PoolTask?) throws(DocumentError) {
+    func admit(_ call: inout Call, _ session: Session, _ task: PoolTask?, isStatement: Bool = false) throws(DocumentError) {
         if !session.isUnlimited { try access.authorize(call.type, session) }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
+        if !isStatement, claims.isActive.load(ordering: .relaxed) { try yieldToClaims(&call, session) }
         if fields.has(.opID) { try checkIdempotencyKey(call) }
         try checkConditions(call.type)
         if !mayBlock, messages.place(of: call.type) == .pool { throw .wouldBlock }

@@ -17,13 +17,13 @@ LINE_COUNT_MAX = 12_000
 #: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
 LAYERS: list[set[str]] = [
     {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaConsole"},
-    {"NexaWAL", "NexaTable", "NexaClient", "NexaBlockingClient", "NexaShell"},
+    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer"},
     {"NexaDocumentModel", "NexaReplication"},
     {"NexaDocuments", "NexaBackup", "NexaTestKit"},
     {"NexaTextIndex"},
     {"NexaQuery", "NexaSettings"},
-    {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaWitness"},
+    {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaTransactions", "NexaWitness"},
     {"NexaProfiling"},
     {"NexaCommands", "NexaBench"},
     {"NexaServer"},

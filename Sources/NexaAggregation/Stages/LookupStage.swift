@@ -204,13 +204,15 @@ final class LookupStage: Stage {
     private func fetch(key: UnsafeRawBufferPointer) throws(DocumentError) {
         guard let collection = options.collection, NameRules.isValidKey(key) else { return }
         let reader: Reader = source.engine.makeReader()
+        reader.transaction = source.snapshot?.transaction
         defer { withExtendedLifetime(reader) {} }
         keys.removeAll()
         keys.append(key, in: collection.id)
         let lsn: LSN = max(source.engine.visibleLSN, source.atLeast)
         // A numeric `_id` has the same key as its text, but does not equal it.
         guard let document = try reader.document(keys[0], at: lsn), var fields = FieldWalk(document.bytes), fields.next(),
-            fields.value.textBytes != nil, Presence(of: collection, source.store.clock)?.includes(document.bytes) ?? true
+            fields.value.textBytes != nil,
+            Presence(of: collection, source.store.clock, source.snapshot)?.includes(document.bytes) ?? true
         else { return }
         _ = try documents.take(document.bytes)
     }

@@ -20,7 +20,7 @@ extension Call {
     func durability(_ asked: Durability) -> Durability { concern == nil ? asked : .disk }
 
     /// The request's `w`, or else the node's default.
-    private static func writeConcern(_ fields: RequestFields, _ node: NodeContext) throws(DocumentError) -> WriteConcern {
+    static func writeConcern(_ fields: RequestFields, _ node: NodeContext) throws(DocumentError) -> WriteConcern {
         guard let raw = fields.raw(.writeConcern) else { return node.defaultWriteConcern }
         var reader = MessagePackReader(raw)
         switch reader.nextKind {

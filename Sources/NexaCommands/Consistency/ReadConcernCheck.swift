@@ -69,6 +69,18 @@ struct ReadConcernCheck {
         }
     }
 
+    /// For the COMMIT of a transaction without writes, unless its write concern is 1: the response
+    /// waits until the snapshot at `lsn` is committed. A read index shows that a leader was not
+    /// already deposed when it took the snapshot.
+    func confirm(_ call: inout Call, _ lsn: LSN, asLeader: Bool) throws(DocumentError) {
+        guard node.replication != nil, try Call.writeConcern(fields, node) != .nodes(1) else { return }
+        var request: ReadRequest = ReadRequest()
+        if asLeader { try addReadIndex(&call, &request) }
+        call.concern = PendingConcern(
+            need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,
+            isWrite: false, lsn: lsn)
+    }
+
     private func waitMilliseconds() throws(DocumentError) -> Int {
         let fallback = node.replication == nil ? 0 : Self.waitMillisecondsDefault
         let wait = min(try fields.count(.waitMilliseconds) ?? fallback, Self.waitMillisecondsMax)

@@ -8,6 +8,7 @@ import NexaProfiling
 import NexaSettings
 import NexaStorage
 import NexaTracing
+import NexaTransactions
 import NexaWire
 import Synchronization
 
@@ -76,6 +77,11 @@ extension NodeContext {
 
     private func writeOperations(_ text: inout PrometheusText) {
         text.counter("nexadb_slow_queries_total", "Entries of the slow-query log.", profiler.slowQueries.count)
+        text.gauge("nexadb_transactions_open", "Transactions that their clients have not ended.", transactions.openCount)
+        text.family("nexadb_transactions_total", "counter", "Ended transactions by result.")
+        for result in TransactionManager.Result.allCases {
+            text.sample("nexadb_transactions_total", "result=\"\(result.rawValue)\"", transactions.count(of: result))
+        }
         let idempotency = store.idempotency
         text.counter(
             "nexadb_op_id_repeats_total", "Retried writes deduplicated by the idempotency table.", idempotency.repeatCount)

@@ -13,6 +13,7 @@ import NexaStorage
 import NexaSystem
 import NexaTLS
 import NexaTracing
+import NexaTransactions
 import Synchronization
 
 package final class NodeContext: Sendable {
@@ -46,6 +47,7 @@ package final class NodeContext: Sendable {
     package let changes: ChangeFeed
     package let buffers: BufferBudget
     package let running = RunningOperations()
+    package let transactions: TransactionManager
     package let profiler: Profiler
     let load: CollectionLoad
     package let http = HTTPCounters()
@@ -92,6 +94,7 @@ package final class NodeContext: Sendable {
         indexes = IndexKeeper(
             store, replicationState: replicationState, logger: logger, running: running, workerCount: configuration.workerCount)
         indexAdvisor = IndexAdvisor(logger: logger)
+        transactions = TransactionManager(configuration)
         profiler = Profiler(configuration, tracer: tracer, logger: logger)
         load = CollectionLoad { [catalog = store.catalog] in catalog.view.collection(id: $0) != nil }
         limits = ConnectionLimits(configuration)

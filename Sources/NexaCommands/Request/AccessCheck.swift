@@ -53,7 +53,7 @@ struct AccessCheck {
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone,
-            .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact:
+            .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort:
             return [.node]
         case .listCollections where fields.asksForDatabases: return [.node]
         case .createDatabase, .dropDatabase: return [.database(namedDatabase(session))]

@@ -2,6 +2,7 @@
 /// so an offloaded request takes a copy.
 
 import NexaDocumentModel
+import NexaTransactions
 
 /// The layout of responses (docs/reference/protocol.md, "Two dialects, one server").
 package enum Dialect: String, Sendable {
@@ -58,6 +59,9 @@ package struct Session: Sendable {
     package var isUnlimited = false
     /// A handle is an index into this array.
     package var bound: [BoundCollection] = []
+
+    /// Nil without the feature. Copies of the session share it.
+    package var transactions: TransactionTable?
 
     /// The most handles of one connection.
     package static let boundCountMax = 1_024

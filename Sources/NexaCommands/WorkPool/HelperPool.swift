@@ -92,6 +92,8 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
 extension Executor {
     /// Lets the scan of the current request use helpers.
     func allowHelpers() {
-        if mayBlock { worker.context.parallelism = HelperPool.parallelism(workerCount: node.configuration.workerCount) }
+        if mayBlock, worker.transaction == nil {
+            worker.context.parallelism = HelperPool.parallelism(workerCount: node.configuration.workerCount)
+        }
     }
 }

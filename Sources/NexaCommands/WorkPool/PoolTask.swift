@@ -11,6 +11,7 @@ import NexaProfiling
 import NexaQuery
 import NexaStorage
 import NexaSystem
+import NexaTransactions
 import NexaWire
 import Synchronization
 
@@ -69,6 +70,11 @@ package final class PoolTask: @unchecked Sendable {
     private var isValidated: Bool
     package private(set) var session: Session
     private var work: LongWork?
+    /// Its `txn`, if the event loop has parsed it; otherwise `mayBeInTransaction`.
+    package var transactionNumber: UInt64?
+    package var mayBeInTransaction: Bool = false
+    /// The transaction in which `work` runs.
+    private var transaction: OpenTransaction?
     /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
     private var pinGeneration: UInt64?
     private var sliceCount: Int = 0
@@ -248,7 +254,7 @@ package final class PoolTask: @unchecked Sendable {
                     if let turn = begin(executor) { return turn }
                     continue
                 }
-                switch spools ? try spool(work) : try work.step(executor, &call, session, streamID: streamID, output) {
+                switch try step(work, executor, &call) {
                 case .paused:
                     // Flow control holds up each slice of a long write.
                     wait.isDelayed = false
@@ -273,6 +279,7 @@ package final class PoolTask: @unchecked Sendable {
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
                 if hold > 0 { concern = nil }
+                abortTransaction(error)
                 executor.fail(error, session, requestID: requestID, into: output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
@@ -287,6 +294,25 @@ package final class PoolTask: @unchecked Sendable {
         pinGeneration = generation
         work?.releaseIterator()
         executor.releaseViews()
+    }
+
+    private func step(_ work: LongWork, _ executor: Executor, _ call: inout Call) throws(DocumentError) -> LongWork.Step {
+        func step() throws(DocumentError) -> LongWork.Step {
+            spools ? try spool(work) : try work.step(executor, &call, session, streamID: streamID, output)
+        }
+        guard let transaction else { return try step() }
+        call.wantsToken = false
+        let result: LongWork.Step = try executor.run(in: transaction, type, step)
+        if case .responded = result { return .responded(hold: 0) }
+        return result
+    }
+
+    /// A write has failed outside its handler, so its transaction must not commit without it.
+    package func abortTransaction(_ cause: DocumentError) {
+        guard type.isWrite, let table = session.transactions else { return }
+        if mayBeInTransaction && transaction == nil { return table.abortAll(cause) }
+        (transaction ?? transactionNumber.flatMap { table[$0] })?.abort(cause)
+        if type == .commit, let transactionNumber { table[transactionNumber] = nil }
     }
 
     private func spool(_ work: LongWork) throws(DocumentError) -> LongWork.Step {
@@ -333,6 +359,7 @@ package final class PoolTask: @unchecked Sendable {
         case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
         case .work(let work):
             self.work = work
+            transaction = executor.statementTransaction.take()
             return nil
         case .wait(let wait): return .waiting(wait)
         case .offload: if let turn = suspend(nil) { return turn }

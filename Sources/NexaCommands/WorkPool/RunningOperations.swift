@@ -3,7 +3,7 @@ import NexaDocumentModel
 import NexaQuery
 import NexaSystem
 
-/// A request in the work pool or a background job, as LIST_OPERATIONS shows it. Safe to use from
+/// A request in the work pool, a transaction or a background job, as LIST_OPERATIONS shows it. Safe to use from
 /// any thread.
 package final class RunningOperation: Sendable {
     package enum State: String, Sendable {
@@ -13,7 +13,7 @@ package final class RunningOperation: Sendable {
         case waitingForMemory = "waiting for memory"
         /// Waits for a log position, the leader, an index build or flow control.
         case waiting
-        /// A stream whose client has not asked for the next chunk.
+        /// A stream whose client has not asked for the next chunk, or an open transaction.
         case idle
     }
 
@@ -87,7 +87,9 @@ package final class RunningOperations: Sendable {
 
     package func add(_ operation: RunningOperation) { lock.withLock { operations[operation.id] = operation } }
 
-    package func remove(_ operation: RunningOperation) { _ = lock.withLock { operations.removeValue(forKey: operation.id) } }
+    package func remove(_ operation: RunningOperation) { remove(operation.id) }
+
+    func remove(_ id: UInt64) { _ = lock.withLock { operations.removeValue(forKey: id) } }
 
     package subscript(id: UInt64) -> RunningOperation? { lock.withLock { operations[id] } }
 

@@ -13,7 +13,8 @@ import NexaSystem
 ///
 /// The outcome is the document key for a create, the MessagePack array `[ids, errors]` of the
 /// response for a batch, and `FilterChangeProgress`, rewritten with each batch, for a change by
-/// filter. Updates, deletes and catalog changes have none. Flag 1: the write was not committed with
+/// filter. For a COMMIT it is the number of documents written as u32 BE, or empty if a resolution
+/// came first. Updates, deletes and catalog changes have none. Flag 1: the write was not committed with
 /// durability `disk`.
 package enum IdempotencyRecord {
     package enum Kind: UInt8 {
@@ -22,6 +23,7 @@ package enum IdempotencyRecord {
         case createDatabase, dropDatabase, createCollection, dropCollection
         case updateByFilter, deleteByFilter
         case createIndex, dropIndex
+        case commit
     }
 
     static let notSynced: UInt8 = 1

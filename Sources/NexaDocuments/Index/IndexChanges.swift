@@ -18,6 +18,11 @@ final class IndexChanges {
     }
 
     var pass: Pass = .write
+    /// Its workspace gets only the entries that its queries may read; COMMIT derives all of them anew.
+    var transaction: Transaction? {
+        didSet { unique.reader.transaction = transaction?.workspace.latest }
+    }
+    private var writesSearchEntries: Bool { pass != .check && transaction == nil }
     private let budget: WriteBudget
     private let old: IndexValues
     private let new: IndexValues
@@ -92,7 +97,7 @@ final class IndexChanges {
         if pass != .writeChecked {
             try vectors.check(UnsafeRawBufferPointer(rebasing: value[1...]), replacing: replaced?.bytes, in: collection)
         }
-        for index in collection.keptIndexes {
+        for index in collection.keptIndexes where transaction?.maintains(index) ?? true {
             let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
             if pass == .check, !index.definition.isUnique {
                 try new.check(document, index)
@@ -109,14 +114,14 @@ final class IndexChanges {
             if new.hasArrays { note(.hasArrays, of: index, to: batch) }
             if new.hasCutValues { note(.hasCutValues, of: index, to: batch) }
         }
-        for index in collection.vectorIndexes where index.hasPartitions && pass != .check {
+        for index in collection.vectorIndexes where index.hasPartitions && writesSearchEntries {
             try budget.spend(64)
             let value = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
             try vectors.put(value, key, replacing: replaced?.bytes, in: index, unique, to: batch)
         }
         if let index: TextIndex = collection.textIndex, index.isKept {
             let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
-            try text.put(document, key, replacing: replaced?.bytes, in: index, writes: pass != .check, to: batch)
+            try text.put(document, key, replacing: replaced?.bytes, in: index, writes: writesSearchEntries, to: batch)
         }
     }
 
@@ -125,17 +130,18 @@ final class IndexChanges {
         isEmpty = false
         unique.begin()
         for index in collection.keptIndexes where pass != .check || index.definition.isUnique {
-            guard try index.hasEntries(of: document, unique.reader, in: engine.epoch) else { continue }
+            guard transaction?.maintains(index) ?? true, try index.hasEntries(of: document, unique.reader, in: engine.epoch)
+            else { continue }
             try old.load(document.bytes, index)
             new.removeAll()
             try write(index, document.key, to: batch)
         }
-        for index in collection.vectorIndexes where index.hasPartitions && pass != .check {
+        for index in collection.vectorIndexes where index.hasPartitions && writesSearchEntries {
             try budget.spend(64)
             try vectors.put(.none, document.key, replacing: document.bytes, in: index, unique, to: batch)
         }
         if let index: TextIndex = collection.textIndex, index.isKept {
-            try text.put(.none, document.key, replacing: document.bytes, in: index, writes: pass != .check, to: batch)
+            try text.put(.none, document.key, replacing: document.bytes, in: index, writes: writesSearchEntries, to: batch)
         }
     }
 
@@ -153,6 +159,7 @@ final class IndexChanges {
 
     /// To be called after the commit of the batch.
     func didCommit() {
+        guard transaction == nil else { return }
         for (index, note) in notes { index.didNote(note, in: engine.epoch) }
         text.didCommit()
     }
@@ -193,7 +200,10 @@ final class IndexChanges {
     /// Adds a note to `batch`, unless it is known to be stored.
     func note(_ note: IndexNote, of index: Index, to batch: WriteBatch) {
         isEmpty = false
-        guard !index.hasNoted(note, in: engine.epoch), !notes.contains(where: { $0.index === index && $0.note == note }) else {
+        // A transaction's snapshot may be older than the stored note.
+        guard transaction != nil || !index.hasNoted(note, in: engine.epoch),
+            !notes.contains(where: { $0.index === index && $0.note == note })
+        else {
             return
         }
         note.put([], of: index, to: batch)

@@ -23,8 +23,8 @@ extension Index {
     /// once.
     package func facts(_ engine: Engine, _ reader: Reader, at lsn: LSN) throws(DocumentError) -> IndexFacts {
         // A client reads its own write at once, while older ones may not be in the memtable yet. The facts may still change then,
-        // so they are not kept.
-        guard lsn <= engine.appliedLSN else { return try lookUpFacts(reader, at: lsn) }
+        // so they are not kept. Nor are those of a transaction, which include its own writes.
+        guard lsn <= engine.appliedLSN, reader.transaction == nil else { return try lookUpFacts(reader, at: lsn) }
         let last = lastFacts.load(ordering: .relaxed)
         if last >> IndexFacts.bitCount == lsn, last != 0 { return IndexFacts(rawValue: last & (1 << IndexFacts.bitCount - 1)) }
         let facts = try lookUpFacts(reader, at: lsn)

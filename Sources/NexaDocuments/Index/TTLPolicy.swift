@@ -42,10 +42,10 @@ package struct Presence {
     private let now: Int64
 
     /// Nil if the collection has no TTL index, so that every document is visible.
-    package init?(of collection: Collection, _ clock: WallClock) {
+    package init?(of collection: Collection, _ clock: WallClock, _ snapshot: Snapshot? = nil) {
         guard collection.hasTTL, let ttl = collection.ttl else { return nil }
         self.ttl = ttl
-        now = clock.microseconds()
+        now = snapshot?.transaction?.workspace.microseconds ?? clock.microseconds()
     }
 
     package func includes(_ document: UnsafeRawBufferPointer) -> Bool { !ttl.isExpired(document, at: now) }

@@ -164,11 +164,16 @@ extension DocumentWorker {
     private func present(
         _ stored: DocumentView, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ ttl: TTLPolicy, mayBlock: Bool
     ) throws(DocumentError) -> DocumentView? {
-        let now = store.clock.microseconds()
+        let now = expiryMicroseconds
         guard ttl.isExpired(stored.bytes, at: now) else { return stored }
         // Not added to `changes`, which holds the changes of the request.
         let removal = ChangeSet(store)
+        removal.indexes.transaction = transaction
         try removal.delete(engineKey, in: collection, stored, at: now)
+        if let transaction {
+            transaction.workspace.apply(removal.batch)
+            return nil
+        }
         do throws(StorageError) { _ = try engine.commit(removal.batch, durability: .disk, mayBlock: mayBlock) } catch {
             throw DocumentError(error)
         }

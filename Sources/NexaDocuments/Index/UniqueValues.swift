@@ -131,7 +131,8 @@ final class UniqueValues {
                 guard let stored = try reader.get(key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock) else {
                     return true
                 }
-                return ttl.isExpired(UnsafeRawBufferPointer(rebasing: stored.bytes.dropFirst()), at: store.clock.microseconds())
+                let now: Int64 = reader.transaction?.workspace.microseconds ?? store.clock.microseconds()
+                return ttl.isExpired(UnsafeRawBufferPointer(rebasing: stored.bytes.dropFirst()), at: now)
             }
         } catch {
             throw DocumentError(error)

@@ -84,12 +84,13 @@ package struct ChangeSet: ~Copyable {
         return place
     }
 
-    /// Stores the final version of a coalesced batch. It has no note, so readers of the log see a replacement.
+    /// Stores the final version of a coalesced batch or a transaction. Without a note, readers of the log see a replacement.
     func put(
         _ engineKey: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, in collection: Collection,
-        replacing old: DocumentView?
+        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none
     ) throws(DocumentError) {
-        try budget.reserveRecord(batch.byteCount + engineKey.count + value.count)
+        try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + value.count)
+        if !note.isEmpty { batch.note(note) }
         let flags: DocumentFlags = DocumentFlags(rawValue: value[0])
         batch.put(key: engineKey, valueByteCount: value.count) { target in
             target.copyMemory(from: value)

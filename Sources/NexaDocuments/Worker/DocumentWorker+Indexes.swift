@@ -40,9 +40,10 @@ extension DocumentWorker {
         }
     }
 
-    private func withUniqueLatches<Result>(
+    func withUniqueLatches<Result>(
         of indexes: [Index], _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
+        if indexes.isEmpty { return try body() }
         let stripes = Set(indexes.map { KeyLatches.stripe(of: UInt64($0.id)) }).sorted()
         if options.mayBlock { return try store.uniqueLatches.withLatches(stripes, body) }
         guard let result = try store.uniqueLatches.withLatchesIfSoon(stripes, body) else { throw .wouldBlock }

@@ -21,7 +21,7 @@ extension DocumentWorker {
     /// under the latches.
     func prepareNewDocuments(_ options: WriteOptions) throws(DocumentError) -> Bool {
         let count: Int = plan.items.count
-        guard options.mayBlock, count >= Self.itemCountMin else { return false }
+        guard options.mayBlock, count >= Self.itemCountMin, transaction == nil else { return false }
         if plan.itemsMayMeet {
             try budget.reserve(.states, count * BatchStates.slotsByteCount)
             plan.hasDistinctKeys = batchStates.hashesDiffer(in: plan)

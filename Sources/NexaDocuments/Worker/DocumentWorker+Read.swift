@@ -15,7 +15,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> DocumentView? {
         let found = try read(collection.id, key: key, at: lsn, mayBlock: mayBlock)
         guard let found, collection.hasTTL, let ttl = collection.ttl else { return found }
-        return ttl.isExpired(found.bytes, at: store.clock.microseconds()) ? nil : found
+        return ttl.isExpired(found.bytes, at: expiryMicroseconds) ? nil : found
     }
 
     /// As above, by the id of a collection whose documents never expire.

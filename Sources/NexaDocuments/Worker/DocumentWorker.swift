@@ -20,6 +20,13 @@ package final class DocumentWorker {
             budget.context = context
         }
     }
+    /// While it is set, reads and writes go to its workspace, and writes return the LSN 0.
+    package var transaction: Transaction? {
+        didSet {
+            reader.transaction = transaction?.workspace.latest
+            changes.indexes.transaction = transaction
+        }
+    }
     package let budget: WriteBudget
     package let engine: Engine
     let reader: Reader
@@ -121,12 +128,14 @@ package final class DocumentWorker {
 
     /// The collection of that name if this worker has looked it up since the catalog last changed: its name needs no other check.
     package func knownCollection(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> Collection? {
-        collections.find(database: database, name: name, version: store.catalog.version)
+        guard let found = collections.find(database: database, name: name, version: store.catalog.version) else { return nil }
+        transaction?.note(found, named: CollectionName(found))
+        return found
     }
 
     /// The id of the collection with this name if it is the one that this worker has looked up last: see `read`.
     package func lastCollectionID(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> UInt32? {
-        collections.lastID(database: database, name: name, version: store.catalog.version)
+        transaction != nil ? nil : collections.lastID(database: database, name: name, version: store.catalog.version)
     }
 
     @inline(never)
@@ -141,6 +150,7 @@ package final class DocumentWorker {
         if found == nil && create {
             found = try store.catalog.createCollection(database: databaseName, name: collectionName).collection
         }
+        transaction?.note(found, named: CollectionName(database: databaseName, collection: collectionName))
         if let found { collections.store(found, database: database, name: name) }
         return found
     }
@@ -182,6 +192,9 @@ package final class DocumentWorker {
     package static func hash(_ engineKey: UnsafeRawBufferPointer) -> UInt64 {
         nexa_xxh3(engineKey.baseAddress, engineKey.count, 0)
     }
+
+    /// The time at which TTLs are judged. A transaction keeps that of its snapshot.
+    var expiryMicroseconds: Int64 { transaction?.workspace.microseconds ?? store.clock.microseconds() }
 
     /// Sets `now` to the current time.
     package func stampNow() { stamp(store.clock.microseconds()) }
@@ -228,6 +241,10 @@ package final class DocumentWorker {
     }
 
     func commitBatch(_ options: WriteOptions) throws(DocumentError) -> LSN {
+        if let transaction {
+            transaction.workspace.apply(changes.batch)
+            return 0
+        }
         let byteCount: Int = changes.batch.byteCount
         if byteCount > 64 << 10 { try reserveCommit(byteCount) }
         defer { if byteCount > 64 << 10 { changes.batch.trimScratch() } }

@@ -28,8 +28,24 @@ package final class UpsertLatches: Sendable {
             let position = positions[KeyLatches.stripe(of: hash)]
             guard position.lsn.load(ordering: .relaxed) <= searched else { return nil }
             let lsn = try make()
-            if let lsn { position.lsn.store(lsn, ordering: .relaxed) }
+            if let lsn { position.lsn.max(lsn, ordering: .relaxed) }
             return lsn
+        }
+    }
+
+    /// Runs the commit of a transaction whose upserts have inserted under these stripes, so that
+    /// concurrent upserts search again. The transaction's own searches are validated as reads.
+    func committing(
+        _ stripes: Set<Int>, _ options: WriteOptions, _ commit: () throws(DocumentError) -> CommitOutcome
+    ) throws(DocumentError) -> CommitOutcome {
+        if stripes.isEmpty { return try commit() }
+        guard options.mayBlock else { throw .wouldBlock }
+        return try latches.withLatches(stripes.sorted()) { () throws(DocumentError) in
+            let outcome: CommitOutcome = try commit()
+            if case .committed(let lsn, _) = outcome {
+                for stripe in stripes { positions[stripe].lsn.max(lsn, ordering: .relaxed) }
+            }
+            return outcome
         }
     }
 }

@@ -14,7 +14,7 @@ extension DocumentWorker {
         beginWrite()
         try budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
-        return try FilterChange(collection, spec, context)
+        return try FilterChange(collection, spec, context, isResumable: transaction == nil)
     }
 
     private func checkBody(of spec: FilterChangeSpec) throws(DocumentError) {

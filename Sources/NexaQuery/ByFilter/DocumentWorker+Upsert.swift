@@ -17,7 +17,9 @@ extension DocumentWorker {
 
     private func upsertOnce(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {
         let seed = try UpsertSeed(request.spec, takesImplied: true)
-        return try store.upserts.make(seed.hash &+ UInt64(request.collection.id), searched: searched) {
+        let hash: UInt64 = seed.hash &+ UInt64(request.collection.id)
+        transaction?.upsertStripes.insert(KeyLatches.stripe(of: hash))
+        return try store.upserts.make(hash, searched: transaction == nil ? searched : .max) {
             () throws(DocumentError) -> LSN? in
             do throws(DocumentError) {
                 return try insert(request, seed, searched: searched)

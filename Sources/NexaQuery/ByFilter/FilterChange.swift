@@ -54,8 +54,9 @@ package final class FilterChange {
     var isRemembered: Bool { rememberedLSN > 0 }
     private var hasRecalled = false
 
-    init(_ collection: Collection, _ given: FilterChangeSpec, _ context: WorkContext) throws(DocumentError) {
+    init(_ collection: Collection, _ given: FilterChangeSpec, _ context: WorkContext, isResumable: Bool) throws(DocumentError) {
         self.context = context
+        self.isResumable = isResumable && given.isMany
         self.collection = collection
         var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
         filter = try CompiledFilter.compile(given.filter, shape: given.shape, text: collection, reserving: &filterMemory)
@@ -92,9 +93,11 @@ package final class FilterChange {
         self.memory = memory
     }
 
+    /// It may end early with its progress. In a transaction it must not: COMMIT may already be on its way.
+    private let isResumable: Bool
     private var hasBegun = false
     /// A change of many documents has processed some. If it ends early, its answer can say where to go on.
-    package var mayEnd: Bool { spec.isMany && hasBegun }
+    package var mayEnd: Bool { isResumable && hasBegun }
 
     /// Runs until the time of the budget is used up (false) or the request has ended (true): then `progress` is its answer.
     ///
@@ -142,7 +145,7 @@ package final class FilterChange {
                 if try settle(worker, isLast: outcome == .done, searched: search.lsn, pauses: spec.isMany) { return true }
             }
         } catch {
-            guard error.code == .timeout, spec.isMany else { throw error }
+            guard error.code == .timeout, isResumable else { throw error }
             if unsettled != nil { return true }
             return try endInTime(worker)
         }
@@ -173,7 +176,7 @@ package final class FilterChange {
         if collection.isDropped { throw DocumentWorker.dropped(collection) }
         let fresh = try MatchSearch(
             worker.store, collection, filter, sort: sort, behind: progress.lastKey, hint: spec.hint,
-            atLeast: worker.engine.appliedLSN, context)
+            atLeast: worker.engine.appliedLSN, snapshot: worker.transaction?.makeSnapshot(), context)
         lsn = max(lsn, fresh.lsn)
         search = fresh
         return fresh

@@ -20,6 +20,8 @@ final class MatchSearch {
     private let collection: Collection
     private let filter: CompiledFilter
     private let start: PagePosition?
+    /// That of a transaction, or nil.
+    private let snapshot: Snapshot?
     private var matches: MatchScan
     private var sorted: ExternalSort?
     private var keys: SortedKeys?
@@ -27,11 +29,12 @@ final class MatchSearch {
     /// Searches the documents behind `lastKey`; empty: all documents. `hint`: as in `QuerySpec`.
     init(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, sort: SortSpec?, behind lastKey: [UInt8],
-        hint: String?, atLeast: LSN, _ context: WorkContext
+        hint: String?, atLeast: LSN, snapshot: Snapshot?, _ context: WorkContext
     ) throws(DocumentError) {
         self.store = store
         self.collection = collection
         self.filter = filter
+        self.snapshot = snapshot
         start = lastKey.isEmpty ? nil : PagePosition(behind: lastKey)
         var request = MatchRequest()
         if let sort, !sort.isKeyOrder {
@@ -44,7 +47,7 @@ final class MatchSearch {
         }
         request.hint = hint
         request.context = context
-        request.atLeast = atLeast
+        (request.atLeast, request.snapshot) = (atLeast, snapshot)
         matches = try MatchScan(store, collection, filter, request)
         if matches.isOrdered { return }
         if let sort, !sort.isKeyOrder {
@@ -106,7 +109,7 @@ final class MatchSearch {
         request.order = []
         request.start = start
         request.hint = IndexDefinition.noIndexName
-        request.atLeast = matches.lsn
+        (request.atLeast, request.snapshot) = (matches.lsn, snapshot)
         matches = try MatchScan(store, collection, filter, request)
     }
 

@@ -73,10 +73,10 @@ extension MatchScan {
         bounds: FilterBounds?, keyRange: KeyRange
     ) throws(DocumentError) {
         let engine = store.engine
-        let presence = Presence(of: collection, store.clock)
+        let presence = Presence(of: collection, store.clock, request.snapshot)
         let snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
         if collection.hasKeptIndexes { try Self.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: request.mayBlock) }
-        let reader = engine.makeReader(mayBlock: request.mayBlock)
+        let reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
         var keyRange = keyRange
         if let start = request.start, request.order?.isEmpty ?? false { keyRange.begin(behind: start.key) }
         if let key = request.behind { keyRange.begin(behind: key) }

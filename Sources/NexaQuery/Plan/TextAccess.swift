@@ -15,7 +15,9 @@ struct TextAccess {
     init?(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest, _ snapshot: Snapshot
     ) throws(DocumentError) {
-        guard let text: TextCondition = filter.text, text.isRequired, let context: WorkContext = request.context,
+        // A text index lacks a transaction's own writes.
+        guard snapshot.transaction == nil, let text: TextCondition = filter.text, text.isRequired,
+            let context: WorkContext = request.context,
             let index: TextIndex = collection.textIndex, index.definition.schema == text.query.schema,
             request.hint ?? index.definition.name == index.definition.name
         else { return nil }

@@ -41,7 +41,7 @@ final class CollectionScan: DocumentSource {
     }
 
     /// A scan of the same snapshot for another thread. It has no documents until it is moved.
-    func copy(_ engine: Engine) -> CollectionScan { CollectionScan(snapshot, engine.makeReader()) }
+    func copy(_ engine: Engine) -> CollectionScan { CollectionScan(snapshot, engine.makeReader(for: snapshot)) }
 
     /// All documents of the range have been read.
     var isExhausted: Bool { isAtEnd || iterator?.isValid == false }

@@ -43,7 +43,9 @@ package final class DistinctQuery {
     private let deadline: UInt64?
     private var memory: MemoryReservation
 
-    init(_ store: DocumentStore, _ collection: Collection, _ spec: DistinctSpec, _ context: WorkContext) throws(DocumentError) {
+    init(_ store: DocumentStore, _ collection: Collection, _ spec: DistinctSpec, at snapshot: Snapshot?, _ context: WorkContext)
+        throws(DocumentError)
+    {
         self.context = context
         path = try FieldPath(request: spec.field, field: "field")
         var memory = MemoryReservation(context, for: "The filter")
@@ -56,7 +58,7 @@ package final class DistinctQuery {
         request.hint = spec.hint
         request.distinctPath = path
         request.context = context
-        request.atLeast = spec.atLeast
+        (request.atLeast, request.snapshot) = (spec.atLeast, snapshot)
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory
     }

@@ -8,7 +8,7 @@ import NexaWire
 extension DocumentWorker {
     /// A cursor over the matches of `spec`. It may be stepped on any one thread at a time.
     package func makeQuery(_ collection: Collection, _ spec: QuerySpec) throws(DocumentError) -> QueryCursor {
-        try QueryCursor(store, collection, spec, context)
+        try QueryCursor(store, collection, spec, at: transaction?.makeSnapshot(), context)
     }
 
     /// A cursor that only counts: step it until `done`, then read `matchedCount`.
@@ -22,12 +22,12 @@ extension DocumentWorker {
     /// the documents have to be counted.
     package func documentCount(_ collection: Collection, at lsn: LSN) -> (count: Int, lsn: LSN)? {
         // Documents that have expired may still be stored, and would be counted.
-        collection.hasTTL ? nil : engine.entryCount(under: collection.id, at: lsn)
+        collection.hasTTL || transaction != nil ? nil : engine.entryCount(under: collection.id, at: lsn)
     }
 
     /// The distinct values of a field: step it until `done`, then read them.
     package func makeDistinct(_ collection: Collection, _ spec: DistinctSpec) throws(DocumentError) -> DistinctQuery {
-        try DistinctQuery(store, collection, spec, context)
+        try DistinctQuery(store, collection, spec, at: transaction?.makeSnapshot(), context)
     }
 
     /// A scan that counts documents and bytes of collections: step it until `done`, then read its totals.

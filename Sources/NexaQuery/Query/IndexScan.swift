@@ -137,6 +137,11 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// Reads the next documents: as a range if their keys follow each other, or else as a group.
     private func prepare() throws(StorageError) {
         scattered.removeAll()
+        // A transaction reads each through its workspace, and no range between them.
+        guard snapshot.transaction == nil else {
+            preparedCount = 1
+            return
+        }
         preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn) { loadBlocks() }
         guard preparedCount == 0 else { return }
         let missingCount = wantedCount - entryCount + 1

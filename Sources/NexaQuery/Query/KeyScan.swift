@@ -108,11 +108,13 @@ final class KeyScan: DocumentSource, SourceDocuments {
         if place == windowEnd { try fillWindow() }
         guard place < windowEnd else { return }
         let first: Int = place - windowStart
-        if place >= groupStart + group.count {
+        // A `MultiGet` reads only the engine's own state.
+        let isGrouped: Bool = snapshot.transaction == nil
+        if isGrouped, place >= groupStart + group.count {
             groupStart = place
             group.lookUp(min(window.count - first, MultiGet.countMax), in: engine, at: snapshot.lsn) { window[first + $0] }
         }
-        switch group[place - groupStart] {
+        switch isGrouped ? group[place - groupStart] : .undecided {
         case .value(let found):
             document = found
             return

@@ -65,7 +65,8 @@ package struct MatchScan {
         guard matchedCount == 0 || mayRepeat, case .index(let scan) = source, let fallback,
             scan.entryCount > fallback.entryCountMax
         else { return }
-        source = .collection(CollectionScan(scan.snapshot, engine.makeReader(), fallback.collection, range: fallback.keyRange))
+        source = .collection(
+            CollectionScan(scan.snapshot, engine.makeReader(for: scan.snapshot), fallback.collection, range: fallback.keyRange))
         plan = fallback.plan
         progress = FilterProgress()
         self.fallback = nil

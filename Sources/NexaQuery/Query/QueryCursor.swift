@@ -69,7 +69,9 @@ package final class QueryCursor {
     /// The filter as in the request, which each helper compiles; nil: the query uses no helpers.
     private let filterBytes: [UInt8]?
 
-    init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, _ context: WorkContext) throws(DocumentError) {
+    init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, at snapshot: Snapshot?, _ context: WorkContext)
+        throws(DocumentError)
+    {
         self.context = context
         guard spec.skip >= 0 else { throw Self.negative("skip") }
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
@@ -96,7 +98,7 @@ package final class QueryCursor {
         request.hint = spec.hint
         request.mayBlock = spec.mayBlock
         request.weighsAll = spec.isExplained
-        request.atLeast = spec.atLeast
+        (request.atLeast, request.snapshot) = (spec.atLeast, snapshot)
         request.start = start
         request.context = context
         matches = try MatchScan(store, collection, filter, request)

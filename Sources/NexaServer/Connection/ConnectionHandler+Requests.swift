@@ -9,6 +9,7 @@ import NexaCommands
 import NexaDocumentModel
 import NexaProfiling
 import NexaSystem
+import NexaTransactions
 import NexaWire
 
 extension ConnectionHandler {
@@ -100,6 +101,7 @@ extension ConnectionHandler {
                 execute(frame, of: rest, on: executor, into: output)
                 offset += frame.byteCount
             case .reject(let rejection):
+                session.transactions?.abortAll(DocumentError(rejection.error))
                 refuse(DocumentError(rejection.error), requestID: rejection.requestID)
                 offset += rejection.byteCount
             case .fail(let error):
@@ -209,6 +211,7 @@ extension ConnectionHandler {
 
     /// Called after the response to CONNECT, whether success or error.
     func connected() {
+        session.transactions?.client = peer
         if session.features.contains(.lz4) { machine.acceptCompressedRequests() }
         if session.isUnlimited || session.principal != nil { machine.loggedIn() }
     }

@@ -40,8 +40,10 @@ extension ConnectionHandler {
         task.meter.isSampled = sample.contains(.traced)
         (task.upcoming, task.upcomingCount) = (upcoming, upcoming?.keys.count ?? 0)
         task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
+        assignTransaction(task, isParsed: isValidated)
         machine.offload(holds: task.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
+        noteOffloaded(task)
         if !task.lane.isPoint { register(task) }
         if machine.inputHasEnded { watchForDisconnect() }
         if large != nil || inflatedByteCount != nil { claimedOffloadedByteCount += task.payloadByteCount }
@@ -142,6 +144,10 @@ extension ConnectionHandler {
     }
 
     func submit(_ task: PoolTask) {
+        guard task.isEnding || !waitsForItsTransaction(task) else {
+            task.isQueued = true
+            return
+        }
         task.isOffloaded = true
         task.meter.endWait()
         if task.submittedAt == 0 { task.submittedAt = MonotonicClock.nanoseconds() }
@@ -227,6 +233,7 @@ extension ConnectionHandler {
                     break
                 }
                 task.isStream = true
+                noteOffloaded(task)
                 loop.node.streamCount.wrappingAdd(1, ordering: .relaxed)
                 loop.metrics.add(to: .streamsOpened)
                 machine.becomeStream(holds: task.holdsConnection)
@@ -261,7 +268,9 @@ extension ConnectionHandler {
     /// A request with an id stops blocking its connection when it starts to wait, since the wait
     /// may be long.
     private func letOthersPass(_ task: PoolTask) {
-        guard task.holdsConnection, task.requestID != nil, !Self.changesAccount(task.type) else { return }
+        guard task.holdsConnection, task.requestID != nil, !Self.changesAccount(task.type), !task.mayBeInTransaction else {
+            return
+        }
         task.holdsConnection = false
         machine.releaseHold()
     }
@@ -271,6 +280,7 @@ extension ConnectionHandler {
         if task.isStream { streamEnded() }
         retire(task)
         tasks.removeAll { $0 === task }
+        noteOffloaded(task)
         if task.inputClaim.take() != nil { claimedOffloadedByteCount -= task.payloadByteCount }
         task.outputClaim = nil
         machine.complete(holds: task.holdsConnection, byteCount: task.payloadByteCount)
@@ -279,6 +289,7 @@ extension ConnectionHandler {
 
     /// Responds to the request with an error and ends it.
     func end(_ task: PoolTask, _ error: DocumentError) {
+        task.abortTransaction(error)
         refuse(error, requestID: task.requestID)
         recordLatency(since: task.arrival)
         observe(task, error: error.code)

@@ -15,6 +15,7 @@ import NexaCommands
 import NexaDocumentModel
 import NexaProfiling
 import NexaSystem
+import NexaTransactions
 import NexaWire
 import Synchronization
 
@@ -158,6 +159,7 @@ final class ConnectionHandler {
             _ = loop.pools.work.submit { _ in task.discard() }
         }
         tasks.removeAll()
+        session.transactions?.removeAll()
         dropSubscriptions()
         releaseBuffers()
         if place >= 0 { loop.remove(at: place) }
@@ -288,6 +290,7 @@ final class ConnectionHandler {
         }
         if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) { return }
         expireStreams(now)
+        session.transactions?.expire(at: MonotonicClock.nanoseconds())
         spoolIdleStreams(now)
         for task in tasks where !task.isOffloaded { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.

@@ -274,6 +274,14 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var frameByteCountMax: ByteCount = .init(16 << 20)
     @Configured(.number("max-in-flight", "maximum in-flight requests per connection", \.inFlightCountMax, 1...1_000_000))
     package var inFlightCountMax: Int = 1_024
+    @Configured(.number("max-transactions", "maximum open transactions", \.transactionCountMax, 1...1_000_000))
+    package var transactionCountMax: Int = 4_096
+    @Configured(.limit("transaction-timeout", "maximum age of a transaction", \.transactionLimit))
+    package var transactionLimit: TimeLimit = .seconds(30)
+    @Configured(.byteCount("transaction-write-bytes", "maximum buffered writes of a transaction", \.transactionWriteByteCount))
+    package var transactionWriteByteCount: ByteCount = .init(16 << 20)
+    @Configured(.byteCount("transaction-read-bytes", "maximum read set of a transaction", \.transactionReadByteCount))
+    package var transactionReadByteCount: ByteCount = .init(16 << 20)
     @Configured(.number("max-streams", "maximum open streams per connection", \.streamCountMax, 1...10_000))
     package var streamCountMax: Int = 16
     @Configured(.number("max-subscriptions", "maximum change streams per connection", \.subscriptionCountMax, 1...10_000))

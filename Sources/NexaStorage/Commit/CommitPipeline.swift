@@ -140,6 +140,7 @@ final class CommitPipeline: Sendable {
                 recordByteCount: recordByteCount, tableByteCount: tableByteCount, rangeDeletes: batch.rangeDeleteCount,
                 mayBlock: mayBlock, waitsForReaders: batch.waitsForReaders)
             if state.pointee.isFollowing { throw StorageError.following }
+            try batch.validation?.finish(through: state.pointee.nextLSN - 1, mayBlock: mayBlock)
         } catch {
             gate.unlock()
             throw error

@@ -28,6 +28,9 @@ package final class WriteBatch {
     package var compressedByteCountMax: Int = .max
     /// The committer holds no view, so the next commit may wait for readers to release flushed memtables.
     package var waitsForReaders: Bool = false
+    /// The next commit fails with `conflict` unless this has found none.
+    package var validation: Validation?
+
     /// The result of `Engine.prepare`, valid while the payload has `rawByteCount` bytes. Whatever
     /// shrinks the payload or reuses the scratch memory clears it.
     var prepared: (rawByteCount: Int, compressed: UnsafeRawBufferPointer?, hash: UInt64)?

@@ -210,6 +210,13 @@ package final class Engine: Sendable {
     /// needs the disk.
     package func makeReader(mayBlock: Bool = true) -> Reader { Reader(engine: self, mayBlock: mayBlock) }
 
+    /// A reader for one snapshot, which may be that of a transaction.
+    package func makeReader(for snapshot: Snapshot, mayBlock: Bool = true) -> Reader {
+        let reader: Reader = Reader(engine: self, mayBlock: mayBlock)
+        reader.transaction = snapshot.transaction
+        return reader
+    }
+
     /// Pins what is visible now, or, where `lsn` is above that, what was applied up to there.
     package func makeSnapshot(atLeast lsn: LSN = 0) -> Snapshot {
         Snapshot(lsn: snapshots.pin(atLeast: lsn) { visibleLSN }, list: snapshots)

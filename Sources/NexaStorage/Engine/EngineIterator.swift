@@ -4,6 +4,7 @@
 import CSupport
 import NexaSystem
 import NexaTable
+import NexaWorkspace
 
 /// An iterator over user keys. Confined to a thread; keeps its view alive until it is dropped.
 package final class EngineIterator {
@@ -19,6 +20,11 @@ package final class EngineIterator {
     var isSettled: Bool = false
     /// Nil where the view is not the engine's own.
     var skipping: SkippedEntries?
+    /// Its writes are merged in, and what is walked is recorded in its read set.
+    var transaction: TransactionView?
+    /// The range of the read set that began with the last seek. It reaches to `upperBound` until the
+    /// next seek or the iterator's end narrows it, so `next` has nothing to record.
+    private var readRange: Int?
 
     init(view: View, lowerBound: [UInt8]?, upperBound: [UInt8]?, at lsn: LSN, _ options: TableReadOptions) {
         self.view = view
@@ -26,6 +32,19 @@ package final class EngineIterator {
         self.upperBound = upperBound
         position = lsn
         self.options = options
+    }
+
+    deinit { narrowReadRange() }
+
+    private func narrowReadRange() {
+        if let range = readRange.take(), isValid { transaction?.workspace.reads?.narrow(range, through: key) }
+    }
+
+    @inline(never)
+    private func recordSeek(to start: [UInt8]) {
+        narrowReadRange()
+        guard let upperBound else { preconditionFailure("a transaction scans only within a collection or index") }
+        readRange = transaction?.workspace.reads?.add(from: start, below: upperBound)
     }
 
     /// The iterator is at an entry.
@@ -66,9 +85,17 @@ package final class EngineIterator {
     }
 
     /// To the first entry within the bounds.
-    package func seekToFirst() throws(StorageError) { try opened().seekToFirst() }
+    package func seekToFirst() throws(StorageError) {
+        if transaction != nil { recordSeek(to: lowerBound ?? []) }
+        try opened().seekToFirst()
+    }
+
     /// To the first entry at or after `key`.
-    package func seek(to key: UnsafeRawBufferPointer) throws(StorageError) { try opened().seek(to: key) }
+    package func seek(to key: UnsafeRawBufferPointer) throws(StorageError) {
+        if transaction != nil { recordSeek(to: Array(key)) }
+        try opened().seek(to: key)
+    }
+
     /// To the next entry; the iterator must be valid.
     package func next() throws(StorageError) { try standing.next() }
 
@@ -99,11 +126,16 @@ package final class EngineIterator {
             }
         }
         let source: InternalIterator = children.count == 1 ? children[0] : MergingIterator(children)
-        let iterator = UserIterator(
+        var iterator = UserIterator(
             source: source, tombstones: tombstones.filter { !$0.isEmpty }, at: position, lowerBound: lowerBound,
             upperBound: upperBound)
         entry = source.entry
         (iterator.skipping, iterator.isSettled) = (skipping, isSettled)
+        if let transaction, transaction.version > 0 {
+            let overlay: OverlayIterator = OverlayIterator(iterator, transaction)
+            iterator = UserIterator(source: overlay, tombstones: [], at: .max, lowerBound: lowerBound, upperBound: upperBound)
+            entry = overlay.entry
+        }
         merged = iterator
         return iterator
     }

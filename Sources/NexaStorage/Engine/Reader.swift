@@ -3,6 +3,7 @@
 
 import NexaSystem
 import NexaTable
+import NexaWorkspace
 import Synchronization
 
 /// Bytes of a value as the engine stores them.
@@ -20,6 +21,8 @@ package final class Reader {
     private let engine: Engine
     /// Its reads may wait for the disk, unless a call says otherwise.
     package let mayBlock: Bool
+    /// While it is set, reads ignore their LSN: they see this view and are recorded in its read set.
+    package var transaction: TransactionView?
     private var view: View
     private var generation: UInt64
     /// Keeps the block of the last value. Behind a pointer, so that Swift does not check each access for exclusivity at run time.
@@ -52,7 +55,14 @@ package final class Reader {
         _ key: UnsafeRawBufferPointer, hash: UInt64, at lsn: LSN, mayBlock: Bool = true
     ) throws(StorageError) -> StoredValue? {
         refresh()
-        let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
+        var lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
+        if let transaction {
+            switch transaction.find(key) {
+            case .value(let bytes, let lsn): return StoredValue(bytes: bytes, lsn: lsn)
+            case .deleted: return nil
+            case .absent: lsn = transaction.lsn
+            }
+        }
         switch withView({ $0.find(key, hash: hash, at: lsn) }) {
         case .value(let bytes, let lsn): return StoredValue(bytes: bytes, lsn: lsn)
         case .deleted: return nil
@@ -93,12 +103,12 @@ package final class Reader {
     ) -> EngineIterator {
         let applied: LSN = engine.appliedLSN
         refresh()
-        let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
+        let lsn = transaction?.lsn ?? (lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor))
         let iterator: EngineIterator = EngineIterator(
             view: view, lowerBound: lowerBound, upperBound: upperBound, at: lsn,
             TableReadOptions(fillCache: fillCache, mayBlock: mayBlock))
         iterator.isSettled = lsn <= applied
-        iterator.skipping = engine.skipping
+        (iterator.skipping, iterator.transaction) = (engine.skipping, transaction)
         if !fillCache { iterator.releaseUnneededMemTables() }
         return iterator
     }
@@ -111,8 +121,12 @@ package final class Reader {
         to range: ShortRange
     ) throws(StorageError) -> Bool {
         refresh()
-        let lsn = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
-        return try range.fill(view, from: lower, below: upper, countMax: countMax, at: lsn, mayBlock: mayBlock && self.mayBlock)
+        if transaction?.hasWrites(from: lower, below: upper) == true { return false }
+        let lsn = transaction?.lsn ?? (lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor))
+        guard try range.fill(view, from: lower, below: upper, countMax: countMax, at: lsn, mayBlock: mayBlock && self.mayBlock)
+        else { return false }
+        transaction?.workspace.reads?.add(from: Array(lower), below: Array(range.rest ?? upper))
+        return true
     }
 
     /// Drops the cached view, so that an idle thread keeps no memtable and no table alive.

@@ -13,12 +13,21 @@ import Synchronization
 package final class Snapshot: Sendable {
     /// What a reader passes to see this state.
     package let lsn: LSN
+    /// For a statement of a transaction: its readers have to read through this.
+    package let transaction: TransactionView?
     private let list: SnapshotList
     private let isReleased = Atomic<Bool>(false)
 
     init(lsn: LSN, list: SnapshotList) {
         self.lsn = lsn
         self.list = list
+        transaction = nil
+    }
+
+    /// It has no pin of its own: the view retains the transaction's snapshot.
+    package init(_ transaction: TransactionView) {
+        (lsn, list, self.transaction) = (transaction.lsn, transaction.workspace.snapshot.list, transaction)
+        isReleased.store(true, ordering: .relaxed)
     }
 
     deinit { release() }

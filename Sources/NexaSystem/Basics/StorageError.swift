@@ -17,6 +17,8 @@ package enum StorageError: Error, Equatable, Sendable {
     case following
     /// A leadership cannot begin with an epoch that is not above all before.
     case staleEpoch(offered: Epoch, current: Epoch)
+    /// Something that the batch's transaction read has been written since.
+    case conflict
     case closed
     /// A read with `mayBlock: false` needs the disk.
     case wouldBlock
@@ -67,6 +69,7 @@ extension StorageError: CustomStringConvertible {
             return "overloaded: \(reason)"
         case .following:
             return "this node is a follower and does not accept writes"
+        case .conflict: return "the transaction conflicts with a concurrent write"
         case .staleEpoch(let offered, let current):
             return "epoch \(offered) is not above epoch \(current)"
         case .closed:

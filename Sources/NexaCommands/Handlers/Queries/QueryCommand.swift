@@ -21,7 +21,9 @@ extension Executor {
         // pool.
         if !mayBlock && (mode == .always || collection.indexes.isEmpty) { throw .wouldBlock }
         spec.mayBlock = mayBlock
-        if mode != .always, let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output) {
+        if mode != .always, worker.transaction == nil,
+            let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
+        {
             return outcome
         }
         let cursor = try worker.makeQuery(collection, spec)

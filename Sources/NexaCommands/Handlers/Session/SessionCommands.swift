@@ -6,6 +6,7 @@ import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
+import NexaTransactions
 import NexaWire
 
 extension Executor {
@@ -38,6 +39,8 @@ extension Executor {
             if !agreed.isUnlimited { try access.authorize(.replHello, agreed) }
             return .replicate(as: agreed.principal)
         }
+        if agreed.features.contains(.transactions) { agreed.transactions = TransactionTable() }
+        session.transactions?.removeAll()
         session = agreed
         respondToConnect(call, session, output)
         return .responded(hold: 0, commitCount: 0)

@@ -1,0 +1,113 @@
+// Requests with `txn`. They run through their ordinary handlers, with the transaction set on the
+// worker. Their results are provisional, so their responses wait for nothing and have no token.
+
+import NexaDocumentModel
+import NexaDocuments
+import NexaSystem
+import NexaTransactions
+import NexaWire
+
+extension Executor {
+    @inline(never)
+    func executeInTransaction(
+        _ call: inout Call, _ payload: Bytes, _ session: inout Session, _ task: PoolTask?, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        guard let table = session.transactions else {
+            throw DocumentError(
+                .unsupported, "'txn' needs the feature \"transactions\" in CONNECT", details: [.init("field", "txn")])
+        }
+        guard var reader = fields.raw(.txn).map({ MessagePackReader($0) }), let number = try? reader.readUInt64() else {
+            let error: DocumentError = DocumentError.badField(.txn, "'txn' must be the number of a transaction")
+            if call.type.isWrite { table.abortAll(error) }
+            throw error
+        }
+        transactionNumber = number
+        if !mayBlock, table.hasOffloaded(number) { throw .wouldBlock }
+        switch call.type {
+        case .begin: return try begin(number, in: table, &call, payload, session, output)
+        case .commit: return try commit(number, in: table, &call, session, output)
+        case .abort: return abort(number, in: table, call, session, output)
+        default: break
+        }
+        guard let open = table[number] else { throw OpenTransaction.notOpen }
+        call.wantsToken = false
+        defer { call.concern = nil }
+        let outcome: Outcome = try run(in: open, call.type) { () throws(DocumentError) in
+            try checkStatement(call.type, payload)
+            try admit(&call, session, task, isStatement: true)
+            return try dispatch(&call, payload, &session, nil, output)
+        }
+        if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
+        if case .work = outcome { statementTransaction = open }
+        return outcome
+    }
+
+    /// Runs a statement, or one slice of it. A write that fails aborts the transaction, because part
+    /// of it may be buffered.
+    func run<Result>(
+        in open: OpenTransaction, _ type: MessageType, _ body: () throws(DocumentError) -> Result
+    ) throws(DocumentError) -> Result {
+        let transaction: Transaction = try open.check()
+        worker.transaction = transaction
+        defer { worker.transaction = nil }
+        do throws(DocumentError) {
+            if type.isWrite, transaction.isReadOnly {
+                throw DocumentError(.badRequest, "\(type.name) cannot be part of a read-only transaction")
+            }
+            let result: Result = try body()
+            try open.check()
+            return result
+        } catch {
+            if error.isWouldBlock { throw error }
+            // The error may only be the consequence of a dropped collection.
+            try open.check()
+            let error: DocumentError = error.code == .notLeader ? Self.leadershipChanged : error
+            if type.isWrite { open.abort(error) }
+            throw error
+        }
+    }
+
+    private func checkStatement(_ type: MessageType, _ payload: Bytes) throws(DocumentError) {
+        switch type {
+        case .read, .multiRead, .query, .count, .distinct, .aggregate, .update, .delete, .batchWrite, .updateByFilter,
+            .deleteByFilter:
+            break
+        case .create: if fields.has(.createDatabase) { throw Self.notTransactional("Creating a database") }
+        case .explain:
+            let hasTarget: Bool = try VectorOptions(fields, payload).hasTarget
+            if hasTarget || fields.has(.vector) || SearchFields.hasText(fields, payload) {
+                throw Self.notTransactional("EXPLAIN of a search")
+            }
+        default: throw Self.notTransactional(type.name)
+        }
+        for field in [RequestField.after, .maxStalenessMilliseconds, .readConcern] where fields.raw(field) != nil {
+            throw DocumentError.badField(field, "A request in a transaction takes no '\(field.name)': BEGIN fixes the snapshot")
+        }
+        for field in [RequestField.opID, .writeConcern, .durability] where fields.raw(field) != nil {
+            throw DocumentError.badField(field, "A request in a transaction takes no '\(field.name)': give it to COMMIT")
+        }
+    }
+
+    static func notTransactional(_ what: String) -> DocumentError {
+        DocumentError(.unsupported, "\(what) cannot be part of a transaction", details: [.init("field", "txn")])
+    }
+
+    /// Delays a write outside transactions, once, while a starving transaction claims what it may
+    /// write.
+    @inline(never)
+    func yieldToClaims(_ call: inout Call, _ session: Session) throws(DocumentError) {
+        guard !call.wait.isDelayed,
+            [.create, .update, .delete, .batchWrite, .updateByFilter, .deleteByFilter].contains(call.type)
+        else { return }
+        let names: CollectionNames = fields.requestedNames(session)
+        let key: Bytes? = call.type == .update || call.type == .delete ? try? fields.requiredKey("") : nil
+        let claim = claims.first(at: MonotonicClock.nanoseconds()) { target in
+            target.collection.database == names.database
+                && (fields.has(.operations) || target.collection.collection == names.collection)
+                && (key.flatMap { target.key?.utf8.elementsEqual($0) } ?? true)
+        }
+        guard let claim else { return }
+        call.pendingWait = RequestWait(event: .time, deadline: claim.end)
+        throw .wouldBlock
+    }
+}

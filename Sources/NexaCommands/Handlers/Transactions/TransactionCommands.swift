@@ -1,0 +1,182 @@
+// BEGIN, COMMIT and ABORT (docs/internals/transactions.md).
+
+import Glibc
+import NexaCluster
+import NexaDocumentModel
+import NexaDocuments
+import NexaReplication
+import NexaSettings
+import NexaStorage
+import NexaSystem
+import NexaTransactions
+import NexaWire
+import Synchronization
+
+extension Executor {
+    static var leadershipChanged: DocumentError { lost("the leadership has changed") }
+
+    private static func lost(_ reason: String) -> DocumentError {
+        DocumentError(
+            .transactionLost, "The transaction has not committed, \(reason): run it again", details: [.init("retryable", true)])
+    }
+
+    func begin(
+        _ number: UInt64, in table: TransactionTable, _ call: inout Call, _ payload: Bytes, _ session: Session,
+        _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        if !session.isUnlimited { try access.authorize(.begin, session) }
+        if let open = table[number] {
+            // The requests behind this BEGIN must not join the older transaction.
+            let error: DocumentError = DocumentError.badField(.txn, "Transaction \(number) is already open: BEGIN does not nest")
+            open.abort(error)
+            throw error
+        }
+        let options: BeginOptions = try BeginOptions(fields, payload)
+        if !options.isReadOnly, replicationState.isClosed { try admitter.admitWrite(&call) }
+        // Read before the snapshot: if it changes in between, the commit fails.
+        let leadership: UInt64? = node.replication != nil && replicationState.leads ? replicationState.leadership : nil
+        let visible: LSN = try readPosition(&call)
+        let (id, manager): (UInt64, TransactionManager) = (node.running.takeID(), node.transactions)
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        if !options.isReadOnly, let nanoseconds = options.retry.claimNanoseconds {
+            let targets: [RetryToken.Target] = options.retry.targets.filter {
+                mayWrite(session, in: .database($0.collection.database))
+            }
+            claims.claim(targets, for: id, until: now + nanoseconds, now: now)
+        }
+        do throws(DocumentError) {
+            let transaction: Transaction = try makeTransaction(atLeast: visible, isReadOnly: options.isReadOnly)
+            let open: OpenTransaction = try OpenTransaction(
+                transaction, id: id, leadership: leadership, retry: options.retry,
+                deadline: try fields.deadline(limit: manager.timeout, from: now) ?? .max, manager, node.store.memory
+            ) { [running = node.running] in running.remove(id) }
+            let operation: RunningOperation = RunningOperation(
+                id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
+            ) { [weak open] in open?.abort(DocumentError(.cancelled, "It was killed (KILL_OPERATION)")) }
+            operation.update { $0.state = .idle }
+            node.running.add(operation)
+            table[number] = open
+            call.wantsToken = false
+            return respond(Reply(["lsn": .uint(transaction.lsn)], at: 0), call, session, output)
+        } catch {
+            claims.release(id)
+            throw error
+        }
+    }
+
+    /// A transaction that may write reads everything applied, durable or not: it would conflict with
+    /// those writes otherwise, and its own record follows them in the log.
+    private func makeTransaction(atLeast lsn: LSN, isReadOnly: Bool) throws(DocumentError) -> Transaction {
+        let limit: Int? = isReadOnly ? nil : node.transactions.readByteCountMax
+        for _ in 0..<20_000 {
+            let least: LSN = isReadOnly ? lsn : max(lsn, engine.appliedLSN)
+            if let transaction = Transaction(node.store, atLeast: least, readByteCountMax: limit) { return transaction }
+            guard mayBlock else { throw .wouldBlock }
+            usleep(50)
+        }
+        throw DocumentError(.overloaded, "An earlier write is still being applied")
+    }
+
+    func abort(_ number: UInt64, in table: TransactionTable, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {
+        let open: OpenTransaction? = table[number]
+        table[number] = nil
+        open?.abort(OpenTransaction.notOpen)
+        return respond(Reply(["aborted": .bool(open != nil)], at: engine.visibleLSN), call, session, output)
+    }
+
+    func commit(
+        _ number: UInt64, in table: TransactionTable, _ call: inout Call, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        guard let open = table[number] else {
+            guard fields.raw(.opID) != nil else { throw OpenTransaction.notOpen }
+            if replicationState.isClosed { try admitter.admitWrite(&call) }
+            return try resolveCommit(&call, session, output)
+        }
+        do throws(DocumentError) {
+            let outcome: Outcome = try open.committing { (transaction) throws(DocumentError) in
+                do throws(DocumentError) {
+                    return try commit(open, transaction, &call, session, output)
+                } catch {
+                    throw error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
+                }
+            }
+            table[number] = nil
+            return outcome
+        } catch {
+            if !error.isWouldBlock { table[number] = nil }
+            throw error
+        }
+    }
+
+    private func commit(
+        _ open: OpenTransaction, _ transaction: Transaction, _ call: inout Call, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        func checkLeadership() throws(DocumentError) {
+            guard let began = open.leadership else { return }
+            guard replicationState.leadership == began, replicationState.leads else { throw Self.leadershipChanged }
+        }
+        guard transaction.workspace.hasWrites else {
+            try checkLeadership()
+            try readConcern.confirm(&call, transaction.lsn, asLeader: open.leadership != nil)
+            return respond(Reply(["written": 0], at: transaction.lsn, hold: transaction.lsn), call, session, output)
+        }
+        if replicationState.isClosed { try admitter.admitWrite(&call) }
+        try checkPressure()
+        try call.applyWriteConcern(fields, node)
+        try checkLeadership()
+        if node.replication != nil, open.leadership == nil { throw Self.leadershipChanged }
+        guard let writes = worker.finalWrites(of: transaction) else { throw open.error(for: TransactionConflict(nil, .catalog)) }
+        if let denied = writes.first(where: { !mayWrite(session, in: .database($0.collection.database)) }) {
+            throw DocumentError(.forbidden, "Permission denied: the user may no longer write in '\(denied.collection.database)'")
+        }
+        if claims.isActive.load(ordering: .relaxed), let conflict = claimed(writes, notBy: open) {
+            throw open.error(for: conflict)
+        }
+        let options: WriteOptions = try writeOptions(call, session)
+        switch try worker.commit(transaction, writes, options: options, operation: try fields.idempotencyKey()) {
+        case .conflict(let conflict): throw open.error(for: conflict)
+        case let outcome: return respond(to: outcome, call, session, output)
+        }
+    }
+
+    private func claimed(_ writes: [FinalWrite], notBy open: OpenTransaction) -> TransactionConflict? {
+        var key: String = ""
+        let claim = claims.first(notOf: open.id, at: MonotonicClock.nanoseconds()) { target in
+            let write: FinalWrite? = writes.first {
+                CollectionName($0.collection) == target.collection && target.key?.utf8.elementsEqual($0.key) ?? true
+            }
+            if let write { key = write.key.text }
+            return write != nil
+        }
+        return claim.map { TransactionConflict($0.target.collection, .document(key)) }
+    }
+
+    /// COMMIT without an open transaction.
+    func resolveCommit(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
+        guard let operation = try fields.idempotencyKey() else {
+            throw DocumentError.badField(.txn, "COMMIT needs 'txn' or 'op_id'")
+        }
+        guard mayWrite(session, in: .node) else {
+            throw DocumentError(.forbidden, "Permission denied: resolving a COMMIT needs the role write")
+        }
+        try checkPressure()
+        try call.applyWriteConcern(fields, node)
+        return respond(to: try worker.resolveCommit(operation, options: try writeOptions(call, session)), call, session, output)
+    }
+
+    private func respond(to outcome: CommitOutcome, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {
+        switch outcome {
+        case .committed(let lsn, let count):
+            return respond(Reply(["written": .int(Int64(count))], committedAt: lsn), call, session, output)
+        case .fenced(let lsn):
+            // The client runs the transaction again on this error, so it waits like a write.
+            fail(Self.lost("and its op_id is now spent"), session, requestID: call.requestID, into: output)
+            return .responded(hold: lsn, commitCount: 1)
+        case .conflict: preconditionFailure("a conflict is thrown")
+        }
+    }
+
+    private func mayWrite(_ session: Session, in scope: Scope) -> Bool {
+        session.isUnlimited || Authorization.decide(session.principal?.user, .update, needs: .write, in: scope) == .allowed
+    }
+}

@@ -1,0 +1,202 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+import NexaWorkspace
+
+/// The result of committing a transaction that has writes.
+package enum CommitOutcome {
+    case committed(LSN, writtenCount: Int)
+    case conflict(TransactionConflict)
+    /// A resolution at this LSN has recorded that the `op_id` will never commit.
+    case fenced(LSN)
+}
+
+/// The final version of a document that a transaction has written.
+package struct FinalWrite {
+    package let collection: Collection
+    fileprivate let entry: WriteSet.Entry
+
+    package var key: UnsafeRawBufferPointer { DocumentWorker.documentKey(entry.key) }
+}
+
+/// COMMIT. The final versions are written again, under their latches, like a coalesced batch. The
+/// record therefore has the entries of all indexes that exist now, including text and vector ones.
+///
+/// Locks are taken in the order of all writes: `op_id`, upserts, catalog, keys, unique indexes.
+extension DocumentWorker {
+    /// Nil if one of the collections has been dropped. Valid while the transaction lives.
+    package func finalWrites(of transaction: Transaction) -> [FinalWrite]? {
+        let (set, catalog): (WriteSet, CatalogView) = (transaction.workspace.writes, store.catalog.view)
+        var writes: [FinalWrite] = []
+        var next: WriteSet.Entry? = set.first(from: .none, at: .max)
+        // Index ids have their top bit set, so their entries follow all documents.
+        while let entry = next, entry.key[0] & 0x80 == 0, let id = KeySpace.id(of: entry.key) {
+            guard let collection = writes.last?.collection.id == id ? writes.last?.collection : catalog.collection(id: id) else {
+                return nil
+            }
+            writes.append(FinalWrite(collection: collection, entry: entry))
+            next = set.next(after: entry, at: .max)
+        }
+        return writes
+    }
+
+    /// Validates the transaction and writes one record. On `wouldBlock` nothing has changed.
+    package func commit(
+        _ transaction: Transaction, _ writes: [FinalWrite], options: WriteOptions, operation: OperationID?
+    ) throws(DocumentError) -> CommitOutcome {
+        precondition(self.transaction == nil, "a commit reads the newest state")
+        return try once(operation, options) { (note) throws(DocumentError) in
+            try store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
+                guard !transaction.missing.isEmpty else { return try validate(transaction, writes, options, note) }
+                // None of the collections that were missing may appear before the commit.
+                guard options.mayBlock else { throw .wouldBlock }
+                store.catalog.changes.lock()
+                defer { store.catalog.changes.unlock() }
+                return try validate(transaction, writes, options, note)
+            }
+        }
+    }
+
+    /// The outcome of the COMMIT with this `op_id`. If there has been none, records that there never
+    /// will be: it may still be on its way, or in the log of a deposed leader.
+    package func resolveCommit(_ operation: OperationID, options: WriteOptions) throws(DocumentError) -> CommitOutcome {
+        try once(operation, options) { (note) throws(DocumentError) in
+            changes.removeAll()
+            if let note { remember(note, outcome: .none, options) }
+            return .fenced(try commitBatch(options))
+        }
+    }
+
+    /// The idempotency record's outcome is the number of documents written; a fence has none.
+    private func once(
+        _ operation: OperationID?, _ options: WriteOptions, _ fresh: (OperationNote?) throws(DocumentError) -> CommitOutcome
+    ) throws(DocumentError) -> CommitOutcome {
+        beginWrite()
+        stampNow()
+        guard let operation else { return try fresh(nil) }
+        let note: OperationNote = OperationNote(operation, .commit, names: 0, key: .none, body: .none)
+        return try once(note, options) { () throws(DocumentError) in
+            try fresh(note)
+        } repeated: { (record) throws(DocumentError) in
+            guard record.outcome.count == 4 else { return .fenced(record.lsn) }
+            return .committed(record.lsn, writtenCount: Int(UInt32(bigEndian: record.outcome.loadUnaligned(as: UInt32.self))))
+        }
+    }
+
+    private func validate(
+        _ transaction: Transaction, _ writes: [FinalWrite], _ options: WriteOptions, _ note: OperationNote?
+    ) throws(DocumentError) -> CommitOutcome {
+        let catalog: CatalogView = store.catalog.view
+        // Its queries may have used an index that was just becoming ready when a write skipped it.
+        if transaction.skippedIndexIDs.contains(where: { catalog.index(id: $0)?.index.usableFrom ?? .max <= transaction.lsn }) {
+            return .conflict(TransactionConflict(nil, .catalog))
+        }
+        var reads: [KeyInterval] = transaction.workspace.reads?.all ?? []
+        for name in transaction.missing {
+            guard let space = catalog.collection(database: name.database, name: name.collection)?.keySpace else { continue }
+            reads.append(KeyInterval(lower: space.lower, upper: space.upper))
+        }
+        // A generated id is written without being read.
+        reads += writes.map { KeyInterval(lower: Array($0.entry.key)) }
+        let validation: Validation = try DocumentError.mapping { () throws(StorageError) in
+            try Validation(engine, KeyIntervals(reads), after: transaction.lsn, mayBlock: options.mayBlock)
+        }
+        if validation.conflict == nil {
+            do throws(DocumentError) {
+                return try write(transaction, writes, validation, options, note)
+            } catch {
+                // After a conflict, other errors may only be its consequence.
+                if validation.conflict == nil { throw error }
+            }
+        }
+        return .conflict(TransactionConflict(validation.conflict!, store.catalog.view))
+    }
+
+    private func write(
+        _ transaction: Transaction, _ writes: [FinalWrite], _ validation: Validation, _ options: WriteOptions,
+        _ note: OperationNote?
+    ) throws(DocumentError) -> CommitOutcome {
+        var collections: [Collection] = []
+        for write in writes where collections.last !== write.collection { collections.append(write.collection) }
+        try awaitTextFolds(of: collections, options)
+        let stripes: [Int] = Set(writes.map { KeyLatches.stripe(of: Self.hash($0.entry.key)) }).sorted()
+        return try withLatches(stripes, options) { () throws(DocumentError) in
+            if collections.contains(where: \.isDropped) { return .conflict(TransactionConflict(nil, .catalog)) }
+            if let expired = try firstExpired(writes, since: transaction.workspace.microseconds, options) {
+                return .conflict(TransactionConflict(CollectionName(expired.collection), .document(expired.key.text)))
+            }
+            let unique: [Index] = collections.filter(\.hasKeptIndexes).flatMap(\.keptIndexes).filter(\.definition.isUnique)
+            return try withUniqueLatches(of: unique, options) { () throws(DocumentError) in
+                defer { (changes.indexes.pass, changes.batch.validation) = (.write, nil) }
+                changes.removeAll()
+                if !transaction.skippedIndexIDs.isEmpty || transaction.indexVersion != store.catalog.indexVersion {
+                    try checkNewIndexes(writes, options)
+                }
+                let writtenCount: Int = try buildRecord(writes, options)
+                if let note { withUnsafeBytes(of: UInt32(writtenCount).bigEndian) { remember(note, outcome: $0, options) } }
+                // Writes that cancel out leave a read-only transaction, serialized at its snapshot.
+                if changes.isEmpty { return .committed(engine.appliedLSN, writtenCount: 0) }
+                changes.batch.validation = validation
+                return .committed(try commitWrites(options), writtenCount: writtenCount)
+            }
+        }
+    }
+
+    /// An update must not revive a document that other clients have meanwhile seen expire.
+    private func firstExpired(_ writes: [FinalWrite], since begin: Int64, _ options: WriteOptions) throws(DocumentError)
+        -> FinalWrite?
+    {
+        for write in writes where write.collection.hasTTL && !write.entry.isDelete {
+            guard let ttl = write.collection.ttl, let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
+            else { continue }
+            if ttl.isExpired(old.bytes, at: nowMicroseconds), !ttl.isExpired(old.bytes, at: begin) { return write }
+        }
+        return nil
+    }
+
+    /// The statements have checked only the indexes that were ready at the snapshot. All old unique
+    /// values are released before any new one is claimed, since documents may have exchanged them.
+    private func checkNewIndexes(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) {
+        guard options.mayBlock else { throw .wouldBlock }
+        (changes.indexes.pass, changes.indexes.unique.isGuarded) = (.check, true)
+        defer { changes.indexes.unique.isGuarded = false }
+        let empty: WriteBatch.Mark = changes.batch.mark
+        for write in writes {
+            guard let old = try stored(write.entry.key, at: .max, mayBlock: true) else { continue }
+            try changes.indexes.delete(old, in: write.collection, from: changes.batch)
+        }
+        for write in writes where !write.entry.isDelete {
+            try changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: nil)
+            changes.batch.truncate(to: empty)
+        }
+        try changes.indexes.unique.checkAdditions(mayBlock: true)
+        changes.removeAll()
+    }
+
+    /// Returns the number of documents written. The later operation on an index entry wins, so the
+    /// removals from unique indexes come first.
+    private func buildRecord(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) -> Int {
+        changes.indexes.pass = .removeUnique
+        for write in writes where write.collection.hasUniqueIndex {
+            guard let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock) else { continue }
+            try changes.indexes.removeUnique(of: old, replacedBy: write.entry.value, in: write.collection, from: changes.batch)
+        }
+        changes.indexes.pass = .writeChecked
+        var writtenCount: Int = 0
+        for write in writes {
+            let entry: WriteSet.Entry = write.entry
+            let old: DocumentView? = try stored(entry.key, at: .max, mayBlock: options.mayBlock)
+            try budget.spend(1 + entry.value.count >> 10)
+            if !entry.isDelete {
+                try changes.put(entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note)
+            } else if let old {
+                try changes.delete(entry.key, in: write.collection, old, at: nowMicroseconds)
+            } else {
+                continue
+            }
+            writtenCount += 1
+        }
+        return writtenCount
+    }
+}

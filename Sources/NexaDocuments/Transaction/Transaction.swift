@@ -1,0 +1,99 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+import NexaWorkspace
+
+/// A transaction as the document layer sees it (docs/internals/transactions.md). While it is a
+/// worker's `transaction`, the ordinary write path buffers documents and their secondary index
+/// entries in its workspace, and the ordinary read path reads through that.
+///
+/// `@unchecked Sendable`: its statements run one at a time. An open stream uses only the workspace.
+package final class Transaction: @unchecked Sendable {
+    package let workspace: Workspace
+    /// The catalog at the snapshot, or just before it.
+    private let catalog: CatalogView
+    let indexVersion: UInt64
+    private var checkedCollectionIDs: Set<UInt32> = []
+    /// Collections that it has read as empty because they did not exist.
+    private(set) var missing: Set<CollectionName> = []
+    /// Indexes that were not ready at the snapshot, and so have no entries in the workspace.
+    private(set) var skippedIndexIDs: Set<UInt32> = []
+    /// The `UpsertLatches` of its upserts that have inserted.
+    package var upsertStripes: Set<Int> = []
+    /// A collection that it has used was dropped after the snapshot.
+    package private(set) var dropped: CollectionName?
+
+    /// `readByteCountMax` is nil for a read-only transaction. The snapshot is at `lsn` or later.
+    /// Returns nil if an earlier write or a catalog change is still in progress.
+    package init?(_ store: DocumentStore, atLeast lsn: LSN, readByteCountMax: Int?) {
+        indexVersion = store.catalog.indexVersion
+        catalog = store.catalog.view
+        let snapshot: Snapshot = store.engine.makeSnapshot(atLeast: max(lsn, catalog.lsn))
+        guard snapshot.lsn <= store.engine.appliedLSN, catalog === store.catalog.view else { return nil }
+        workspace = Workspace(
+            snapshot, microseconds: store.clock.microseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
+        ) { KeySpace.id(of: $0) != KeySpace.catalogID && !IndexNote.isKey($0) }
+    }
+
+    package var lsn: LSN { workspace.snapshot.lsn }
+    package var isReadOnly: Bool { workspace.reads == nil }
+    package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * missing.count }
+
+    /// For one statement, which does not see the transaction's later writes.
+    package func makeSnapshot() -> Snapshot { Snapshot(workspace.view) }
+
+    /// Records the result of looking up a collection by name.
+    package func note(_ collection: Collection?, named name: @autoclosure () -> CollectionName) {
+        if let collection, !checkedCollectionIDs.insert(collection.id).inserted { return }
+        let name: CollectionName = name()
+        if let earlier = catalog.collection(database: name.database, name: name.collection), earlier.id != collection?.id {
+            dropped = name
+        } else if collection == nil, !isReadOnly {
+            missing.insert(name)
+        }
+    }
+
+    /// Whether statements maintain this index in the workspace: those that its queries may use.
+    func maintains(_ index: Index) -> Bool {
+        if index.usableFrom <= lsn { return true }
+        skippedIndexIDs.insert(index.id)
+        return false
+    }
+}
+
+/// Why a transaction cannot commit.
+package struct TransactionConflict: Sendable {
+    package enum Cause: Equatable, Sendable {
+        /// A document that it read by its key.
+        case document(String)
+        /// A document in a key range that it scanned.
+        case scanned(String)
+        /// A range of the index with this name.
+        case index(String)
+        /// A collection or index was dropped or has changed.
+        case catalog
+    }
+
+    /// Nil if it no longer exists.
+    package let collection: CollectionName?
+    package let cause: Cause
+
+    package init(_ collection: CollectionName?, _ cause: Cause) { (self.collection, self.cause) = (collection, cause) }
+
+    init(_ conflict: Validation.Conflict, _ catalog: CatalogView) {
+        let id: UInt32 = conflict.key.withUnsafeBytes { KeySpace.id(of: $0) } ?? KeySpace.catalogID
+        let key: String = String(decoding: conflict.key.dropFirst(Collection.prefixByteCount), as: UTF8.self)
+        if let collection = catalog.collection(id: id), !key.isEmpty {
+            self.init(CollectionName(collection), conflict.isPoint ? .document(key) : .scanned(key))
+        } else if let (collection, index) = catalog.index(id: id) {
+            self.init(CollectionName(collection), .index(index.definition.name))
+        } else {
+            self.init(nil, .catalog)
+        }
+    }
+}
+
+extension CollectionName {
+    package init(_ collection: Collection) { self.init(database: collection.database, collection: collection.name) }
+}

@@ -1,0 +1,44 @@
+import CSupport
+import NexaSystem
+import NexaWorkspace
+
+/// Merges a transaction's own writes into the entries of its snapshot. It yields one put per key.
+final class OverlayIterator: InternalIterator {
+    private let base: UserIterator
+    private let view: TransactionView
+    private var own: WriteSet.Entry?
+    /// Which of the two stand at the current key.
+    private var current: (isOwn: Bool, isBase: Bool) = (false, false)
+
+    init(_ base: UserIterator, _ view: TransactionView) {
+        self.base = base
+        self.view = view
+        super.init()
+    }
+
+    override func seekToFirst() throws(StorageError) { try seek(UnsafeRawBufferPointer(start: nil, count: 0), .max) }
+
+    override func seek(_ key: UnsafeRawBufferPointer, _ lsn: LSN) throws(StorageError) {
+        entry.pointee.valid = false
+        own = view.workspace.writes.first(from: key, at: view.version)
+        try base.seek(to: key)
+        current = (false, false)
+        try next()
+    }
+
+    override func next() throws(StorageError) {
+        entry.pointee.valid = false
+        repeat {
+            if current.isBase { try base.next() }
+            if current.isOwn { own = view.workspace.writes.next(after: own!, at: view.version) }
+            let order: Int = own.map { base.isValid ? Int(compareKeys($0.key, base.key)) : -1 } ?? 1
+            current = (order <= 0, order >= 0 && base.isValid)
+        } while current.isOwn && own!.isDelete
+        guard current.isOwn || current.isBase else { return }
+        let (key, value, lsn): (UnsafeRawBufferPointer, UnsafeRawBufferPointer, LSN) =
+            current.isOwn ? (own!.key, own!.value, 0) : (base.key, base.value, base.lsn)
+        entry.pointee = nexa_entry(
+            key: key.bytePointer, value: value.bytePointer, key_len: UInt32(key.count), value_len: UInt32(value.count), lsn: lsn,
+            kind: OpKind.put.rawValue, valid: true)
+    }
+}

@@ -1,0 +1,151 @@
+// Backward validation of a transaction: has anything that it read been written since its snapshot?
+//
+//     snapshot          watch begins              commit takes its LSN
+//        │  found in memtables and tables  │  reported by the writers   │
+//
+// The engine keeps no conflict history, so writers pay only while a commit is being validated. The
+// snapshot keeps every newer version and tombstone that hides what it shows from being compacted.
+
+import Glibc
+import NexaSystem
+import NexaTable
+import NexaWorkspace
+
+/// Watches a read set until it is released. A batch that carries it commits only if it has found no
+/// conflict up to the LSN before its own.
+package final class Validation: Sendable {
+    package struct Conflict: Sendable {
+        /// The key that was written; for a range delete, the start of what was read.
+        package let key: [UInt8]
+        /// Whether it was read by key rather than within a range.
+        package let isPoint: Bool
+    }
+
+    /// Shared with the writers' threads, which may outlive the watch by one call.
+    private final class Findings: Sendable {
+        let reads: KeyIntervals
+        private let lock: NexaLock = NexaLock()
+        nonisolated(unsafe) private var first: Conflict?  // guarded by `lock`
+
+        init(_ reads: KeyIntervals) { self.reads = reads }
+
+        var conflict: Conflict? { lock.withLock { first } }
+
+        func add(_ key: some Sequence<UInt8>, in interval: KeyInterval) {
+            lock.withLock { first = first ?? Conflict(key: Array(key), isPoint: interval.upper == nil) }
+        }
+
+        func check(_ payload: UnsafeRawBufferPointer) {
+            var cursor: BatchCursor = BatchCursor(payload)
+            while let operation = try? cursor.next() {
+                if operation.kind == .rangeDelete {
+                    if let read = reads.interval(from: operation.key, below: operation.value) { return add(read.lower, in: read) }
+                } else if let read = reads.interval(containing: operation.key) {
+                    return add(operation.key, in: read)
+                }
+            }
+        }
+    }
+
+    /// An event loop leaves a longer validation, or a longer wait, to a pool thread.
+    private static let inlineStepCountMax: Int = 2_000
+    private static let inlineWaitNanoseconds: UInt64 = 100_000
+
+    private let findings: Findings
+    private let pipeline: CommitPipeline
+    private let token: ObserverToken
+
+    package var conflict: Conflict? { findings.conflict }
+
+    /// Checks the writes after `lsn` so far. It reads only memtables and tables that have such writes.
+    package init(_ engine: Engine, _ reads: KeyIntervals, after lsn: LSN, mayBlock: Bool) throws(StorageError) {
+        let findings: Findings = Findings(reads)
+        (self.findings, pipeline) = (findings, engine.pipeline)
+        token = pipeline.watches.add { findings.check($1) }
+        let watchedAfter: LSN = pipeline.gate.withLock { [pipeline] in
+            pipeline.state.pointee.watchCount += 1
+            return pipeline.state.pointee.nextLSN - 1
+        }
+        guard watchedAfter > lsn else { return }
+        try awaitApplied(watchedAfter, mayBlock: mayBlock)
+        var stepsLeft: Int = mayBlock ? .max : Self.inlineStepCountMax
+        let view: View = engine.views.load().view
+        for slot in view.memTables where conflict == nil {
+            try search(slot.table, after: lsn, &stepsLeft)
+            if slot.firstLSN <= lsn { return }
+        }
+        for table in view.version.levels.joined() where table.file.largestLSN > lsn && conflict == nil {
+            let reader: TableReader = try table.reader(mayBlock: mayBlock)
+            let entries: InternalIterator = reader.makeIterator(TableReadOptions(fillCache: true, mayBlock: mayBlock))
+            search(reader.rangeTombstones, after: lsn)
+            for read in reads.intervals where !isBelow(table.file.largestKey, read.lower) {
+                if !table.file.smallestKey.withUnsafeBytes(read.ends) { try search(entries, read, after: lsn, &stepsLeft) }
+            }
+        }
+        withExtendedLifetime(view) {}
+    }
+
+    deinit {
+        pipeline.gate.withLock { pipeline.state.pointee.watchCount -= 1 }
+        pipeline.watches.remove(token)
+    }
+
+    /// Under the commit gate, so that no other batch can take an LSN. Writers report before they
+    /// count as applied, and need the gate for neither.
+    func finish(through lsn: LSN, mayBlock: Bool) throws(StorageError) {
+        try awaitApplied(lsn, mayBlock: mayBlock)
+        if conflict != nil { throw .conflict }
+    }
+
+    private func awaitApplied(_ lsn: LSN, mayBlock: Bool) throws(StorageError) {
+        guard pipeline.ring.applied < lsn else { return }
+        let start: UInt64 = MonotonicClock.nanoseconds()
+        while pipeline.ring.applied < lsn {
+            let isLong: Bool = MonotonicClock.nanoseconds() &- start > Self.inlineWaitNanoseconds
+            if isLong && !mayBlock { throw .wouldBlock }
+            if isLong { usleep(50) } else { sched_yield() }
+        }
+    }
+
+    private func search(_ table: MemTable, after lsn: LSN, _ stepsLeft: inout Int) throws(StorageError) {
+        search(table.rangeTombstones, after: lsn)
+        var entries: InternalIterator?
+        for read in findings.reads.intervals {
+            if read.upper != nil {
+                entries = entries ?? table.makeIterator()
+                try search(entries!, read, after: lsn, &stepsLeft)
+                continue
+            }
+            stepsLeft -= 1
+            if stepsLeft < 0 { throw .wouldBlock }
+            switch read.lower.withUnsafeBytes({ table.get($0, at: .max) }) {
+            case .value(_, let written), .deleted(let written): if written > lsn { return findings.add(read.lower, in: read) }
+            case .absent: break
+            }
+        }
+    }
+
+    private func search(_ set: RangeTombstoneSet, after lsn: LSN) {
+        guard set.lsnMax > lsn else { return }
+        for tombstone in set.tombstones where tombstone.lsn > lsn {
+            let read: KeyInterval? = tombstone.start.withUnsafeBytes { start in
+                tombstone.end.withUnsafeBytes { findings.reads.interval(from: start, below: $0) }
+            }
+            if let read { return findings.add(read.lower, in: read) }
+        }
+    }
+
+    private func search(
+        _ entries: InternalIterator, _ read: KeyInterval, after lsn: LSN, _ stepsLeft: inout Int
+    ) throws(StorageError) {
+        try read.lower.withBytes { (lower) throws(StorageError) in try entries.seek(lower, .max) }
+        while entries.isValid, !read.ends(before: entries.key) {
+            if entries.lsn > lsn { return findings.add(entries.key, in: read) }
+            // A key's newest version comes first.
+            if read.upper == nil { return }
+            stepsLeft -= 1
+            if stepsLeft < 0 { throw .wouldBlock }
+            try entries.next()
+        }
+    }
+}

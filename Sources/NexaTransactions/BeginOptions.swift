@@ -1,0 +1,34 @@
+import NexaDocumentModel
+import NexaWire
+
+/// The fields that only BEGIN has. Unknown ones are rejected: a misspelled `read_only` would
+/// otherwise allow writes.
+package struct BeginOptions {
+    package private(set) var isReadOnly: Bool = false
+    package private(set) var retry: RetryToken = RetryToken()
+
+    package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer) throws(DocumentError) {
+        func bad(_ name: String, _ message: String) -> DocumentError {
+            DocumentError(.badRequest, message, details: [.init("field", .string(name))])
+        }
+        try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
+            var reader: MessagePackReader = MessagePackReader(value)
+            if reader.readNilIfPresent() { return }
+            if name.elementsEqual("read_only".utf8) {
+                guard let flag = try? reader.readBool() else { throw bad("read_only", "'read_only' must be true or false") }
+                isReadOnly = flag
+            } else if name.elementsEqual("retry".utf8) {
+                guard let token = (try? reader.readBinBytes()).flatMap(RetryToken.init(decoding:)) else {
+                    throw bad("retry", "'retry' must be the token of a TRANSACTION_CONFLICT")
+                }
+                retry = token
+            } else {
+                let name: String = String(decoding: name.prefix(100), as: UTF8.self)
+                throw bad(name, "BEGIN takes no '\(name)'")
+            }
+        }
+        for field in [RequestField.readConcern, .opID, .writeConcern, .durability] where fields.raw(field) != nil {
+            throw bad("\(field.name)", "BEGIN takes no '\(field.name)': COMMIT confirms the transaction")
+        }
+    }
+}

@@ -1,0 +1,57 @@
+import NexaDocumentModel
+import NexaSettings
+import NexaWire
+import Synchronization
+
+/// What the transactions of a node share: limits, claims and counters.
+package final class TransactionManager: Sendable {
+    package enum Result: String, CaseIterable, Sendable {
+        case committed, conflict, aborted
+    }
+
+    package let claims: Claims = Claims()
+    package let timeout: TimeLimit
+    package let readByteCountMax: Int
+    let writeByteCountMax: Int
+    private let openCountMax: Int
+    private let open: Atomic<Int> = Atomic(0)
+    private let committed: Atomic<Int> = Atomic(0)
+    private let conflicts: Atomic<Int> = Atomic(0)
+    private let aborted: Atomic<Int> = Atomic(0)
+
+    package init(_ configuration: ServerConfiguration) {
+        timeout = configuration.transactionLimit
+        readByteCountMax = configuration.transactionReadByteCount.value
+        writeByteCountMax = configuration.transactionWriteByteCount.value
+        openCountMax = configuration.transactionCountMax
+    }
+
+    /// Includes aborted transactions that their clients have not yet ended.
+    package var openCount: Int { open.load(ordering: .relaxed) }
+
+    package func count(of result: Result) -> Int {
+        switch result {
+        case .committed: committed.load(ordering: .relaxed)
+        case .conflict: conflicts.load(ordering: .relaxed)
+        case .aborted: aborted.load(ordering: .relaxed)
+        }
+    }
+
+    func didEnd(_ result: Result) {
+        switch result {
+        case .committed: committed.add(1, ordering: .relaxed)
+        case .conflict: conflicts.add(1, ordering: .relaxed)
+        case .aborted: aborted.add(1, ordering: .relaxed)
+        }
+    }
+
+    func admit() throws(DocumentError) {
+        guard open.add(1, ordering: .relaxed).newValue > openCountMax else { return }
+        release()
+        throw DocumentError(
+            .overloaded, "The node has \(openCountMax) open transactions (max-transactions)",
+            details: [.init("limit", .int(Int64(openCountMax))), .init("setting", "max-transactions")])
+    }
+
+    func release() { open.subtract(1, ordering: .relaxed) }
+}
