@@ -21,6 +21,7 @@ INDEXES = {
     "vector": {"keys": "vector", "vector": {"dimensions": 2, "metric": "l2"}},
 }
 WRITES = (wire.CREATE, wire.UPDATE, wire.DELETE, wire.BATCH_WRITE, wire.UPDATE_BY_FILTER, wire.DELETE_BY_FILTER)
+NOT_FAILED = ("SUCCESS", "NOT_FOUND")
 
 
 class Statements:
@@ -210,7 +211,7 @@ def test_statements_in_a_transaction_equal_plain_ones(make_node, rng):
                 for kind, fields in rng.choices([draw.read, draw.write, lambda: draw.swap(twin)], [12, 10, 1])[0]():
                     expected = outcome(twin, kind, fields)
                     # A failed write has not changed the twin, and would abort the transaction.
-                    if kind not in WRITES or expected[0] == "SUCCESS":
+                    if kind not in WRITES or expected[0] in NOT_FAILED:
                         history.append((kind, fields))
                         assert outcome(transaction, kind, fields) == expected, (number, ending, len(history), history[-1])
                     seen[kind, expected[0]] += 1
@@ -223,7 +224,7 @@ def test_statements_in_a_transaction_equal_plain_ones(make_node, rng):
             else:
                 if ending == "failed write":
                     statement = draw.write()[0]
-                    while (expected := outcome(twin, *statement))[0] == "SUCCESS":
+                    while (expected := outcome(twin, *statement))[0] in NOT_FAILED:
                         assert outcome(transaction, *statement) == expected, (number, statement)
                         statement = draw.write()[0]
                     assert outcome(transaction, *statement) == expected, (number, statement)
@@ -241,7 +242,7 @@ def test_statements_in_a_transaction_equal_plain_ones(make_node, rng):
             assert_searches_find(outside, after["items"], rng)
 
     # Equal errors would prove little.
-    assert not {status for _, status in seen} - {"SUCCESS", "NOT_FOUND", "NOT_FOUND NOT_FOUND", "DUPLICATE DUPLICATE", "ERROR CONFLICT"}, seen
+    assert not {status for _, status in seen} - {*NOT_FAILED, "DUPLICATE DUPLICATE", "ERROR CONFLICT"}, seen
     assert node.stop() == 0
     checked = tool("check", str(node.data))
     assert checked.returncode == 0, checked.stdout + checked.stderr
