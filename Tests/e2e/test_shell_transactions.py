@@ -45,7 +45,8 @@ def script(port: int, name: str, text: str):
 @pytest.mark.parametrize("text, code, message, ids", [
     ('begin; db.c.insert({_id: "b"}); db.c.deleteMany({n: 1}); commit {durability: "os"}', 0, "", ["b"]),
     ('.read_concern committed\n.max_staleness 1000\nbegin; db.c.findOne(); db.c.put("b", {}); commit', 0, "", ["a", "b"]),
-    ('.read_concern linearizable\nbegin read only; db.c.count(); commit', 0, "", ["a"]),
+    (".read_concern committed\n.max_staleness 1000\nbegin read only; db.c.count(); commit", 0, "", ["a"]),
+    (".read_concern linearizable\nbegin read only; db.c.count(); commit", 2, "linearizable", ["a"]),
     ('BEGIN {txn: 7}; DELETE {collection: "c", key: "a", txn: 7}; db.c.put("b", {}); COMMIT {txn: 7}', 0, "", ["b"]),
     ('begin; DELETE {collection: "c", key: "a"}; show collections; ping; abort; db.c.put("b", {})', 0, "", ["a", "b"]),
     ('begin; db.c.delete("a")', 1, "nothing is committed", ["a"]),

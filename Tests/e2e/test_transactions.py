@@ -263,6 +263,15 @@ def test_what_an_unfinished_stream_has_returned_is_validated(own, other, name):
     assert response.code == "TRANSACTION_CONFLICT"
 
 
+def test_a_scan_that_is_long_enough_for_helper_threads_sees_the_writes_and_is_validated(own, other, name):
+    other.ok(wire.BATCH_WRITE, collection=name, documents=[{"_id": f"k{n:05}", "n": 0} for n in range(20_000)])
+    transaction = own.begin()
+    transaction.ok(wire.BATCH_WRITE, collection=name, documents=[{"_id": f"k{n:05}x", "n": -1} for n in range(0, 20_000, 100)])
+    assert transaction.ok(wire.COUNT, collection=name, filters={"n": {"$lt": 0}})["count"] == 200
+    other.put(name, "k19000y", n=-1)
+    assert transaction.commit().value["id"] == "k19000y"
+
+
 # Beside other clients
 
 def test_a_stalled_transaction_blocks_nobody(own, other, name):
@@ -342,12 +351,15 @@ def test_expiry_is_judged_at_begin(own, other, name):
     other.ok(wire.CREATE_INDEX, collection=name, keys="at", expire_after=0)
     other.ok(wire.CREATE_INDEX, collection=name, keys="u", unique=True, sparse=True)
     other.put(name, "expired", at="2001-01-01T00:00:00Z", u=1)
-    transaction = own.begin()
-    transaction.ok(wire.CREATE, collection=name, data={"_id": "heir", "u": 1})
-    assert transaction.ids(name, filters={"u": 1}) == ["heir"]
-    # The background deletion of the expired document may cause a conflict.
-    if transaction.commit().code == "TRANSACTION_CONFLICT":
-        other.put(name, "heir", u=1)
+
+    def takes_the_unique_value():
+        transaction = own.begin()
+        transaction.ok(wire.CREATE, collection=name, data={"_id": "heir", "u": 1})
+        assert transaction.ids(name, filters={"u": 1}) == ["heir"]
+        # The background deletion of the expired document can cause one conflict.
+        return transaction.commit().code != "TRANSACTION_CONFLICT"
+
+    assert takes_the_unique_value() or takes_the_unique_value()
     assert other.ids(name) == ["a", "b", "heir"]
 
     def sees_a_short_lived_document():
@@ -368,10 +380,10 @@ def test_an_index_built_meanwhile_is_not_read_and_gets_the_committed_documents(o
     other.ok(wire.CREATE_INDEX, collection=name, keys="n", name="by_n")
     transaction.put(name, "a", n=4)
     # The snapshot has none of the index's entries.
-    found = transaction.ask(wire.QUERY, collection=name, filters={"n": {"$in": [2, 3]}})
-    assert found.code == "TRANSACTION_CONFLICT" or sorted(each["_id"] for each in found.value) == ["b", "c"]
-    expected = ["a", "b", "c"] if transaction.commit().type == wire.SUCCESS else ["b"]
-    assert other.ids(name, filters={"n": {"$gte": 2}}, hint="by_n") == other.ids(name, filters={"n": {"$gte": 2}}, hint="none") == expected
+    found = transaction.ids(name, filters={"n": {"$in": [2, 3]}})
+    assert found == ["b", "c"]
+    transaction.committed()
+    assert other.ids(name, filters={"n": {"$gte": 2}}, hint="by_n") == ["a", "b", "c"]
 
 
 def test_a_unique_index_built_meanwhile_holds(own, other, name):

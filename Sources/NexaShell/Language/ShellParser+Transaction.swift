@@ -4,7 +4,7 @@ import NexaWire
 /// the shell always knows whether a transaction is open.
 extension ShellParser {
     mutating func transactionStatement(_ type: MessageType, at start: Int) throws(TextProblem) -> ShellCommand {
-        let isReadOnly: Bool = try type == .begin && takeReadOnly()
+        let isReadOnly: Bool = type == .begin ? try takeReadOnly() : false
         let options: MessagePackValue = try payload()
         guard let entries = options.mapValue else { throw scanner.problem("the options must be an object", at: start) }
         switch type {

@@ -38,15 +38,16 @@ extension ShellSession {
 
     mutating func begin(_ options: MessagePackValue) throws -> Int {
         guard case .idle = transaction else { throw Failure.usage("a transaction has already begun: commit or abort it") }
+        // If this fails, the statements that were meant for the transaction must not run.
+        transaction = .aborted
         var fields: [MessagePackValue.Entry] = options.mapValue ?? []
         if options["read_only"] == true {
-            // Every transaction that commits satisfies the weaker read concerns.
-            fields += reads.fields.filter { field in
-                field.value != "local" && field.value != "committed" && !fields.contains { $0.key == field.key }
+            // COMMIT satisfies every other read concern.
+            guard reads.concern != "linearizable" else {
+                throw Failure.usage("'begin read only' may run on a follower: use 'begin' for linearizable reads")
             }
+            if options["max_staleness_ms"] == nil { fields += reads.fields.filter { $0.key == "max_staleness_ms" } }
         }
-        // If BEGIN fails, the statements that were meant for the transaction must not run.
-        transaction = .aborted
         transaction = .open(try BlockingTransaction(on: connection, options: .map(fields)))
         return 0
     }
