@@ -153,7 +153,7 @@ def test_a_commit_without_a_response_is_resolved(node, link, name, forwards_comm
         threading.Thread(target=relay_until_commit, args=(listener, node, forwards_commit), daemon=True).start()
         ran = script(listener.getsockname()[1], name, 'begin; db.c.update("a", {$inc: {n: 1}}); commit')
     assert (ran.returncode, link.get(name, "a")["n"]) == (code, n), ran
-    assert ran.stdout.endswith('{"written":1}\n') if forwards_commit else "TRANSACTION_LOST" in ran.stderr
+    assert ran.stdout.endswith('{"written": 1}\n') if forwards_commit else "TRANSACTION_LOST" in ran.stderr
 
 
 def test_the_manual_prints_what_it_shows(make_node, tmp_path):

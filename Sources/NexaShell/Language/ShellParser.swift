@@ -93,7 +93,11 @@ package struct ShellParser {
         let before = scanner.position
         scanner.skipSpace()
         let isOnSameLine = !scanner.bytes[before..<scanner.position].contains(10)
-        guard isOnSameLine, let byte = scanner.next, byte != UInt8(ascii: ";") else { return [:] }
+        guard isOnSameLine, let byte = scanner.next, byte != UInt8(ascii: ";") else {
+            // The line break ends the statement.
+            scanner.position = before
+            return [:]
+        }
         return try scanner.value()
     }
 
