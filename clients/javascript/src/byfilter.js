@@ -28,7 +28,8 @@ class ByFilter {
   #olderUntil = 0;
 
   /** @param {Function} read @param {Function} write the client's functions for sending requests */
-  constructor(read, write) {
+  constructor(read, write, isTransaction = false) {
+    this.isTransaction = isTransaction;
     this.#read = read;
     this.#write = write;
   }
@@ -48,7 +49,7 @@ class ByFilter {
    * @returns {Promise<{matched: number, modified: number, upsertedId: string | null}>}
    */
   async changeAll(name, collection, filter, change, { startAfter, signal, ...options }) {
-    const part = { startAfter, partMS: signal ? PART_MS : WHOLE_MS };
+    const part = { startAfter, partMS: signal && !this.isTransaction ? PART_MS : WHOLE_MS };
     const total = { matched: 0, modified: 0, upsertedId: null };
     const count = (told) => {
       total.matched += told.deleted ?? told.matched ?? told.modified;
@@ -66,6 +67,7 @@ class ByFilter {
         if (answer.done) return total;
         if (answer.next === undefined) throw new ProtocolError(`The node did not finish ${name} and does not say where it is`);
       } catch (error) {
+        if (this.isTransaction) throw error;
         // If the update is invalid for a document, the error contains the number of documents that were changed before.
         if (error.details?.next !== undefined) count(error.details);
         throw midway(error, total.matched, part.startAfter);

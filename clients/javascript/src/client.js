@@ -30,6 +30,8 @@ const { Cursor } = require('./cursor');
 const { ChangeStream } = require('./watch');
 const { BulkWriter, BULK_OPTIONS } = require('./bulk');
 const { traceparentOf } = require('./traceparent');
+const { Attempt, runTransaction, checkStatement, TRANSACTION_OPTIONS } = require('./attempt');
+const { Transaction, TransactionCollection, refuseOthers } = require('./transaction');
 const { ValidationError } = require('./errors');
 
 const nodeOptions = new Set(['signal', 'timeoutMS', 'traceparent']);
@@ -38,10 +40,12 @@ class NexaClient extends EventEmitter {
   #targets;
   #settings;
   #dispatcher = null;
-  #writer = new RequestWriter();
+  #writer;
+  /** Set in the private client behind the handle of a transaction. */
+  #attempt = null;
   #lastName;
   #streams = new Set();
-  #byFilter = new ByFilter((...request) => this.#read(...request), (...request) => this.#write(...request));
+  #byFilter;
 
   #indexes = new Indexes((...request) => this.#read(...request), (...request) => this.#write(...request));
   #texts = new TextSearch((...request) => this.#read(...request), asList);
@@ -53,6 +57,15 @@ class NexaClient extends EventEmitter {
    */
   constructor(address = {}, options = none) {
     super();
+    const isScoped = address instanceof Attempt;
+    this.#byFilter = new ByFilter((...request) => this.#read(...request), (...request) => this.#write(...request), isScoped);
+    if (isScoped) {
+      this.#attempt = address;
+      this.#writer = options.#writer;
+      this.options = options.options;
+      return;
+    }
+    this.#writer = new RequestWriter();
     const given = typeof address === 'string' ? { ...options, uri: address } : { ...address, ...options };
     const { uri, host, port, hosts, username, password, apiKey, database, ...rest } = given;
     const parsed = uri === undefined ? null : parseAddress(uri);
@@ -133,6 +146,7 @@ class NexaClient extends EventEmitter {
   }
 
   #open() {
+    if (this.#attempt !== null) return this.#attempt;
     if (this.#dispatcher === null) {
       this.#dispatcher = new Dispatcher(this.#targets, this.#settings);
       this.#dispatcher.listeners.add(() => {
@@ -289,6 +303,24 @@ class NexaClient extends EventEmitter {
 
   ping(options = none) {
     return this.#read('ping', Type.PING, undefined, options, [], () => {});
+  }
+
+  // Transactions
+
+  /**
+   * Runs `body` in a serializable transaction, commits it exactly once, and resolves to the result of `body`. After a conflict
+   * or a failover `body` runs again, so it should have no other side effects.
+   */
+  async transaction(body, options = none) {
+    if (typeof body !== 'function') throw new ValidationError('A transaction is a function');
+    checkOptions(options, noOptions, TRANSACTION_OPTIONS);
+    if (options.signal !== undefined && options.signal !== null) checkSignal(options.signal);
+    const commit = (number, isWrite) => {
+      this.#writer.start().value('txn', number);
+      return this.#finishWrite(new Operation(Type.COMMIT, 'commit', undefined, isWrite), options);
+    };
+    const run = (attempt) => body(new Transaction(new NexaClient(attempt, this), attempt));
+    return await runTransaction(this.#open(), options, commit, run);
   }
 
   // The catalog
@@ -459,6 +491,7 @@ class NexaClient extends EventEmitter {
   /** A collection with an API similar to MongoDB's. */
   collection(name, options = none) {
     checkOptions(options, noOptions, ['database']);
+    if (this.#attempt !== null) return new TransactionCollection(this.#attempt, name, options, this.#byFilter);
     return new Collection(this, name, options, this.#byFilter);
   }
 
@@ -492,7 +525,7 @@ class NexaClient extends EventEmitter {
       operation.stream = stream;
       this.#open().begin(operation, resolve, reject);
       return operation;
-    }, { timeoutMS: options.timeoutMS ?? this.options.timeoutMS });
+    }, { timeoutMS: options.timeoutMS ?? this.options.timeoutMS, attempt: this.#attempt });
   }
 
   /** The committed changes of a collection or, if it is undefined, of the whole database. */
@@ -554,6 +587,7 @@ class NexaClient extends EventEmitter {
     const writer = this.#writer.start((options.ignoreUndefined ?? this.options.ignoreUndefined) === true);
     this.#writeNames(writer, type, collection, options);
     fill(writer.builder(type));
+    if (this.#attempt !== null) return this.#statement(new Operation(type, name, collection, false), options);
     const concern = options.readConcern ?? this.options.readConcern;
     if (concern !== 'local' && !STRICT.has(type)) writer.text('read_concern', concern);
     const operation = new Operation(type, name, collection, false);
@@ -576,17 +610,28 @@ class NexaClient extends EventEmitter {
       checkOptions(options, writeOptions, more);
       this.#writeNames(writer, type, collection, options);
       fill(writer.builder(type), operation);
-      const { durability = this.options.durability, w = this.options.w, wtimeoutMS = this.options.wtimeoutMS } = options;
-      writer.value('durability', durability);
-      writer.value('w', w ?? undefined);
-      if (wtimeoutMS > 0) writer.value('wtimeout_ms', wtimeoutMS);
-      this.#finish(operation, options);
+      if (this.#attempt !== null) this.#statement(operation, options);
+      else this.#finishWrite(operation, options);
     } catch (error) {
       return Promise.reject(error);
     }
     operation.result = result;
     operation.absent = absent;
     return this.#open().run(operation);
+  }
+
+  #finishWrite(operation, options) {
+    const { durability = this.options.durability, w = this.options.w, wtimeoutMS = this.options.wtimeoutMS } = options;
+    this.#writer.value('durability', durability).value('w', w ?? undefined);
+    if (wtimeoutMS > 0) this.#writer.value('wtimeout_ms', wtimeoutMS);
+    return this.#finish(operation, options);
+  }
+
+  /** Finishes a request of a transaction, which takes none of the client's read and write options. */
+  #statement(operation, options) {
+    checkStatement(options);
+    this.#writer.value('txn', this.#attempt.number);
+    return this.#finish(operation, options);
   }
 
   #finish(operation, options) {
@@ -606,6 +651,8 @@ class NexaClient extends EventEmitter {
     if (options.database !== undefined) writer.text('database', checkName(options.database, 'database'));
   }
 }
+
+refuseOthers(NexaClient);
 
 if (Symbol.asyncDispose) {
   NexaClient.prototype[Symbol.asyncDispose] = function dispose() {

@@ -279,7 +279,7 @@ class Collection {
       try {
         return await this.#byFilter.changeAll(name, this.name, filter, change, all);
       } catch (error) {
-        if (error.code !== 'BAD_UPDATE') throw error;
+        if (error.code !== 'BAD_UPDATE' || this.#byFilter.isTransaction) throw error;
         if (error.details.id === undefined) throw refusedByAll(error);
         return this.#older.changeEach(filter, all, toOperation, error);
       }

@@ -38,11 +38,22 @@ class Cursor {
 
   /**
    * @param {(overrides: object, stream: object, resolve: Function, reject: Function) => object} begin
-   * @param {{timeoutMS: number}} options
+   * @param {{timeoutMS: number, attempt?: object | null}} options
    */
-  constructor(begin, { timeoutMS }) {
+  constructor(begin, { timeoutMS, attempt }) {
     this.#begin = begin;
     this.#timeoutMS = timeoutMS;
+    attempt?.adopt((error) => this.#invalidate(error));
+  }
+
+  /** Makes every read fail, because the transaction has ended. Returns whether a read was waiting. */
+  #invalidate(error) {
+    const waiters = this.#waiters.splice(0);
+    this.close();
+    this.#state = 'failed';
+    this.#error = error;
+    for (const waiter of waiters) waiter.reject(error);
+    return waiters.length > 0;
   }
 
   // Options, before the first document

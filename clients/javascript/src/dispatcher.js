@@ -71,7 +71,7 @@ class Dispatcher {
       return;
     }
     if (operation.timeoutMS > 0) operation.deadline = performance.now() + operation.timeoutMS;
-    if (operation.takesID) operation.counter = ++this.counter;
+    if (operation.takesID && operation.counter === 0) operation.counter = ++this.counter;
     if (operation.signal !== undefined) this.aborts.add(operation);
     this.deadlines.add(operation);
     this.topology.start();
@@ -89,8 +89,9 @@ class Dispatcher {
 
   /** Sends the operation to a suitable node, or lets it wait for one. */
   route(operation) {
-    const host = this.topology.choose(operation);
-    const connection = host?.pick() ?? null;
+    const { attempt } = operation;
+    const host = attempt?.host ?? this.topology.choose(operation);
+    const connection = attempt?.connection ?? host?.pick() ?? null;
     if (connection === null) return this.wait(operation);
     if (operation.isWrite && host.slowUntil !== 0 && this.isSlowed(operation, host)) return;
     if (connection.unsentByteCount > this.settings.maxQueueBytes) {
@@ -125,6 +126,7 @@ class Dispatcher {
     operation.isClustered ||= host.role !== 'single';
     const wantsToken = connection.hasToken && this.settings.readYourWrites && (operation.isWrite || host.role !== 'single');
     try {
+      operation.attempt?.pin(operation, host, connection);
       operation.id = connection.send(operation, operation.type, wantsToken ? Flag.TOKEN : 0, writePayload);
     } catch (error) {
       operation.connection = null;
@@ -154,7 +156,7 @@ class Dispatcher {
     // The node that returned the position has the write, as long as it leads. As a follower, it may have had to remove it.
     const hasIt = session.host === operation.host && operation.host.role !== 'follower';
     const follows = this.settings.readYourWrites && !operation.isWrite && session.lsn !== 0 && !hasIt &&
-      !STRICT.has(operation.type);
+      !STRICT.has(operation.type) && operation.attempt === null;
     const isBounded = operation.maxStalenessMS > 0 && operation.host.role === 'follower' && !STRICT.has(operation.type);
     const isTraced = operation.traceparent !== null && operation.connection.features.has('traceparent');
     encoder.writeMapHeader(
@@ -336,6 +338,8 @@ class Dispatcher {
   }
 
   refused(operation, connection, error) {
+    // If BEGIN failed, the statements behind it report only that the transaction is not open.
+    error = operation.attempt?.beginError ?? error;
     // The node has not executed this request. Only an earlier attempt without a response may have been executed.
     operation.wasSent = operation.lossCount > 0;
     if (error.code === 'NOT_LEADER' || isDeposed(error)) {
@@ -362,6 +366,7 @@ class Dispatcher {
    * Whether an operation can start again. It cannot if a cursor has already returned documents; gathered documents are dropped.
    */
   startsOver(operation) {
+    if (operation.attempt !== null) return false;
     if (!operation.hasBegun) return true;
     if (!(operation.stream instanceof Collector)) return false;
     operation.stream = null;

@@ -151,6 +151,34 @@ class ChangeStreamError extends ServerError {
   static code = 'SUBSCRIPTION_LOST';
 }
 
+/** A transaction has ended without committing. */
+class TransactionError extends ServerError {}
+
+/** Data that the transaction read has changed. `details` has `database`, `collection`, and `id` or `index`. */
+class TransactionConflictError extends TransactionError {
+  static code = 'TRANSACTION_CONFLICT';
+}
+
+/** The leadership or the connection was lost before the transaction committed. */
+class TransactionLostError extends TransactionError {
+  static code = 'TRANSACTION_LOST';
+}
+
+/** One of the transaction's writes failed, it was killed, or its function left requests running. */
+class TransactionAbortedError extends TransactionError {
+  static code = 'TRANSACTION_ABORTED';
+}
+
+/** The transaction was open for longer than the node allows. `details` has `setting`. */
+class TransactionTimeoutError extends TransactionError {
+  static code = 'TRANSACTION_TIMEOUT';
+}
+
+/** The transaction's read set or write set exceeds a limit. `details` has `setting`. */
+class TransactionTooLargeError extends TransactionError {
+  static code = 'TRANSACTION_TOO_LARGE';
+}
+
 /** Items of a bulk write failed. `errors` is a list of `{index, code, message}`; `result` is the result of the other items. */
 class BulkWriteError extends NexaError {
   static code = 'BULK_WRITE';
@@ -184,6 +212,11 @@ const classes = {
   BAD_FRAME: ProtocolError,
   SUBSCRIPTION_LOST: ChangeStreamError,
   HISTORY_LOST: ChangeStreamError,
+  TRANSACTION_CONFLICT: TransactionConflictError,
+  TRANSACTION_LOST: TransactionLostError,
+  TRANSACTION_ABORTED: TransactionAbortedError,
+  TRANSACTION_TIMEOUT: TransactionTimeoutError,
+  TRANSACTION_TOO_LARGE: TransactionTooLargeError,
 };
 
 /** The error for an ERROR or DUPLICATE frame. @param {unknown} answer its payload */
@@ -220,6 +253,12 @@ module.exports = {
   TooLargeError,
   WriteConcernError,
   ChangeStreamError,
+  TransactionError,
+  TransactionConflictError,
+  TransactionLostError,
+  TransactionAbortedError,
+  TransactionTimeoutError,
+  TransactionTooLargeError,
   BulkWriteError,
   errorFromAnswer,
 };

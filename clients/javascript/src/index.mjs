@@ -37,5 +37,11 @@ export const {
   TooLargeError,
   WriteConcernError,
   ChangeStreamError,
+  TransactionError,
+  TransactionConflictError,
+  TransactionLostError,
+  TransactionAbortedError,
+  TransactionTimeoutError,
+  TransactionTooLargeError,
   BulkWriteError,
 } = nexaclient;

@@ -41,6 +41,8 @@ class Operation {
     this.hasGuards = false;
     /** The caller's trace context, or null. It is sent only to a node with the feature `traceparent`. */
     this.traceparent = null;
+    /** The attempt of the transaction that it belongs to, or null. Such an operation is never repeated. */
+    this.attempt = null;
 
     this.dispatcher = null;
     this.resolve = null;

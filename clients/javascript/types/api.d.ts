@@ -635,6 +635,12 @@ export class NexaClient {
   bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<T>;
   watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions): ChangeStream<T>;
 
+  /**
+   * Runs `body` in a serializable transaction, commits it exactly once, and resolves to the result of `body`. After a conflict or
+   * a failover `body` runs again, so it should have no other side effects.
+   */
+  transaction<R>(body: (tx: Transaction) => R | PromiseLike<R>, options?: TransactionOptions): Promise<R>;
+
   listDatabases(options?: ReadOptions): Promise<string[]>;
   listCollections(options?: ReadOptions): Promise<string[]>;
   createCollection(collection: string, options?: WriteOptions): Promise<AnyDocument>;
@@ -715,6 +721,27 @@ export class Collection<T extends object = AnyDocument> {
   drop(options?: WriteOptions): Promise<AnyDocument | null>;
   stats(options?: ReadOptions): Promise<AnyDocument>;
 }
+
+export interface TransactionOptions extends Omit<WriteOptions, 'database' | 'ignoreUndefined'> {
+  /** It cannot write, does not conflict with writes, and runs where `readPreference` says. */
+  readOnly?: boolean;
+  readPreference?: ReadPreference;
+  /** The limit of all attempts together; 0: none. By default the client's. */
+  timeoutMS?: number;
+  /** The limit of runs of the function. By default only `timeoutMS` limits them. */
+  maxAttempts?: number;
+}
+
+/** The argument of a transaction's function. It and its collections and cursors are valid until the function returns. */
+export interface Transaction
+  extends Pick<NexaClient, 'create' | 'get' | 'getMany' | 'update' | 'delete' | 'query' | 'find' | 'count' | 'aggregate' | 'explain' | 'batchWrite'> {
+  collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): TransactionCollection<T>;
+}
+
+export type TransactionCollection<T extends object = AnyDocument> = Omit<
+  Collection<T>,
+  `${string}Search${string}` | `${string}Index${string}` | 'watch' | 'bulk' | 'drop' | 'stats'
+>;
 
 export interface UpdateResult {
   matchedCount: number;
@@ -916,4 +943,10 @@ export class DuplicateKeyError extends ServerError { readonly id: string }
 export class TooLargeError extends ServerError { readonly limit: number | undefined }
 export class WriteConcernError extends ServerError {}
 export class ChangeStreamError extends ServerError {}
+export class TransactionError extends ServerError {}
+export class TransactionConflictError extends TransactionError {}
+export class TransactionLostError extends TransactionError {}
+export class TransactionAbortedError extends TransactionError {}
+export class TransactionTimeoutError extends TransactionError {}
+export class TransactionTooLargeError extends TransactionError {}
 export class BulkWriteError extends NexaError { readonly errors: BulkItemError[]; readonly result: BulkResult }

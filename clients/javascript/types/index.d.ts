@@ -58,6 +58,9 @@ declare namespace NexaClient {
   export import Compaction = api.Compaction;
   export import HostDescription = api.HostDescription;
   export import Collection = api.Collection;
+  export import Transaction = api.Transaction;
+  export import TransactionCollection = api.TransactionCollection;
+  export import TransactionOptions = api.TransactionOptions;
   export import UpdateResult = api.UpdateResult;
   export import BulkWriteOperation = api.BulkWriteOperation;
   export import Cursor = api.Cursor;
@@ -99,6 +102,12 @@ declare namespace NexaClient {
   export import TooLargeError = api.TooLargeError;
   export import WriteConcernError = api.WriteConcernError;
   export import ChangeStreamError = api.ChangeStreamError;
+  export import TransactionError = api.TransactionError;
+  export import TransactionConflictError = api.TransactionConflictError;
+  export import TransactionLostError = api.TransactionLostError;
+  export import TransactionAbortedError = api.TransactionAbortedError;
+  export import TransactionTimeoutError = api.TransactionTimeoutError;
+  export import TransactionTooLargeError = api.TransactionTooLargeError;
   export import BulkWriteError = api.BulkWriteError;
 }
 

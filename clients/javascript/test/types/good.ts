@@ -111,3 +111,15 @@ void main;
   const [fused] = await wares.hybridSearch('mug', [1, 0], { weights: { text: 2 }, rankConstant: 10 });
   fused?.vector?.rank.toFixed();
 }
+
+// Transactions.
+{
+  const left: number = await new NexaClient().transaction(async (tx) => {
+    const stock = tx.collection<{ left: number }>('stock');
+    await stock.updateOne({ _id: 'tea' }, { $inc: { left: -1 } });
+    // @ts-expect-error: indexes cannot be part of a transaction
+    await stock.createIndex('left');
+    return (await tx.get<{ left: number }>('stock', 'tea'))?.left ?? 0;
+  }, { w: 'majority', maxAttempts: 3 });
+  left.toFixed();
+}
