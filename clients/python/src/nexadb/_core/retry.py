@@ -97,7 +97,8 @@ def refused(call: Call, error: NexaError) -> NexaError:
     """The error that the user gets. If an earlier attempt was lost, its outcome is unknown, whatever the last error says."""
     if isinstance(error, ServerError) and error.code == "UNKNOWN_TYPE":
         return ServerError(error.code, f"the node is too old for this call: it does not know {Request(call.type).name}", error.details)
-    if call.is_in_doubt and isinstance(error, ServerError) and was_not_executed(error):
+    # TRANSACTION_LOST is about all requests with the `op_id`, not only about the last one.
+    if call.is_in_doubt and isinstance(error, ServerError) and was_not_executed(error) and error.code != "TRANSACTION_LOST":
         return _still_unknown(error)
     return error
 
