@@ -141,12 +141,13 @@ let server: [Target] = [
     module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
     module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
     module("NexaProfiling", ["NexaTracing"], inlined),
+    module("NexaAccess", ["NexaCluster"]),
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaWitness", ["NexaSettings"]),
     module(
         "NexaCommands",
         [
-            "NexaAggregation", "NexaCluster", "NexaProfiling", "NexaTextSearch", "NexaTransactions", "NexaVectorSearch",
+            "NexaAccess", "NexaAggregation", "NexaProfiling", "NexaTextSearch", "NexaTransactions", "NexaVectorSearch",
             .product(name: "HeapModule", package: "swift-collections"),
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),

@@ -1,5 +1,6 @@
 /// Maps each request type to its handler. A new request adds one `case`.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaStorage
 import NexaWire

@@ -1,5 +1,6 @@
 // What an executor contributes to the slow-query log and traces.
 
+import NexaAccess
 import NexaDocuments
 import NexaProfiling
 import NexaWire

@@ -6,6 +6,7 @@
 /// PING, READ and CREATE allocate nothing here. A failed command leaves only its ERROR frame.
 /// `Dispatch.swift` lists the handlers.
 
+import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
@@ -93,7 +94,7 @@ package final class Executor {
                 try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
             }
             isParsed = true
-            if fields.has(.txn), fields.raw(.txn) != nil {
+            if fields.has(.txn) {
                 let outcome: Outcome = try executeInTransaction(&call, payload, &session, task, output)
                 return ExecutionResult(outcome: outcome, concern: call.concern)
             }

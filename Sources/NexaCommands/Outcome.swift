@@ -1,3 +1,4 @@
+import NexaAccess
 import NexaSystem
 import NexaWire
 

@@ -24,7 +24,7 @@ LAYERS: list[set[str]] = [
     {"NexaTextIndex"},
     {"NexaQuery", "NexaSettings"},
     {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaTransactions", "NexaWitness"},
-    {"NexaProfiling"},
+    {"NexaAccess", "NexaProfiling"},
     {"NexaCommands", "NexaBench"},
     {"NexaServer"},
     {"NexaGateway"},

@@ -6,6 +6,7 @@
 /// the event loops nor the scans. Sendable: one lock guards the tables, and nothing is hashed under it.
 
 import Logging
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings

@@ -1,5 +1,6 @@
 /// The fields of a request about users, checked. These requests are rare: their payload is small and decoded as a whole, in the work pool.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaWire

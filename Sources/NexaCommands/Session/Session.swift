@@ -1,6 +1,7 @@
 /// The negotiated state of a connection: dialect, features, user and BIND handles. It is a value,
 /// so an offloaded request takes a copy.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaTransactions
 

@@ -21,7 +21,8 @@ package final class RequestPools: Sendable {
         init(_ type: MessageType, payloadByteCount: Int) {
             let isSmall = payloadByteCount <= Executor.inlineBatchByteCountMax
             switch type {
-            case .read: self = .pointRead
+            case .read, .begin, .abort: self = .pointRead
+            case .commit: self = .pointWrite
             case .multiRead where isSmall: self = .pointRead
             case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .largeWrite
             case .batchWrite: self = isSmall ? .pointWrite : .largeWrite

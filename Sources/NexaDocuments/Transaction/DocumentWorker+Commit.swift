@@ -46,8 +46,10 @@ extension DocumentWorker {
         _ transaction: Transaction, _ writes: [FinalWrite], options: WriteOptions, operation: OperationID?
     ) throws(DocumentError) -> CommitOutcome {
         precondition(self.transaction == nil, "a commit reads the newest state")
-        return try once(operation, options) { (note) throws(DocumentError) in
-            try store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
+        var isFresh: Bool = false
+        let outcome: CommitOutcome = try once(operation, options) { (note) throws(DocumentError) in
+            isFresh = true
+            return try store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
                 guard !transaction.missing.isEmpty else { return try validate(transaction, writes, options, note) }
                 // None of the collections that were missing may appear before the commit.
                 guard options.mayBlock else { throw .wouldBlock }
@@ -56,6 +58,10 @@ extension DocumentWorker {
                 return try validate(transaction, writes, options, note)
             }
         }
+        guard !isFresh, case .committed = outcome else { return outcome }
+        throw DocumentError(
+            .badRequest, "This 'op_id' has committed another transaction: each COMMIT needs its own",
+            details: [.init("field", "op_id")])
     }
 
     /// The outcome of the COMMIT with this `op_id`. If there has been none, records that there never

@@ -8,21 +8,22 @@ import NexaWorkspace
 /// worker's `transaction`, the ordinary write path buffers documents and their secondary index
 /// entries in its workspace, and the ordinary read path reads through that.
 ///
-/// `@unchecked Sendable`: its statements run one at a time. An open stream uses only the workspace.
+/// `@unchecked Sendable`: its statements run one at a time. An open stream uses only the workspace
+/// and what `lock` guards.
 package final class Transaction: @unchecked Sendable {
     package let workspace: Workspace
     /// The catalog at the snapshot, or just before it.
     private let catalog: CatalogView
     let indexVersion: UInt64
     private var checkedCollectionIDs: Set<UInt32> = []
-    /// Collections that it has read as empty because they did not exist.
-    private(set) var missing: Set<CollectionName> = []
+    private let lock: NexaLock = NexaLock()
+    // Guarded by `lock`.
+    private var missingNames: Set<CollectionName> = []
+    private var droppedName: CollectionName?
     /// Indexes that were not ready at the snapshot, and so have no entries in the workspace.
     private(set) var skippedIndexIDs: Set<UInt32> = []
     /// The `UpsertLatches` of its upserts that have inserted.
     package var upsertStripes: Set<Int> = []
-    /// A collection that it has used was dropped after the snapshot.
-    package private(set) var dropped: CollectionName?
 
     /// `readByteCountMax` is nil for a read-only transaction. The snapshot is at `lsn` or later.
     /// Returns nil if an earlier write or a catalog change is still in progress.
@@ -38,7 +39,11 @@ package final class Transaction: @unchecked Sendable {
 
     package var lsn: LSN { workspace.snapshot.lsn }
     package var isReadOnly: Bool { workspace.reads == nil }
-    package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * missing.count }
+    /// Collections that it has read as empty because they did not exist.
+    var missing: Set<CollectionName> { lock.withLock { missingNames } }
+    /// A collection that it has used, and that was dropped after the snapshot.
+    package var dropped: CollectionName? { lock.withLock { droppedName } }
+    package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * lock.withLock { missingNames.count } }
 
     /// For one statement, which does not see the transaction's later writes.
     package func makeSnapshot() -> Snapshot { Snapshot(workspace.view) }
@@ -48,9 +53,9 @@ package final class Transaction: @unchecked Sendable {
         if let collection, !checkedCollectionIDs.insert(collection.id).inserted { return }
         let name: CollectionName = name()
         if let earlier = catalog.collection(database: name.database, name: name.collection), earlier.id != collection?.id {
-            dropped = name
+            lock.withLock { droppedName = name }
         } else if collection == nil, !isReadOnly {
-            missing.insert(name)
+            _ = lock.withLock { missingNames.insert(name) }
         }
     }
 

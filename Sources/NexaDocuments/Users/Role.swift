@@ -1,4 +1,4 @@
-/// What a user may do, from its account. `NexaCommands/Access/Authorization.swift` says what each request needs.
+/// What a user may do, from its account. `NexaAccess/Authorization.swift` says what each request needs.
 package enum Role: String, CaseIterable, Sendable {
     /// Everything, users and databases included.
     case admin

@@ -256,6 +256,7 @@ private struct PlanChoice {
             }
         }
         var best = 0
+        let isValidated: Bool = snapshot.transaction?.workspace.reads != nil
         if let single = candidates.firstIndex(where: { Planner.isSingle($0, indexes) }) {
             best = single
         } else if candidates.count > 1 {
@@ -273,6 +274,7 @@ private struct PlanChoice {
                             documentCount: candidates[0].entryCount, requirements)
                     } ?? best
             }
+            if isValidated, keyRange.isUnbounded { best = Planner.narrowest(candidates, instead: best) }
             plan.estimate = candidates[best].entryCount
         }
         func access(_ candidate: PlanCandidate) -> QueryPlan.Access {
@@ -299,7 +301,7 @@ private struct PlanChoice {
         plan.order = request.order == nil ? .none : choice.isOrdered ? .index : .memory
         plan.isFiltered = !choice.isExact
         isCountable = choice.isCountable && isCovering
-        if let scan = candidates.first, scan.parts == nil {
+        if let scan = candidates.first, scan.parts == nil, !isValidated {
             entryCountMax = max(Self.entryCountMin, Planner.entryCount(worth: scan.entryCount))
         }
         runs = chosen

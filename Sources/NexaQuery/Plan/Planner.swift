@@ -135,6 +135,15 @@ enum Planner {
     /// The number of entries whose fetches cost as much as a scan of `documentCount` documents.
     static func entryCount(worth documentCount: Int) -> Int { Int(Double(documentCount) / lookUpCost) }
 
+    /// In a transaction a collection scan conflicts with every write, so the cheapest index replaces
+    /// it even at a higher cost, unless its fetches would make the read set large.
+    static func narrowest(_ weighed: [PlanCandidate], instead best: Int) -> Int {
+        guard weighed[best].parts == nil else { return best }
+        // Estimates of entries include obsolete ones; no more documents are fetched than exist.
+        return weighed.indices.filter { $0 != best && min(weighed[$0].entryCount, weighed[best].entryCount) <= 50_000 }
+            .min { weighed[$0].cost < weighed[$1].cost } ?? best
+    }
+
     /// Computes each candidate's cost from its `entryCount`. Returns the index of the cheapest.
     static func weigh(_ candidates: inout [PlanCandidate], _ requirements: PlanRequirements) -> Int {
         // The smallest estimate of any path is an upper bound on the number of matches.

@@ -12,6 +12,7 @@
 /// one pool turn, and a response never waits behind many events.
 
 import NIOCore
+import NexaAccess
 import NexaCluster
 import NexaCommands
 import NexaDocumentModel

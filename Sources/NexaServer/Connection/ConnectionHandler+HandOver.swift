@@ -4,6 +4,7 @@
 /// replication loop sends that.
 
 import NIOCore
+import NexaAccess
 import NexaCluster
 import NexaCommands
 import NexaDocumentModel

@@ -2,6 +2,7 @@
 /// streams, KILL_OPERATION, and detecting disconnected clients.
 
 import NIOCore
+import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments

@@ -6,6 +6,7 @@
 /// would run as the wrong user.
 
 import NIOCore
+import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaWire

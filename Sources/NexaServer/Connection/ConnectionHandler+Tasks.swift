@@ -7,6 +7,7 @@
 /// responses, however many it requests.
 
 import NIOCore
+import NexaAccess
 import NexaCluster
 import NexaCommands
 import NexaDocumentModel

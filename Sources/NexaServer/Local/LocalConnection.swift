@@ -8,6 +8,7 @@
 /// waits for more. Confined to its loop; `LocalClient` is the way in for tasks.
 
 import NIOCore
+import NexaAccess
 import NexaCommands
 import NexaDocuments
 import NexaWire

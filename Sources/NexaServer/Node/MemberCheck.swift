@@ -11,6 +11,7 @@
 import Logging
 import NIOCore
 import NIOPosix
+import NexaAccess
 import NexaCluster
 import NexaCommands
 import NexaDocuments

@@ -1,5 +1,6 @@
 /// A change of user accounts, sent to a node as a message or applied directly to the catalog of a stopped node.
 
+import NexaAccess
 import NexaBlockingClient
 import NexaCommands
 import NexaDocumentModel

@@ -1,3 +1,4 @@
+import NexaAccess
 import NexaCommands
 import NexaDocuments
 import NexaWire

@@ -1,4 +1,5 @@
 import Foundation
+import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments

@@ -1,5 +1,6 @@
 import Logging
 import NIOCore
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling

@@ -1,3 +1,4 @@
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling

@@ -1,4 +1,5 @@
 import Logging
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings

@@ -2,6 +2,7 @@
 /// until the catalog's newest change is durable, so a name that was seen does not vanish in a
 /// crash.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings

@@ -1,5 +1,6 @@
 /// CONNECT, BIND, DISCONNECT, STATUS, CANCEL, CURSOR_CREDIT: what concerns the connection and the node, not documents.
 
+import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments

@@ -1,3 +1,4 @@
+import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments

@@ -1,6 +1,7 @@
 // BEGIN, COMMIT and ABORT (docs/internals/transactions.md).
 
 import Glibc
+import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
@@ -10,6 +11,7 @@ import NexaStorage
 import NexaSystem
 import NexaTransactions
 import NexaWire
+import NexaWorkspace
 import Synchronization
 
 extension Executor {
@@ -121,6 +123,8 @@ extension Executor {
             return respond(Reply(["written": 0], at: transaction.lsn, hold: transaction.lsn), call, session, output)
         }
         if replicationState.isClosed { try admitter.admitWrite(&call) }
+        let byteCount: Int = transaction.workspace.writes.byteCount + transaction.readByteCount
+        if !mayBlock && byteCount > Self.inlineBatchByteCountMax { throw .wouldBlock }
         try checkPressure()
         try call.applyWriteConcern(fields, node)
         try checkLeadership()

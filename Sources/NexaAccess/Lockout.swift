@@ -4,17 +4,17 @@
 import NexaDocuments
 import NexaSettings
 
-enum Lockout {
-    enum Change {
+package enum Lockout {
+    package enum Change {
         case add(password: [UInt8], role: Role, isFirst: Bool)
         case alter(password: [UInt8]?, role: Role?)
         case remove
 
-        var isAddition: Bool { if case .add = self { true } else { false } }
+        package var isAddition: Bool { if case .add = self { true } else { false } }
     }
 
     /// The cause and the remedy; nil if the change of the user `name` is safe.
-    static func reason(_ change: Change, of name: String, members: [MemberAccess]) -> String? {
+    package static func reason(_ change: Change, of name: String, members: [MemberAccess]) -> String? {
         let users: [MemberAccess] = members.filter { $0.user == name }
         // With `auth = off` the password of an existing user is still checked, but not its role.
         let checksRoles: Bool = members.contains { $0.authentication != .off }

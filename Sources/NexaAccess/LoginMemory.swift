@@ -5,7 +5,7 @@
 
 import CSupport
 
-struct LoginMemory: Sendable {
+package struct LoginMemory: Sendable {
     static let entryCountMax = 1_024
 
     private struct Entry {
@@ -15,26 +15,30 @@ struct LoginMemory: Sendable {
 
     private var entries: [String: Entry] = [:]
 
+    package init() {}
+
     /// What `remembers` compares.
-    struct Token: Sendable { let digest: [UInt8] }
+    package struct Token: Sendable { package let digest: [UInt8] }
 
     /// The random key of this process.
-    struct Key: Sendable {
+    package struct Key: Sendable {
         private let bytes = PasswordHash.randomBytes(32)
 
-        func token(_ username: String, _ password: [UInt8]) -> Token {
+        package init() {}
+
+        package func token(_ username: String, _ password: [UInt8]) -> Token {
             // A salt has 8 bytes at least.
             let salt = Array("nexadb user ".utf8) + Array(username.utf8)
             return Token(digest: PasswordHash.derive(password, cost: .cheap, salt: salt, secret: bytes, count: 32))
         }
     }
 
-    func remembers(_ token: Token, of username: String, passwordHash: String) -> Bool {
+    package func remembers(_ token: Token, of username: String, passwordHash: String) -> Bool {
         guard let entry = entries[username], entry.passwordHash == passwordHash else { return false }
         return nexa_equal_in_constant_time(entry.digest, token.digest, token.digest.count)
     }
 
-    mutating func remember(_ token: Token, of username: String, passwordHash: String) {
+    package mutating func remember(_ token: Token, of username: String, passwordHash: String) {
         if entries.count >= Self.entryCountMax, entries[username] == nil, let other = entries.keys.first { entries[other] = nil }
         entries[username] = Entry(passwordHash: passwordHash, digest: token.digest)
     }

@@ -61,6 +61,8 @@ package final class MemberRegistry: Sendable {
     private static let peerCountMax: Int = 256
     private let state: Mutex<State> = Mutex(State())
 
+    package init() {}
+
     /// Called once, before a node that replicates listens. `names` are the members until
     /// `replicationState` publishes the current ones.
     package func begin(as own: MemberAccess, names: [String], replicationState: ReplicationState) {
@@ -86,7 +88,7 @@ package final class MemberRegistry: Sendable {
 
     /// This node and the other members; empty unless there are several members.
     /// A setting that is not known is taken to be that of this node.
-    var known: [MemberAccess] {
+    package var known: [MemberAccess] {
         state.withLock { state in
             let names: [String] = state.memberNames
             guard let own = state.own, names.count > 1 else { return [] }
@@ -103,7 +105,7 @@ package final class MemberRegistry: Sendable {
 
     /// Whether these are the replication credentials of this node, in a cluster of several members.
     /// They stand in for an account that does not exist yet, or has not reached this node.
-    func shares(user: String, password: [UInt8]) -> Bool {
+    package func shares(user: String, password: [UInt8]) -> Bool {
         state.withLock { state in
             state.own?.hasCredentials(of: MemberAccess(name: "", user: user, password: password)) == true
                 && state.memberNames.count > 1
