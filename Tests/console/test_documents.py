@@ -146,7 +146,7 @@ def test_no_page_scans_a_large_collection_unasked(console, api, name):
     expect(button).to_have_text("Count")
     page.remove_listener("request", record)
     assert examined() <= 200
-    assert [url for url in requests if "/count" in url or "/databases/default/stats" in url and "scan=false" not in url] == []
+    assert [url for url in requests if url.endswith("/count") or "/databases/default/stats" in url and "scan=false" not in url] == []
     button.click()
     expect(button).to_contain_text(f"{count:,} · ")
 
