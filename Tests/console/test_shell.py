@@ -123,6 +123,11 @@ def test_logins_rights_and_a_restart(make_console, tmp_path):
         expect(page.get_by_role("heading", name="Log in to NexaDB")).to_be_visible()
         assert page.evaluate("sessionStorage.length") == 0
 
+        console.button("API key").click()
+        page.get_by_label("API key").fill(root("PUT", "/users/ann", {"new_api_key": True})["api_key"])
+        page.keyboard.press("Enter")
+        expect(console.button("n")).to_be_visible()
+
 
 def test_a_follower_names_its_leader_and_its_changes_resume_after_a_restart(make_console, tmp_path):
     cluster = Cluster(tmp_path, 2, ("--memory", "64MiB", "--durability", "os"))

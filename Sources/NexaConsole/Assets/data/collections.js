@@ -56,7 +56,9 @@ function welcome() {
     : emptyState("database", "No collections", "There is none in the databases that you may read."));
 }
 
-/** @param {Page} page @param {string} database @param {string[]} names @param {AbortSignal} signal */
+/**
+ * @param {Page} page @param {string} database @param {string[]} names @param {AbortSignal} signal
+ */
 async function databaseCard(page, database, names, signal) {
   const path = `/databases/${encodeURIComponent(database)}`;
   /** @type {Sizes & {largest_collections: Sizes[]}} Lists the 100 largest. */

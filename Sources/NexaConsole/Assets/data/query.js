@@ -12,7 +12,7 @@ import { draftEditor, workbench } from "./workbench.js";
 /** @param {import("../core/router.js").Page} page */
 export default function (page) {
   const fields = fieldSampler(page);
-  /** @type {(label: string, language: "filter" | "fields", placeholder: string) => ReturnType<draftEditor>} */
+  /** @param {string} label @param {"filter" | "fields"} language @param {string} placeholder */
   const editor = (label, language, placeholder) => draftEditor(page, { label, language, placeholder, fields });
   const filter = editor("Filter", "filter", '{"price": {"$lt": 50}}');
   const sort = editor("Sort", "fields", '{"price": -1}');

@@ -14,7 +14,7 @@ import { taskRunner } from "./task.js";
 import { draftEditor, workbench } from "./workbench.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
-/** @typedef {{keys: [string, number][], state: string, text?: object, vector?: {metric: string}}} Index */
+/** @typedef {{keys: [string, number][], text?: object, vector?: {metric: string}}} Index */
 
 const MODES = ["Text", "Vector", "Hybrid"];
 

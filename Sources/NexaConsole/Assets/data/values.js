@@ -1,4 +1,4 @@
-// Shows JSON values: in a table cell, and as highlighted text. The work is bounded by what is shown.
+// Shows JSON values: in a table cell, and as highlighted text. Long values are clipped.
 
 import { h } from "../core/dom.js";
 import { clip, formatBytes, formatCount, plural } from "../core/format.js";

@@ -41,7 +41,10 @@ export function sidebar(role) {
 
 function links() {
   const route = currentRoute();
-  /** @type {(href: string, name: import("../ui/icons.js").IconName, text: string, on: boolean) => Node} */
+  /**
+   * @param {string} href @param {import("../ui/icons.js").IconName} name
+   * @param {string} text @param {boolean} on
+   */
   const link = (href, name, text, on) =>
     h("a.nav-link", { href, "aria-current": on ? "page" : null }, icon(name), h("span.truncate", text));
   return [

@@ -70,7 +70,8 @@ export function field(label, control, hint) {
 /**
  * A choice of one among a few.
  * @template {string} T
- * @param {string} label @param {T[]} choices @param {T} chosen @param {(choice: T) => void} onChange
+ * @param {string} label @param {T[]} choices @param {T} chosen
+ * @param {(choice: T) => void} onChange
  */
 export function segmented(label, choices, chosen, onChange) {
   const buttons = choices.map((choice, index) =>

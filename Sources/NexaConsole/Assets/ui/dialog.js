@@ -65,7 +65,8 @@ export function openDialog({ title, body, submit, onSubmit, actions, mayClose, d
 
 /**
  * Runs a destructive action once the user has typed the name of its object.
- * @param {{title: string, text: Child, name: string, submit: string, action: () => unknown}} options
+ * @param {{title: string, text: Child, name: string, submit: string,
+ *   action: () => unknown}} options
  * @returns {Promise<boolean>} Whether the action ran and succeeded.
  */
 export function confirmByName({ title, text, name, submit, action }) {

@@ -5,7 +5,9 @@ import { unwrap } from "../values.js";
 import { escapeFormula } from "./columns.js";
 import { EXTENDED_KEY } from "./records.js";
 
-/** @typedef {{add: (lines: string[]) => void, size: () => number, finish: () => BlobPart[]}} Writer */
+/**
+ * @typedef {{add: (lines: string[]) => void, size: () => number, finish: () => BlobPart[]}} Writer
+ */
 
 const COLUMNS_MAX = 2000;
 
@@ -31,7 +33,7 @@ function jsonWriter(isArray) {
 }
 
 /**
- * The columns are all top-level fields. They are known only at the end, when earlier rows are padded.
+ * The columns are all top-level fields. They are known only at the end, so rows are padded then.
  * @returns {Writer}
  */
 function csvWriter() {
