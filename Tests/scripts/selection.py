@@ -19,6 +19,8 @@ RUNNERS = {
     "fuzz smoke": ["Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "2")],
     "end to end": ["sh", "-c", 'Tests/e2e/setup.sh >/dev/null && '
                    'exec .venv-e2e/bin/python -m pytest -q -rfEs "$@"', "sh"],
+    "console": ["sh", "-c", 'Tests/console/setup.sh >/dev/null && '
+                'exec .venv-e2e/bin/python -m pytest -q -rfEs "$@"', "sh"],
     "client python": ["sh", "-c", 'cd clients/python && ./setup.sh && '
                       'exec ../../.venv-clients-python/bin/python -m pytest -p no:cacheprovider "$@"', "sh"],
     "client javascript": ["Tests/scripts/javascript.sh"],
@@ -76,6 +78,7 @@ def all_tests() -> list[Test]:
     fuzzers = [*ROOT.glob("Tests/Fuzz/fuzz_*.c"), *ROOT.glob("Tests/Fuzz/*Fuzz.swift")]
     return [*swift_tests(), *(Test("fuzz smoke", (path.stem,), (path.stem,)) for path in fuzzers),
             *python_tests("end to end", "Tests/e2e", ROOT),
+            *python_tests("console", "Tests/console", ROOT),
             *python_tests("client python", "clients/python/tests", ROOT / "clients/python"),
             *javascript_tests()]
 

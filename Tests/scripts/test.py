@@ -26,7 +26,7 @@ def steps():
     """The plan for two cores. Steps run one after the other; a step is a list of lanes that run
     side by side, and a lane a list of (name, command). Each command prints a closing line that
     `counts` knows. The first step needs no binary and runs beside the build."""
-    yield [[("setup", ["bash", "-c", "Tests/e2e/setup.sh && clients/python/setup.sh && echo '1 passed, 0 failed'"]),
+    yield [[("setup", ["bash", "-c", "Tests/console/setup.sh && clients/python/setup.sh && echo '1 passed, 0 failed'"]),
             ("lint", ["Tests/scripts/lint.sh"])]]
     # The first lane mostly waits. Its stages restart nodes on ephemeral ports, so they take turns.
     yield [[("swift", selection.SWIFT),
@@ -34,7 +34,8 @@ def steps():
            [("swift debug", ["Tests/scripts/debug.sh"])],
            [("fuzz smoke", selection.RUNNERS["fuzz smoke"]),
             ("packages", ["Tests/packages/quick.sh"]),
-            ("released", ["Tests/Released/check.sh"])]]
+            ("released", ["Tests/Released/check.sh"]),
+            ("console", ["Tests/console/run.sh"])]]
     yield [[("end to end", ["Tests/e2e/run.sh"])]]
 
 
