@@ -47,7 +47,7 @@ export default function cluster({ root, signal }) {
     isReachable = false;
     body.classList.add("stale");
   });
-  root.append(pageHeader("Cluster", "Roles and replication lag, as this node sees them", toggle),
+  root.append(pageHeader("Cluster", "Roles and lag, as this node sees them", toggle),
     problem, body, logCard);
 }
 

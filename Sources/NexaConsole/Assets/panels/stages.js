@@ -60,6 +60,13 @@ const ACCESS_TITLES = {
   nothing: "Empty result",
 };
 
+/** @type {Record<string, string>} */
+const ACCESS_NOTES = {
+  collection: "Uses no index",
+  indexes: "Removes duplicates",
+  nothing: "No document can match",
+};
+
 /** @param {Plan} plan */
 export function accessTitle(plan) {
   return ACCESS_TITLES[plan.access] ?? plan.access;
@@ -93,6 +100,7 @@ function accessFlow(plan, counters) {
   const stage = {
     title: accessTitle(plan),
     index: plan.index,
+    note: ACCESS_NOTES[plan.access],
     values: plan.access === "key range" ? [keyRange(plan)] : plan.bounds,
     counts: [
       ["Keys", plan.keys], ["Terms", plan.terms], ["Postings", plan.postings],
@@ -101,7 +109,6 @@ function accessFlow(plan, counters) {
     output: counters.documents_examined,
     tone: plan.access !== "collection" ? "ok" : plan.filter ? "warn" : undefined,
   };
-  if (plan.access === "nothing") stage.note = "No document can match the filter";
   if (plan.access === "index" || plan.access === "indexes") stage.output = counters.keys_examined;
   if (plan.access === "vector index") {
     stage.counts = [
@@ -111,7 +118,7 @@ function accessFlow(plan, counters) {
   }
   const stages = [stage];
   if (usesIndex && counters.documents_examined !== undefined) {
-    stages.push({ title: "Fetch", note: "Reads the documents", output: counters.documents_examined });
+    stages.push({ title: "Fetch", note: "By key", output: counters.documents_examined });
   }
   return { branches, stages };
 }
@@ -129,7 +136,7 @@ function searchFlow(explanation) {
     };
   }
   const { branches, stages } = accessFlow(plan, explanation);
-  if (plan.filter) stages.push({ title: "Filter", note: "Tests each document", output: matched });
+  if (plan.filter) stages.push({ title: "Filter", note: "Per document", output: matched });
   if (plan.reason) {
     stages.push({ title: "Exact search", note: `Because ${plan.reason}`, output: returned });
   } else if (explanation.postings_scored !== undefined || plan.access === "vector index") {

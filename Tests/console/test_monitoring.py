@@ -1,0 +1,101 @@
+"""The Overview, Operations and Slow queries pages on a single node."""
+import re
+from urllib.parse import quote
+
+from browser_rig import MARKUP, NODE_OPTIONS, Api
+from playwright.sync_api import expect
+
+from rig import wire
+from rig.node import Node
+from rig.waiting import wait_until
+
+#: A collection's name cannot contain a slash.
+NAME = MARKUP.replace("/", "")
+
+
+def test_a_single_node_explains_how_to_add_replicas(console):
+    expect(console.open("#/cluster").page.get_by_role("region", name="Single node")).to_contain_text("healthy")
+    expect(console.page.get_by_text("nexadb cluster add")).to_be_visible()
+    console.check("cluster-single")
+
+
+def test_an_operation_is_stopped(console, api, node):
+    api("POST", f"/collections/{quote(NAME)}/bulk", [{"n": n} for n in range(100)])
+    expect(console.open("#/operations").page.get_by_text("Nothing is running")).to_be_visible()
+    with node.wire(timeout=60) as stopped, node.wire(timeout=60) as spared:
+        # A stream stays open until its client asks for the remaining batches.
+        for link in (stopped, spared):
+            link.send(wire.QUERY, {"collection": NAME, "stream": True, "batch_size": 1})
+            assert link.recv().type == wire.STREAM_START
+        rows = console.page.get_by_role("row").filter(has_text=NAME)
+        expect(rows).to_have_count(2)
+        console.check("operations")
+        rows.filter(has_text=f"127.0.0.1:{stopped.socket.getsockname()[1]}").get_by_role("button", name="Stop").click()
+        console.button("Stop operation").click()
+        while (response := stopped.recv()).type == wire.STREAM_CHUNK:
+            pass
+        assert response.value["code"] == "CANCELLED"
+        expect(rows).to_contain_text([f"127.0.0.1:{spared.socket.getsockname()[1]}"])
+        expect(rows).to_have_count(1)
+
+
+def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_path, make_console):
+    with Node(tmp_path / "node", *NODE_OPTIONS) as node:
+        api, console = Api(node), make_console(node).open("#/overview")
+        page = console.page
+        load = page.get_by_role("row").filter(has_text=NAME)
+        requests = page.locator(".card", has=page.get_by_role("heading", name="Requests"))
+
+        def write_and_look():
+            api("POST", f"/collections/{quote(NAME)}", {})
+            return load.count() and re.search(r"Writes\s*[1-9]", requests.locator(".legend").inner_text())
+        wait_until(write_and_look, "the writes in the chart and in the table", every=0.1)
+
+        page.get_by_role("group", name="Memory chart").focus()
+        page.keyboard.press("Home")
+        shown = re.search(r"Resident\s*([\d.]+) MiB", page.locator(".tooltip").inner_text())
+        assert node.resident_bytes() / 4 < float(shown[1]) * 2**20 < node.resident_bytes() * 4
+        console.check("overview")
+
+        console.allow("net")
+        node.options += ["--http-port", str(node.http_port)]
+        node.kill()
+        expect(requests.locator(".outage")).to_have_count(1)
+        page.keyboard.press("End")
+        expect(page.locator(".tooltip")).to_contain_text("The node did not respond")
+        node.start()
+        expect(requests.locator(".series-1 .line")).to_have_attribute("d", re.compile("^M[^M]+M"))
+        console.check("overview-outage")
+
+
+def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path, make_console):
+    with Node(tmp_path / "node", *NODE_OPTIONS, "--slow-query-threshold", "1ms") as node:
+        api, path = Api(node), f"/collections/{quote(NAME)}"
+        for start in range(0, 40_000, 10_000):
+            api("POST", f"{path}/bulk", [{"<b>": f"secret-{n}", "7": n} for n in range(start, start + 10_000)])
+        query = {"filter": {"<b>": "secret-5"}, "sort": {"7": -1}}
+        for _ in range(3):
+            api("POST", f"{path}/query", query)
+        console = make_console(node).open("#/slow")
+        shape = console.page.get_by_role("row").filter(has_text='{"<b>": ?}')
+        expect(shape).to_contain_text(re.compile("collection scan.*120K"))
+        expect(shape.get_by_role("link")).to_have_text(f"default / {NAME}")
+        expect(console.page.locator("main")).not_to_contain_text("secret")
+        console.check("slow-shapes")
+
+        shape.get_by_role("button", name="Create index").click()
+        expect(shape).to_contain_text("created")
+        [index] = api("GET", f"{path}/indexes")["indexes"]
+        assert index["keys"] == [["<b>", 1], ["7", -1]]
+        explained = api("POST", f"{path}/explain", query)
+        assert (explained["plan"]["index"], explained["documents_examined"]) == (index["name"], 1)
+
+        console.button("Recent").click()
+        scans = shape.filter(has_text="40K")
+        expect(scans).to_have_count(3)
+        console.check("slow-recent")
+        scans.first.get_by_role("button", name="Details").click()
+        expect(console.dialog).to_contain_text("Documents examined40,000")
+        widths = console.dialog.locator(".phases span").evaluate_all("(spans) => spans.map((span) => parseFloat(span.style.width))")
+        assert round(sum(widths)) == 100
+        console.check("slow-details")
