@@ -65,4 +65,5 @@ def test_load_rates_handle_new_idle_and_recreated_collections(run):
 def test_axes_have_round_ticks(run):
     assert run("scale", "(m) => [m.valueTicks(0.3), m.valueTicks(7), m.valueTicks(1000), m.valueTicks(5000, true)]") == [
         [0, 0.1, 0.2, 0.3], [0, 2, 4, 6, 8], [0, 500, 1000], [0, 2048, 4096, 6144]]
+    assert run("scale", "(m) => [m.logTicks([0, 0.03, 15]), m.logTicks([])]") == [[0.01, 0.1, 1, 10, 100], [0.1, 1, 10]]
     assert run("scale", "(m) => m.timeTicks(1000, 61000, 4)") == [15000, 30000, 45000, 60000]

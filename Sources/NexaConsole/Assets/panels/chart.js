@@ -5,7 +5,7 @@ import { h, svg } from "../core/dom.js";
 import { formatTime } from "../core/format.js";
 import { update } from "./live.js";
 import { swatch } from "./parts.js";
-import { nearest, runs, timeTicks, valueTicks } from "./scale.js";
+import { logTicks, nearest, runs, timeTicks, valueTicks } from "./scale.js";
 
 /** @typedef {import("./history.js").Point} Point */
 /** @typedef {{key: string, label: string}} Series */
@@ -13,8 +13,7 @@ import { nearest, runs, timeTicks, valueTicks } from "./scale.js";
  * @typedef {object} ChartOptions
  * @property {string} title
  * @property {(value: number | null | undefined) => string} format Includes the unit.
- * @property {number} floor The value axis reaches at least this high.
- * @property {boolean} [isBinary]
+ * @property {"decimal" | "binary" | "log"} scale
  */
 
 const HEIGHT = 190;
@@ -94,18 +93,21 @@ export class Chart {
 
   #draw() {
     const [points, series, width] = [this.#points, this.#series, this.#width];
-    const { format, floor, isBinary } = this.#options;
+    const { format, scale } = this.#options;
     update(this.#legend, readings(series, points.at(-1), format));
     if (!width) return;
     const { start, end } = this.#range();
-    const max = Math.max(floor,
-      ...points.flatMap((point) => series.map(({ key }) => point.values[key] ?? 0)));
-    const ticks = valueTicks(max, isBinary);
+    const values = points.flatMap((point) => series.map(({ key }) => point.values[key] ?? 0));
+    const ticks = scale === "log"
+      ? logTicks(values)
+      : valueTicks(Math.max(4, ...values), scale === "binary");
+    const project = scale === "log" ? Math.log10 : Number;
+    const [low, high] = [ticks[0], ticks[ticks.length - 1]].map(project);
     const round = (/** @type {number} */ pixels) => Math.round(pixels * 10) / 10;
     const x = (/** @type {number} */ time) =>
       round(LEFT + ((time - start) / (end - start)) * (width - LEFT - RIGHT));
     const y = (/** @type {number} */ value) =>
-      round(HEIGHT - BOTTOM - (value / ticks[ticks.length - 1]) * (HEIGHT - TOP - BOTTOM));
+      round(HEIGHT - BOTTOM - ((project(value) - low) / (high - low)) * (HEIGHT - TOP - BOTTOM));
     const selected = points.find((point) => point.time === this.#selected);
     update(this.#plot,
       svg("svg", { width, height: HEIGHT, "aria-hidden": true },
@@ -121,7 +123,7 @@ export class Chart {
         svg("g", series.map(({ key }, index) =>
           svg("g", { class: `series-${index + 1}` }, line(points, key, x, y))).reverse()),
         selected && svg("g",
-          svg("path.cursor", { d: `M${x(selected.time)} ${TOP}V${y(0)}` }),
+          svg("path.cursor", { d: `M${x(selected.time)} ${TOP}V${HEIGHT - BOTTOM}` }),
           series.map(({ key }, index) => {
             const value = selected.values[key];
             return typeof value === "number" && svg("circle",
@@ -169,7 +171,7 @@ function line(points, key, x, y) {
     const path = points.slice(first, last + 1)
       .map((point) => `${x(point.time)} ${y(point.values[key] ?? 0)}`).join("L");
     stroke += `M${path}h0`;
-    area += `M${path}V${y(0)}H${x(points[first].time)}Z`;
+    area += `M${path}V${HEIGHT - BOTTOM}H${x(points[first].time)}Z`;
   }
   return [svg("path.area", { d: area }), svg("path.line", { d: stroke })];
 }

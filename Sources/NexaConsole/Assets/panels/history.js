@@ -17,14 +17,15 @@ const POINT_COUNT_MAX = 1000;
 /** Readings further apart than this are not joined: the page was closed or paused in between. */
 const GAP_MS = 15_000;
 
+/** Each value is the sum of these metrics. */
 const GAUGES = {
-  resident: "process_resident_memory_bytes",
-  cache: "nexadb_engine_cache_bytes",
-  memtables: "nexadb_engine_memtable_bytes",
-  work: "nexadb_work_memory_bytes",
-  tables: "nexadb_engine_table_bytes",
-  log: "nexadb_engine_log_file_bytes",
-  temporary: "nexadb_temporary_bytes",
+  resident: ["process_resident_memory_bytes"],
+  cache: ["nexadb_engine_cache_bytes"],
+  memtables: ["nexadb_engine_memtable_bytes"],
+  work: ["nexadb_work_memory_bytes"],
+  tables: ["nexadb_engine_table_bytes", "nexadb_engine_obsolete_table_bytes"],
+  log: ["nexadb_engine_log_file_bytes", "nexadb_engine_spare_log_bytes"],
+  temporary: ["nexadb_temporary_bytes"],
 };
 
 /**
@@ -84,7 +85,9 @@ export class History {
     const uptime = (/** @type {Metrics} */ reading) => sum(reading, "nexadb_uptime_seconds") ?? 0;
     const seconds = before ? uptime(metrics) - uptime(before) : 0;
     const values = before && seconds > 0 ? requestValues(before, metrics, seconds) : {};
-    for (const [key, name] of Object.entries(GAUGES)) values[key] = sum(metrics, name);
+    for (const [key, names] of Object.entries(GAUGES)) {
+      values[key] = names.reduce((total, name) => total + (sum(metrics, name) ?? 0), 0);
+    }
     return values;
   }
 }

@@ -14,6 +14,7 @@ import { collectionLink, meter } from "./parts.js";
 import { parseMetrics, sum } from "./prometheus.js";
 
 const INTERVAL_MS = 2000;
+const LOAD_WINDOW_SECONDS = 10;
 const LOAD_ROW_COUNT_MAX = 20;
 /** The classes of nexadb_request_seconds. */
 const CLASSES = { All: "all", Reads: "read", Writes: "write", Scans: "scan" };
@@ -22,7 +23,8 @@ const CLASSES = { All: "all", Reads: "read", Writes: "write", Scans: "scan" };
 const history = new History();
 
 /** @param {number | null | undefined} rate */
-const formatRate = (rate) => typeof rate === "number" ? `${formatCompact(rate)}/s` : "–";
+const formatRate = (rate) =>
+  typeof rate === "number" ? `${formatCompact(rate < 100 ? rate : Math.round(rate))}/s` : "–";
 
 /** @param {Record<string, string>} labels */
 const series = (labels) => Object.entries(labels).map(([key, label]) => ({ key, label }));
@@ -31,15 +33,13 @@ const series = (labels) => Object.entries(labels).map(([key, label]) => ({ key, 
 export default function overview({ root, signal }) {
   const subtitle = h("span", "This node"), summary = h("div.stack", loadingState());
   const load = h("div", loadingState("Measuring…"));
-  const [requests, latency, memory, disk] = [
-    { title: "Requests", format: formatRate, floor: 4 },
-    { title: "Latency", format: formatDuration, floor: 0.1 },
-    { title: "Memory", format: formatBytes, floor: 4096, isBinary: true },
-    { title: "Disk", format: formatBytes, floor: 4096, isBinary: true },
-  ].map((options) => new Chart(options, signal));
+  const requests = new Chart({ title: "Requests", format: formatRate, scale: "decimal" }, signal);
+  const latency = new Chart({ title: "Latency", format: formatDuration, scale: "log" }, signal);
+  const memory = new Chart({ title: "Memory", format: formatBytes, scale: "binary" }, signal);
+  const disk = new Chart({ title: "Disk", format: formatBytes, scale: "binary" }, signal);
   let latencyClass = CLASSES.All;
-  /** @type {import("./history.js").Load | null} */
-  let lastLoad = null;
+  /** @type {import("./history.js").Load[]} */
+  let loads = [];
 
   function draw() {
     const { points } = history;
@@ -59,12 +59,14 @@ export default function overview({ root, signal }) {
       `up for ${formatDuration(stats.uptime_seconds * 1000)}`].filter(Boolean).join(" · "));
     update(summary, warnings(stats), figures(stats, metrics));
     const current = await fetchJson("GET", "/load", { signal });
-    const rates = lastLoad && loadRates(lastLoad, current);
-    lastLoad = current;
+    const now = current.uptime_seconds;
+    loads = loads.filter(({ uptime_seconds: then }) => then < now && now - then <= LOAD_WINDOW_SECONDS);
+    loads.push(current);
+    const rates = loadRates(loads[0], current);
     update(load, rates ? loadTable(rates) : loadingState("Measuring…"));
   }, () => {
     history.add(Date.now(), null);
-    lastLoad = null;
+    loads = [];
     draw();
   });
 
@@ -79,7 +81,10 @@ export default function overview({ root, signal }) {
       card({ title: "Latency", actions: chooser }, latency.element),
       card({ title: "Memory" }, memory.element),
       card({ title: "Disk" }, disk.element)),
-    card({ title: "Load by collection" }, load),
+    card({
+      title: "Load by collection",
+      actions: h("span.muted.small", `Over the last ${LOAD_WINDOW_SECONDS} seconds`),
+    }, load),
     h("p.muted.small", "The charts show up to 15 minutes, as measured while this page is open. " +
       "They include the console's own requests."));
   draw();
@@ -98,13 +103,12 @@ function figures(stats, metrics) {
   const values = history.points.at(-1)?.values ?? {};
   const free = sum(metrics, "nexadb_filesystem_avail_bytes");
   const budget = sum(metrics, "nexadb_memory_budget_bytes");
-  const { table_bytes, obsolete_table_bytes, log_bytes, spare_log_bytes } = stats.disk;
+  const diskBytes = (values.tables ?? 0) + (values.log ?? 0) + (values.temporary ?? 0);
   return h("div.figures",
     stat("Requests", formatRate(values.all), `Errors: ${formatRate(values.errors)}`),
     stat("Latency, p99", formatDuration(values.allP99), `p50: ${formatDuration(values.allP50)}`),
     stat("Memory", formatBytes(values.resident), budget && `Budget: ${formatBytes(budget)}`),
-    stat("Disk", formatBytes(table_bytes + obsolete_table_bytes + log_bytes + spare_log_bytes),
-      free !== null && `Free: ${formatBytes(free)}`),
+    stat("Disk", formatBytes(diskBytes), free !== null && `Free: ${formatBytes(free)}`),
     stat("Connections", formatCount(stats.connections),
       `and ${formatCount(sum(metrics, "nexadb_http_connections"))} over HTTP`),
     stat("Operations", formatCount(stats.operations), plural(stats.subscriptions, "change stream")));

@@ -21,6 +21,17 @@ export function valueTicks(max, isBinary = false) {
 }
 
 /**
+ * Powers of ten that enclose the positive values, for a logarithmic axis.
+ * @param {number[]} values
+ */
+export function logTicks(values) {
+  const exponents = values.filter((value) => value > 0).map(Math.log10);
+  const low = exponents.length ? Math.floor(Math.min(...exponents)) : -1;
+  const high = Math.max(low + 2, Math.ceil(Math.max(...exponents)));
+  return Array.from({ length: high - low + 1 }, (_, index) => Number(`1e${low + index}`));
+}
+
+/**
  * At most about `count` round clock times between two Unix times, all in milliseconds.
  * @param {number} start
  * @param {number} end

@@ -2,7 +2,9 @@
 
 import { ApiError } from "../core/api.js";
 import { h } from "../core/dom.js";
-import { clip, formatCompact, formatCount, formatDuration, formatTime } from "../core/format.js";
+import {
+  clip, formatCompact, formatCount, formatDuration, formatTime, plural,
+} from "../core/format.js";
 import { canWrite, isAdmin } from "../core/session.js";
 import { button, copyButton, segmented } from "../ui/controls.js";
 import { openDialog } from "../ui/dialog.js";
@@ -47,7 +49,7 @@ export default function slow({ root, signal, parameters }) {
   let view = parameters.get("view") === "recent" ? "Recent" : "By shape";
   /** @type {Log | null} */
   let log = null;
-  /** @type {Map<string, Index[]>} By `keyOf`. */
+  /** @type {Map<string, Index[] | null>} By `keyOf`. */
   let indexes = new Map();
   /** @type {Set<string>} Collections in which the user has just created an index. */
   const touched = new Set();
@@ -55,7 +57,7 @@ export default function slow({ root, signal, parameters }) {
   /** @param {Entry} entry */
   function advice(entry) {
     const keys = entry.suggested_index, target = targetOf(entry);
-    if (!keys) return null;
+    if (!keys || indexes.get(keyOf(entry)) === null) return null;
     const index = findIndex(indexes.get(keyOf(entry)) ?? [], keys);
     const text = formatKeys(keyPairs(keys));
     const create = async () => {
@@ -77,8 +79,8 @@ export default function slow({ root, signal, parameters }) {
     if (!log) return;
     const { threshold_ms: threshold, total, queries, shapes } = log;
     update(subtitle, threshold === null ? "The slow-query log is off"
-      : `Requests that took at least ${formatDuration(threshold)} on this node. ` +
-        (isAdmin() ? `${formatCount(total)} since it started.` : "You see only your own."));
+      : `${plural(total, "request")}${isAdmin() ? "" : " of yours"} on this node took ` +
+        `${formatDuration(threshold)} or more`);
     if (!queries.length && !shapes.length) {
       return update(body, card({}, emptyState("clock", "No slow queries",
         ["A request appears here when it takes longer than the setting ",
@@ -110,14 +112,14 @@ export default function slow({ root, signal, parameters }) {
 }
 
 /**
- * The log outlives a dropped collection and a revoked grant.
+ * Returns null for a dropped collection or a revoked grant, which the log outlives.
  * @param {import("./suggestion.js").Target} target @param {AbortSignal} signal
  */
 async function indexesIfAny(target, signal) {
   try {
     return await listIndexes(target, signal);
   } catch (error) {
-    if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return null;
     throw error;
   }
 }
