@@ -99,3 +99,11 @@ def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path,
         widths = console.dialog.locator(".phases span").evaluate_all("(spans) => spans.map((span) => parseFloat(span.style.width))")
         assert round(sum(widths)) == 100
         console.check("slow-details")
+
+        # Creating an index would bring a dropped collection back.
+        console.allow(404)
+        console.button("Close").click()
+        console.button("By shape").click()
+        expect(shape).to_contain_text("Suggested index")
+        api("DELETE", path)
+        expect(shape).not_to_contain_text("Suggested index")

@@ -83,6 +83,7 @@ function singleNode(stats) {
  */
 function clusterView(replication, { epoch, leader, others }) {
   const nodes = [leader ?? [], others].flat().filter(({ role }) => role !== "coordinator");
+  const voterCount = nodes.filter(({ isVoter }) => isVoter).length;
   const followers = nodes.filter(({ lag }) => lag);
   const connected = followers.filter(({ state }) => state !== "disconnected");
   const lagSeconds = Math.max(0, ...connected.map(({ lag }) => lag?.lag_seconds ?? 0));
@@ -94,7 +95,7 @@ function clusterView(replication, { epoch, leader, others }) {
     h("div.figures.four",
       stat("Leader", leader?.name ?? "None", leader ? leader.address : "Waiting for an election"),
       stat("Epoch", formatCount(epoch), `Committed LSN: ${formatCount(replication.committed_lsn)}`),
-      stat("Nodes", nodes.length, plural(nodes.filter(({ isVoter }) => isVoter).length, "voter")),
+      stat("Nodes", nodes.length, voterCount ? plural(voterCount, "voter") : null),
       leader?.isSelf
         ? stat("Largest lag", connected.length ? formatDuration(lagSeconds * 1000) : "–",
           `${connected.length} of ${plural(followers.length, "follower")} connected`)

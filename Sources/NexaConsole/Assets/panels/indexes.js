@@ -13,7 +13,7 @@ import { toast } from "../ui/toast.js";
 import { openIndexForm } from "./index-form.js";
 import { keyedTable, live, update } from "./live.js";
 import { inlineJson, meter } from "./parts.js";
-import { formatKeys, listIndexes } from "./suggestion.js";
+import { countDocuments, formatKeys, listIndexes } from "./suggestion.js";
 
 /** @typedef {import("./suggestion.js").Index} Index */
 
@@ -41,13 +41,11 @@ export default function indexes({ root, signal, database, collection }) {
 
   const { problem, refresh } = live(signal, INTERVAL_MS, body, async (signal) => {
     const list = await listIndexes(target, signal);
-    const stats = list.some(({ state }) => state === "building")
-      ? await fetchJson("GET", `/databases/${encodeURIComponent(database)}/stats`,
-        { query: { collection }, signal })
-      : null;
+    const isBuilding = list.some(({ state }) => state === "building");
+    const documentCount = isBuilding ? await countDocuments(target, signal) : undefined;
     update(body, list.length
       ? [
-        indexTable(list, stats?.documents_count, isWritable ? drop : null),
+        indexTable(list, documentCount, isWritable ? drop : null),
         h("p.card-footer.muted.small", "Uses are counted on this node since it started. " +
           "Sizes omit writes that are not yet in table files."),
       ]

@@ -1,4 +1,4 @@
-// Creates the index that the server suggests for a query.
+// Reads the indexes of a collection, and creates the one that the server suggests for a query.
 
 import { collectionPath, fetchJson } from "../core/api.js";
 import { toPlain } from "../core/json.js";
@@ -26,9 +26,23 @@ import { fetchReport } from "./live.js";
  * @property {number} [last_used]
  */
 
-/** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<Index[]>} */
-export const listIndexes = async (target, signal) =>
-  (await fetchReport("GET", collectionPath(target, "indexes"), { signal })).indexes;
+/** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<number>} */
+export async function countDocuments({ database, collection }, signal) {
+  const path = `/databases/${encodeURIComponent(database)}/stats`;
+  return (await fetchJson("GET", path, { query: { collection }, signal })).documents_count;
+}
+
+/**
+ * Fails with 404 for a dropped collection, which creating an index would bring back. The list
+ * itself is just empty then.
+ * @param {Target} target @param {AbortSignal} [signal]
+ * @returns {Promise<Index[]>}
+ */
+export async function listIndexes(target, signal) {
+  const { indexes } = await fetchReport("GET", collectionPath(target, "indexes"), { signal });
+  if (!indexes.length) await countDocuments(target, signal);
+  return indexes;
+}
 
 /** @param {Json} keys An object or an array of pairs. @returns {[string, number][]} */
 export const keyPairs = (keys) => toPlain(keys instanceof Map ? [...keys] : keys);

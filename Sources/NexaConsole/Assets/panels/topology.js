@@ -120,8 +120,10 @@ export function topology(replication) {
   if (!isLeader && address && address !== self.address) {
     const name = replication.members.find((member) => member.address === address)?.name ?? address;
     leader = merge(name, replication.streaming
-      ? { address, role: "leader", state: "connected", tone: "ok" }
-      : { address, role: "leader", state: "no contact", tone: "danger" });
+      ? { role: "leader", state: "connected", tone: "ok" }
+      : { role: "leader", state: "no contact", tone: "danger" });
+    // Without the setting `members`, a follower lists itself as the only voter.
+    if (name === address && replication.members.length === 1) self.isVoter = undefined;
   }
   const others = [...members.values()].filter((member) => member !== leader)
     .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
