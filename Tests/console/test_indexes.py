@@ -1,4 +1,5 @@
 """The Indexes tab and the plan diagram."""
+import json
 import random
 
 import pytest
@@ -117,3 +118,20 @@ def test_the_diagram_shows_the_stages_of_the_plan(console, people, kind):
     expect(console.page.locator(".plan")).to_contain_text(text)
     if kind in ("scan", "union", "hybrid", "pipeline"):
         console.check(f"plan-{kind}")
+
+
+def test_the_index_suggested_by_a_plan_is_created_and_the_query_explained_again(console, api, name):
+    api("POST", f"/collections/{name}/bulk", [{MARKUP: n} for n in range(5000)])
+    # This index has the suggested one's default name, but cannot serve the query.
+    partial = api("POST", f"/collections/{name}/indexes", {"keys": {MARKUP: 1}, "filter": {"other": 1}})["name"]
+    page = console.open(f"#/d/default/c/{name}/query").page
+    page.get_by_label("Filter").fill(json.dumps({MARKUP: 7}))
+    console.button("Explain").click()
+    expect(page.locator(".plan")).to_contain_text("Documents examined5,000")
+    expect(page.locator(".suggestion")).to_contain_text(MARKUP)
+    console.check("plan-suggestion")
+    console.button("Create index").click()
+    expect(page.locator(".stage").first).to_contain_text(f"Index scan{partial}_2")
+    expect(page.locator(".plan")).to_contain_text("Documents examined1Documents returned1")
+    expect(page.locator(".suggestion")).to_have_count(0)
+    assert indexes(api, name)[f"{partial}_2"]["uses"] == 1

@@ -1,6 +1,5 @@
 """The Overview, Operations and Slow queries pages on a single node."""
 import re
-from urllib.parse import quote
 
 from browser_rig import MARKUP, NODE_OPTIONS, Api
 from playwright.sync_api import expect
@@ -8,9 +7,6 @@ from playwright.sync_api import expect
 from rig import wire
 from rig.node import Node
 from rig.waiting import wait_until
-
-#: A collection's name cannot contain a slash.
-NAME = MARKUP.replace("/", "")
 
 
 def test_a_single_node_explains_how_to_add_replicas(console):
@@ -20,14 +16,15 @@ def test_a_single_node_explains_how_to_add_replicas(console):
 
 
 def test_an_operation_is_stopped(console, api, node):
-    api("POST", f"/collections/{quote(NAME)}/bulk", [{"n": n} for n in range(100)])
+    api("POST", "/collections/c/bulk", [{"n": n} for n in range(100)])
+    api("POST", "/collections/c/indexes", {"keys": {"n": 1}, "name": MARKUP})
     expect(console.open("#/operations").page.get_by_text("Nothing is running")).to_be_visible()
     with node.wire(timeout=60) as stopped, node.wire(timeout=60) as spared:
         # A stream stays open until its client asks for the remaining batches.
         for link in (stopped, spared):
-            link.send(wire.QUERY, {"collection": NAME, "stream": True, "batch_size": 1})
+            link.send(wire.QUERY, {"collection": "c", "filters": {"n": {"$gt": 0}}, "hint": MARKUP, "stream": True, "batch_size": 1})
             assert link.recv().type == wire.STREAM_START
-        rows = console.page.get_by_role("row").filter(has_text=NAME)
+        rows = console.page.get_by_role("row").filter(has_text=f"index {MARKUP}")
         expect(rows).to_have_count(2)
         console.check("operations")
         rows.filter(has_text=f"127.0.0.1:{stopped.socket.getsockname()[1]}").get_by_role("button", name="Stop").click()
@@ -43,11 +40,11 @@ def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_pa
     with Node(tmp_path / "node", *NODE_OPTIONS) as node:
         api, console = Api(node), make_console(node).open("#/overview")
         page = console.page
-        load = page.get_by_role("row").filter(has_text=NAME)
+        load = page.get_by_role("row").filter(has_text="default / events")
         requests = page.locator(".card", has=page.get_by_role("heading", name="Requests"))
 
         def write_and_look():
-            api("POST", f"/collections/{quote(NAME)}", {})
+            api("POST", "/collections/events", {})
             return load.count() and re.search(r"Writes\s*[1-9]", requests.locator(".legend").inner_text())
         wait_until(write_and_look, "the writes in the chart and in the table", every=0.1)
 
@@ -70,7 +67,7 @@ def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_pa
 
 def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path, make_console):
     with Node(tmp_path / "node", *NODE_OPTIONS, "--slow-query-threshold", "1ms") as node:
-        api, path = Api(node), f"/collections/{quote(NAME)}"
+        api, path = Api(node), "/collections/c"
         for start in range(0, 40_000, 10_000):
             api("POST", f"{path}/bulk", [{"<b>": f"secret-{n}", "7": n} for n in range(start, start + 10_000)])
         query = {"filter": {"<b>": "secret-5"}, "sort": {"7": -1}}
@@ -79,7 +76,7 @@ def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path,
         console = make_console(node).open("#/slow")
         shape = console.page.get_by_role("row").filter(has_text='{"<b>": ?}')
         expect(shape).to_contain_text(re.compile("collection scan.*120K"))
-        expect(shape.get_by_role("link")).to_have_text(f"default / {NAME}")
+        expect(shape.get_by_role("link")).to_have_text("default / c")
         expect(console.page.locator("main")).not_to_contain_text("secret")
         console.check("slow-shapes")
 

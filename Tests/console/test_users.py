@@ -2,10 +2,13 @@
 import re
 
 import pytest
-from browser_rig import MARKUP, NODE_OPTIONS, Api
+from browser_rig import NODE_OPTIONS, Api
 from playwright.sync_api import expect
 
 from rig.node import Node
+
+#: The characters that a name may have and a URL escapes.
+BOB = "bob+ops@example.org"
 
 
 @pytest.fixture
@@ -35,7 +38,7 @@ def test_an_admin_turns_authentication_on_and_manages_users(fresh, make_console)
     page = console.page
     expect(page.get_by_text("Authentication is off")).to_be_visible()
     console.check("users-none")
-    console.allow(401)
+    console.allow(400, 401)
     console.button("Create the first admin").click()
     console.dialog.get_by_label("Name").fill("ann")
     type_password(console, "pässword")
@@ -45,7 +48,7 @@ def test_an_admin_turns_authentication_on_and_manages_users(fresh, make_console)
     expect(page.get_by_role("row").filter(has_text="ann")).to_contain_text("you")
 
     console.button("Create user").click()
-    console.dialog.get_by_label("Name").fill(MARKUP)
+    console.dialog.get_by_label("Name").fill("<b>bob</b>")
     type_password(console, "one", "two")
     console.button("Create").click()
     expect(console.dialog.get_by_role("alert")).to_have_text("The passwords differ.")
@@ -54,32 +57,35 @@ def test_an_admin_turns_authentication_on_and_manages_users(fresh, make_console)
     console.button("Create").click()
     expect(console.dialog.get_by_role("alert")).to_contain_text("Name each database")
     console.dialog.get_by_label("Database", exact=True).fill("shop")
+    console.button("Create").click()
+    expect(console.dialog.get_by_role("alert")).to_contain_text("A user name must be")
+    console.dialog.get_by_label("Name").fill(BOB)
     console.check("user-form")
     console.button("Create").click()
     user = take_key(console, fresh)
-    assert user("GET", "/auth/session").items() >= {"username": MARKUP, "role": "read", "databases": {"shop": "read"}}.items()
+    assert user("GET", "/auth/session").items() >= {"username": BOB, "role": "read", "databases": {"shop": "read"}}.items()
     assert user.headers["X-API-Key"] not in page.content()
 
     for role in ("write", "read"):
-        console.button(f"Edit access of {MARKUP}").click()
+        console.button(f"Edit access of {BOB}").click()
         expect(console.dialog.get_by_label("Role")).not_to_have_value(role)
         console.dialog.get_by_label("Role").select_option(role)
         console.dialog.get_by_label("Access").select_option(role)
         console.button("Save").click()
         expect(console.dialog).to_have_count(0)
-        assert admin("GET", "/users")["users"][MARKUP].items() >= {"role": role, "database_permissions": {"shop": role}}.items()
+        assert admin("GET", "/users")["users"][BOB].items() >= {"role": role, "database_permissions": {"shop": role}}.items()
     console.check("users")
 
-    console.button(f"Replace API key of {MARKUP}").click()
-    console.confirm(MARKUP)
-    assert take_key(console, fresh)("GET", "/auth/session")["username"] == MARKUP
+    console.button(f"Replace API key of {BOB}").click()
+    console.confirm(BOB)
+    assert take_key(console, fresh)("GET", "/auth/session")["username"] == BOB
     with pytest.raises(AssertionError, match="401"):
         user("GET", "/auth/session")
 
-    console.button(f"Delete {MARKUP}").click()
+    console.button(f"Delete {BOB}").click()
     expect(console.button("Delete user")).to_be_disabled()
-    console.confirm(MARKUP)
-    expect(page.get_by_role("row").filter(has_text=MARKUP)).to_have_count(0)
+    console.confirm(BOB)
+    expect(page.get_by_role("row").filter(has_text=BOB)).to_have_count(0)
     assert list(admin("GET", "/users")["users"]) == ["ann"]
 
 
