@@ -30,6 +30,16 @@ def leader(console):
     return console.page.locator(".role-leader h3")
 
 
+def wait_for_agreement(console, cluster):
+    """Returns the leader's name and epoch once the page shows them. A busy machine may elect twice."""
+    def agreed():
+        if node := cluster.leader():
+            epoch = node.replication()["epoch"]
+            shown = console.page.locator(".stat-value").all_inner_texts()[:2]
+            return leader(console).all_inner_texts() == [node.name] and shown == [node.name, str(epoch)] and (node.name, epoch)
+    return cluster.wait(agreed, "the leader on the page", every=0.2)
+
+
 def test_the_topology_follows_a_failover_on_a_follower_and_on_the_leader_that_dies(make_cluster, make_console):
     cluster = make_cluster(3)
     first, second = make_console(cluster[0]).open("#/cluster"), make_console(cluster[1]).open("#/cluster")
@@ -45,16 +55,13 @@ def test_the_topology_follows_a_failover_on_a_follower_and_on_the_leader_that_di
     cluster[0].options += ["--http-port", str(cluster[0].http_port)]
     cluster[0].kill()
     expect(first.page.get_by_role("log")).to_contain_text("This node does not respond")
-    elected = cluster.wait_leader()
-    expect(leader(second)).to_have_text(elected.name)
-    expect(second.page.get_by_role("log")).to_contain_text(f"{elected.name} is the leader")
-    epoch = elected.replication()["epoch"]
-    assert epoch > old_epoch
-    expect(second.page.locator(".stat", has_text="Epoch").locator(".stat-value")).to_have_text(str(epoch))
+    elected, epoch = wait_for_agreement(second, cluster)
+    assert elected != "n1" and epoch > old_epoch
+    expect(second.page.get_by_role("log")).to_contain_text(f"{elected} is the leader")
     second.check("cluster-failover")
 
     cluster[0].start()
-    expect(leader(first)).to_have_text(elected.name)
+    assert wait_for_agreement(first, cluster)[1] >= epoch
     expect(member(first, "n1")).to_contain_text(re.compile("this node.*follower.*streaming"))
     expect(first.page.get_by_role("log")).to_contain_text("This node responds again")
     first.check("cluster-follower")

@@ -68,39 +68,31 @@ def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_pa
 def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path, make_console):
     with Node(tmp_path / "node", *NODE_OPTIONS, "--slow-query-threshold", "1ms") as node:
         api, path = Api(node), "/collections/c"
-        for start in range(0, 40_000, 10_000):
+        for start in range(0, 80_000, 10_000):
             api("POST", f"{path}/bulk", [{"<b>": f"secret-{n}", "7": n} for n in range(start, start + 10_000)])
         query = {"filter": {"<b>": "secret-5"}, "sort": {"7": -1}}
         for _ in range(3):
             api("POST", f"{path}/query", query)
         console = make_console(node).open("#/slow")
         shape = console.page.get_by_role("row").filter(has_text='{"<b>": ?}')
-        expect(shape).to_contain_text(re.compile("collection scan.*120K"))
+        expect(shape).to_contain_text(re.compile("collection scan.*240K"))
         expect(shape.get_by_role("link")).to_have_text("default / c")
         expect(console.page.locator("main")).not_to_contain_text("secret")
         console.check("slow-shapes")
 
         shape.get_by_role("button", name="Create index").click()
-        expect(shape).to_contain_text("created")
-        [index] = api("GET", f"{path}/indexes")["indexes"]
+        expect(shape).to_contain_text("index created")
+        [index] = wait_until(lambda: [each for each in api("GET", f"{path}/indexes")["indexes"] if each["state"] == "ready"])
         assert index["keys"] == [["<b>", 1], ["7", -1]]
         explained = api("POST", f"{path}/explain", query)
         assert (explained["plan"]["index"], explained["documents_examined"]) == (index["name"], 1)
 
         console.button("Recent").click()
-        scans = shape.filter(has_text="40K")
+        scans = shape.filter(has_text="80K")
         expect(scans).to_have_count(3)
         console.check("slow-recent")
         scans.first.get_by_role("button", name="Details").click()
-        expect(console.dialog).to_contain_text("Documents examined40,000")
+        expect(console.dialog).to_contain_text("Documents examined80,000")
         widths = console.dialog.locator(".phases span").evaluate_all("(spans) => spans.map((span) => parseFloat(span.style.width))")
         assert round(sum(widths)) == 100
         console.check("slow-details")
-
-        # Creating an index would bring a dropped collection back.
-        console.allow(404)
-        console.button("Close").click()
-        console.button("By shape").click()
-        expect(shape).to_contain_text("Suggested index")
-        api("DELETE", path)
-        expect(shape).not_to_contain_text("Suggested index")

@@ -94,7 +94,7 @@ def test_a_read_only_user_gets_explanations_and_changes_only_their_password(tmp_
         Api(node)("POST", "/users", {"username": "ann", "password": "a", "role": "admin"})
         admin = Api(node, "ann", "a")
         admin("POST", "/users", {"username": "rita", "password": "old", "role": "read"})
-        for _ in range(4):
+        for _ in range(8):
             admin("POST", "/collections/c/bulk", [{"n": n} for n in range(10_000)])
         admin("POST", "/collections/c/indexes", {"keys": {"m": 1}})
         Api(node, "rita", "old")("POST", "/collections/c/query", {"filter": {"n": -1}})

@@ -18,7 +18,7 @@ import { logTicks, nearest, runs, timeTicks, valueTicks } from "./scale.js";
 
 const HEIGHT = 190;
 const [TOP, RIGHT, BOTTOM, LEFT] = [10, 8, 22, 58];
-const SPAN_MS_MIN = 60_000;
+const SPAN_MS_MIN = 10_000;
 
 export class Chart {
   /** @type {Point[]} */
@@ -140,7 +140,10 @@ export class Chart {
   }
 }
 
-/** @param {Series[]} series @param {Point | undefined} point @param {ChartOptions["format"]} format */
+/**
+ * @param {Series[]} series @param {Point | undefined} point
+ * @param {ChartOptions["format"]} format
+ */
 const readings = (series, point, format) =>
   series.map(({ key, label }, index) =>
     h("div.reading", swatch(index), h("span.muted", label), h("strong", format(point?.values[key]))));
@@ -166,12 +169,13 @@ const outages = (points, x) =>
  * @param {(time: number) => number} x @param {(value: number) => number} y
  */
 function line(points, key, x, y) {
-  let [stroke, area] = ["", ""];
+  let [stroke, area, dots] = ["", "", ""];
   for (const [first, last] of runs(points, (point) => typeof point.values[key] === "number")) {
     const path = points.slice(first, last + 1)
       .map((point) => `${x(point.time)} ${y(point.values[key] ?? 0)}`).join("L");
-    stroke += `M${path}h0`;
+    if (first === last) dots += `M${path}h0`;
+    stroke += `M${path}`;
     area += `M${path}V${HEIGHT - BOTTOM}H${x(points[first].time)}Z`;
   }
-  return [svg("path.area", { d: area }), svg("path.line", { d: stroke })];
+  return [svg("path.area", { d: area }), svg("path.line", { d: stroke }), svg("path.lone", { d: dots })];
 }

@@ -67,7 +67,7 @@ function singleNode(stats) {
     card({ title: "Add replicas" }, h("div.card-body.stack.tight",
       h("p.muted", "This node holds the only copy of its data. For automatic failover, restart it " +
         "with a name, start two followers, and make them members:"),
-      h("pre.code", [
+      h("pre.code.snippet", { tabindex: 0 }, [
         "db1$ nexadb serve --host 0.0.0.0 --node-name n1 --advertise db1:6970",
         "db2$ nexadb serve --host 0.0.0.0 --node-name n2 --advertise db2:6970 --follow db1:6970",
         "db1$ nexadb cluster add db1:6970 --name n2 --address db2:6970",

@@ -3,7 +3,7 @@
 import { collectionPath, fetchJson } from "../core/api.js";
 import { h } from "../core/dom.js";
 import {
-  clip, formatBytes, formatCount, formatDuration, formatPercent, formatTime,
+  clip, formatBytes, formatCount, formatDuration, formatPercent, formatTime, plural,
 } from "../core/format.js";
 import { canWrite } from "../core/session.js";
 import { button } from "../ui/controls.js";
@@ -22,7 +22,7 @@ const INTERVAL_MS = 2000;
 /** @param {import("../core/router.js").Page} page */
 export default function indexes({ root, signal, database, collection }) {
   const target = { database, collection }, isWritable = canWrite(database);
-  const body = h("div", loadingState());
+  const title = h("span", "Indexes"), body = h("div", loadingState());
 
   /** @param {Index} index */
   const drop = ({ name }) =>
@@ -43,6 +43,7 @@ export default function indexes({ root, signal, database, collection }) {
     const list = await listIndexes(target, signal);
     const isBuilding = list.some(({ state }) => state === "building");
     const documentCount = isBuilding ? await countDocuments(target, signal) : undefined;
+    update(title, plural(list.length, "index", "indexes"));
     update(body, list.length
       ? [
         indexTable(list, documentCount, isWritable ? drop : null),
@@ -54,7 +55,7 @@ export default function indexes({ root, signal, database, collection }) {
           "Explain a query to see which index would help it."));
   });
   root.append(problem, card({
-    title: "Indexes",
+    title,
     actions: isWritable
       ? button("Create index", () => openIndexForm(target, refresh), { icon: "plus", kind: "primary" })
       : h("span.muted.small", "Creating and dropping indexes needs write access to the database."),
@@ -101,7 +102,7 @@ function indexTable(list, documentCount, drop) {
       cell: (index) => [
         definition(index),
         h("div.muted.small.narrow-only",
-          `${formatBytes(index.disk_bytes)} · uses: ${formatCount(index.uses)}`),
+          index.disk_bytes > 0 && `${formatBytes(index.disk_bytes)} · `, plural(index.uses, "use")),
       ],
     },
     { title: "State", cell: (index) => stateView(index, documentCount) },
@@ -113,7 +114,8 @@ function indexTable(list, documentCount, drop) {
     {
       title: "Size",
       class: "number wide-only",
-      cell: ({ disk_bytes: size }) => h("div.gauge", formatBytes(size), meter(size / largest)),
+      cell: ({ disk_bytes: size }) =>
+        size ? h("div.gauge", formatBytes(size), meter(size / largest)) : h("span.muted", "–"),
     },
     { title: "Uses", class: "number wide-only", cell: (index) => formatCount(index.uses) },
     {

@@ -38,7 +38,7 @@ export function logTicks(values) {
  * @param {number} count
  */
 export function timeTicks(start, end, count) {
-  const seconds = [10, 15, 30, 60, 120, 300].find((step) => step * 1000 * count >= end - start);
+  const seconds = [5, 10, 15, 30, 60, 120, 300].find((step) => step * 1000 * count >= end - start);
   const step = (seconds ?? 600) * 1000;
   const ticks = [];
   for (let time = Math.ceil(start / step) * step; time <= end; time += step) ticks.push(time);

@@ -1,6 +1,5 @@
 // The Slow queries page: the node's slow-query log, by shape and one by one.
 
-import { ApiError } from "../core/api.js";
 import { h } from "../core/dom.js";
 import {
   clip, formatCompact, formatCount, formatDuration, formatTime, plural,
@@ -12,7 +11,7 @@ import { badge, card, emptyState, loadingState, pageHeader } from "../ui/layout.
 import { toast } from "../ui/toast.js";
 import { fetchReport, keyedTable, live, update } from "./live.js";
 import { collectionLink, facts, meter, swatch } from "./parts.js";
-import { createSuggestedIndex, findIndex, formatKeys, keyPairs, listIndexes } from "./suggestion.js";
+import { createSuggestedIndex, formatKeys, keyPairs } from "./suggestion.js";
 
 /**
  * @typedef {{shape_id: string, type: string, database: string | null, collection: string | null,
@@ -24,23 +23,14 @@ import { createSuggestedIndex, findIndex, formatKeys, keyPairs, listIndexes } fr
  *   replication_ms: number, error: string | null, trace_id: string | null,
  *   request: string | null}} Query
  * @typedef {{threshold_ms: number | null, total: number, queries: Query[], shapes: Shape[]}} Log
- * @typedef {import("./suggestion.js").Index} Index
  */
 
 const INTERVAL_MS = 3000;
 const ROW_COUNT_MAX = 100;
-/** Bounds the requests that find out whether the suggested indexes exist by now. */
-const CHECKED_COLLECTION_COUNT_MAX = 10;
 const PHASES = /** @type {const} */ ([
   ["execute_ms", "Execution"], ["queue_ms", "Queue"], ["disk_ms", "Disk"],
   ["replication_ms", "Replication"],
 ]);
-
-/** @param {Entry} entry */
-const targetOf = ({ database, collection }) =>
-  ({ database: database ?? "", collection: collection ?? "" });
-/** @param {Entry} entry */
-const keyOf = (entry) => JSON.stringify(targetOf(entry));
 
 /** @param {import("../core/router.js").Page} page */
 export default function slow({ root, signal, parameters }) {
@@ -49,28 +39,28 @@ export default function slow({ root, signal, parameters }) {
   let view = parameters.get("view") === "recent" ? "Recent" : "By shape";
   /** @type {Log | null} */
   let log = null;
-  /** @type {Map<string, Index[] | null>} By `keyOf`. */
-  let indexes = new Map();
-  /** @type {Set<string>} Collections in which the user has just created an index. */
-  const touched = new Set();
+  /** @type {Map<string, string>} The indexes created here, by shape id. */
+  const created = new Map();
 
-  /** @param {Entry} entry */
-  function advice(entry) {
-    const keys = entry.suggested_index, target = targetOf(entry);
-    if (!keys || indexes.get(keyOf(entry)) === null) return null;
-    const index = findIndex(indexes.get(keyOf(entry)) ?? [], keys);
+  /**
+   * The server withdraws a suggestion once its index exists.
+   * @param {Shape} shape
+   */
+  function advice({ shape_id: id, suggested_index: keys, database, collection }) {
+    if (!keys || !database || !collection) {
+      return created.has(id) &&
+        h("div.row.advice", badge("index created", "ok"), h("span.name", created.get(id)));
+    }
     const text = formatKeys(keyPairs(keys));
     const create = async () => {
-      const { name, state } = await createSuggestedIndex(target, keys);
+      const { name, state } = await createSuggestedIndex({ database, collection }, keys);
       toast(`${state === "ready" ? "Created" : "Building"} the index ${name}`);
-      touched.add(keyOf(entry));
+      created.set(id, name);
       await refresh();
     };
     return h("div.row.advice", { "data-key": text },
       h("span.name", h("span.muted", "Suggested index: "), h("strong", text)),
-      index
-        ? index.state === "ready" ? badge("created", "ok") : badge("building", "warn")
-        : canWrite(target.database)
+      canWrite(database)
         ? button("Create index", create, { icon: "bolt" })
         : h("span.muted", "(needs write access)"));
   }
@@ -88,19 +78,11 @@ export default function slow({ root, signal, parameters }) {
     }
     update(body, view === "Recent"
       ? card({ title: "Newest first", actions: legend() }, queryTable(queries))
-      : card({ title: "Most total time first" }, shapeTable(shapes.slice(0, ROW_COUNT_MAX), advice)));
+      : card({ title: "Most total time first" }, shapeTable(shapes, advice)));
   }
 
   const { toggle, problem, refresh } = live(signal, INTERVAL_MS, body, async (signal) => {
-    /** @type {Log} */
-    const current = await fetchReport("GET", "/slow-queries",
-      { query: { limit: ROW_COUNT_MAX }, signal });
-    const suggested = new Set(current.shapes.filter((shape) => shape.suggested_index).map(keyOf));
-    const checked = [...suggested].filter((key, rank) =>
-      rank < CHECKED_COLLECTION_COUNT_MAX || touched.has(key));
-    indexes = new Map(await Promise.all(checked.map(async (key) =>
-      /** @type {const} */ ([key, await indexesIfAny(JSON.parse(key), signal)]))));
-    log = current;
+    log = await fetchReport("GET", "/slow-queries", { query: { limit: ROW_COUNT_MAX }, signal });
     render();
   });
   const chooser = segmented("View", ["By shape", "Recent"], view, (choice) => {
@@ -109,19 +91,6 @@ export default function slow({ root, signal, parameters }) {
     render();
   });
   root.append(pageHeader("Slow queries", subtitle, chooser, toggle), problem, body);
-}
-
-/**
- * Returns null for a dropped collection or a revoked grant, which the log outlives.
- * @param {import("./suggestion.js").Target} target @param {AbortSignal} signal
- */
-async function indexesIfAny(target, signal) {
-  try {
-    return await listIndexes(target, signal);
-  } catch (error) {
-    if (error instanceof ApiError && [403, 404].includes(error.status)) return null;
-    throw error;
-  }
 }
 
 /** @param {Entry} entry @param {import("../core/dom.js").Child} [mark] */
@@ -157,7 +126,7 @@ const shapeTable = (shapes, advice) =>
       cell: ({ total_ms: total }) =>
         h("div.gauge", formatDuration(total), meter(total / shapes[0].total_ms)),
     },
-  ], shapes, (shape) => [shape.shape_id, keyOf(shape)]);
+  ], shapes, (shape) => shape.shape_id);
 
 const legend = () =>
   h("div.legend", PHASES.map(([, name], index) => h("div.reading", swatch(index), name)));

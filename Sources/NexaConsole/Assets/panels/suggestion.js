@@ -32,17 +32,9 @@ export async function countDocuments({ database, collection }, signal) {
   return (await fetchJson("GET", path, { query: { collection }, signal })).documents_count;
 }
 
-/**
- * Fails with 404 for a dropped collection, which creating an index would bring back. The list
- * itself is just empty then.
- * @param {Target} target @param {AbortSignal} [signal]
- * @returns {Promise<Index[]>}
- */
-export async function listIndexes(target, signal) {
-  const { indexes } = await fetchReport("GET", collectionPath(target, "indexes"), { signal });
-  if (!indexes.length) await countDocuments(target, signal);
-  return indexes;
-}
+/** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<Index[]>} */
+export const listIndexes = async (target, signal) =>
+  (await fetchReport("GET", collectionPath(target, "indexes"), { signal })).indexes;
 
 /** @param {Json} keys An object or an array of pairs. @returns {[string, number][]} */
 export const keyPairs = (keys) => toPlain(keys instanceof Map ? [...keys] : keys);
@@ -55,27 +47,12 @@ export const formatKeys = (pairs) =>
   pairs.map(([path, direction]) => `${path}\u00a0${direction < 0 ? "↓" : "↑"}`).join(", ");
 
 /**
- * The index that has exactly these keys and covers every document, if it is usable or being built.
- * @param {Index[]} indexes @param {Json} keys
- */
-export const findIndex = (indexes, keys) =>
-  indexes.find((index) =>
-    !(index.sparse || index.filters || index.vector || index.text || index.state === "failed") &&
-    JSON.stringify(index.keys) === JSON.stringify(keyPairs(keys)));
-
-/**
  * Starts the build without waiting for it.
  * @param {Target} target @param {Json} keys
  * @returns {Promise<Index>}
  */
 export async function createSuggestedIndex(target, keys) {
-  const indexes = await listIndexes(target);
-  const existing = findIndex(indexes, keys);
-  if (existing) return existing;
-  // A partial, sparse or failed index on the same keys may have the default name.
-  const base = keyPairs(keys).flat().join("_");
-  let name = base;
-  for (let n = 2; indexes.some((index) => index.name === name); n++) name = `${base}_${n}`;
-  const body = { keys, name: name === base ? undefined : name, wait: false };
-  return fetchJson("POST", collectionPath(target, "indexes"), { body });
+  // Fails if the collection has been dropped since the suggestion; the index would recreate it.
+  await countDocuments(target);
+  return fetchJson("POST", collectionPath(target, "indexes"), { body: { keys, wait: false } });
 }

@@ -83,7 +83,10 @@ function showKey(name, key) {
   }).closed;
 }
 
-/** @param {boolean} isFirst The first user is an admin, and turns on the login. @param {Refresh} refresh */
+/**
+ * @param {boolean} isFirst The first user is an admin, and turns authentication on.
+ * @param {Refresh} refresh
+ */
 export function createUser(isFirst, refresh) {
   const name = input({ required: true });
   const password = passwordFields(), access = accessFields("read", {});

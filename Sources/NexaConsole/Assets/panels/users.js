@@ -44,7 +44,7 @@ export default function users({ root, signal }) {
   });
   const add = button("Create user", () => createUser(false, refresh), { icon: "plus", kind: "primary" });
   add.hidden = true;
-  root.append(pageHeader("Users", "Accounts, their roles and their API keys", add), problem, body);
+  root.append(pageHeader("Users", "Accounts, roles and API keys", add), problem, body);
 }
 
 function ownAccount() {
@@ -74,8 +74,16 @@ const withoutUsers = (refresh) => [
 
 /** @param {Map<string, User>} accounts @param {() => Promise<void>} refresh */
 function userTable(accounts, refresh) {
-  /** @type {(label: string, icon: import("../ui/icons.js").IconName, run: () => void) => Node} */
-  const action = (label, icon, run) => button(label, run, { icon, kind: "ghost", iconOnly: true });
+  /**
+   * An icon, and on a wide screen a caption.
+   * @param {string} label @param {import("../ui/icons.js").IconName} icon
+   * @param {string | null} caption @param {() => void} run
+   */
+  function action(label, icon, caption, run) {
+    const element = button(label, run, { icon, kind: "ghost", iconOnly: true });
+    if (caption) element.append(h("span.caption", caption));
+    return element;
+  }
   const roleBadge = (/** @type {User} */ { role }) =>
     badge(role, role === "admin" ? "accent" : undefined);
   return keyedTable("Users", [
@@ -86,7 +94,7 @@ function userTable(accounts, refresh) {
     },
     { title: "Role", class: "wide-only", cell: ([, user]) => roleBadge(user) },
     { title: "Databases", class: "wide-only", cell: ([, user]) => grantList(user.database_permissions) },
-    { title: "API key", class: "mono wide-only", cell: ([, user]) => `${user.api_key_prefix}…` },
+    { title: "API key", class: "mono wide-only", cell: ([, user]) => user.api_key_prefix },
     { title: "Created", class: "time wide-only", cell: ([, user]) => formatTime(user.created_at) },
     {
       title: "Actions",
@@ -94,10 +102,10 @@ function userTable(accounts, refresh) {
       cell: ([name, user]) => [
         // The key replaces this button, and its listener, when the account changes.
         h("span", { "data-key": JSON.stringify(user) },
-          action(`Edit access of ${name}`, "users", () => editUser(name, user, refresh))),
-        action(`Change password of ${name}`, "edit", () => changePassword(name)),
-        action(`Replace API key of ${name}`, "key", () => replaceKey(name, refresh)),
-        action(`Delete ${name}`, "trash", () => deleteUser(name, refresh)),
+          action(`Edit access of ${name}`, "users", "Access", () => editUser(name, user, refresh))),
+        action(`Change password of ${name}`, "edit", "Password", () => changePassword(name)),
+        action(`Replace API key of ${name}`, "key", "API key", () => replaceKey(name, refresh)),
+        action(`Delete ${name}`, "trash", null, () => deleteUser(name, refresh)),
       ],
     },
   ], [...accounts].sort(([a], [b]) => a.localeCompare(b)), ([name]) => name);
