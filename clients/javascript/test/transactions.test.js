@@ -138,7 +138,7 @@ describe('a transaction', () => {
   });
 
   it('sends nothing to an older node', async () => {
-    const old = await scripted(ok);
+    const old = await scripted(ok, { features: ['request_id'] });
     await assert.rejects(clientOf(old, BUDGET_MS).transaction((tx) => tx.create('c', {})), /too old for transactions/);
     assert.deepEqual(old.requests.filter(({ type }) => type === Type.BEGIN || type === Type.CREATE), []);
   });
@@ -168,7 +168,8 @@ describe('a transaction', () => {
 
   it('reports a commit that cannot be resolved as unknown', async () => {
     const relay = await relayTo(node, 'forever');
-    const db = await clientOf(relay, BUDGET_MS).connect();
+    const db = clientOf(relay, BUDGET_MS);
+    await db.create('unknown', {});
     await assert.rejects(db.transaction((tx) => increment(tx, 'unknown'), { timeoutMS: 1000 }), { outcome: 'unknown' });
     assert.equal(relay.all('BEGIN').length, 1);
   });
