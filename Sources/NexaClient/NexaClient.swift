@@ -31,8 +31,10 @@ public final class NexaClient: Service, Sendable {
     /// Warnings about options in the address that are dangerous or have no effect.
     public let warnings: [String]
     package let topology: Topology
-    let position = SessionPosition()
-    let operationIDs = OperationIDSource()
+    let position: SessionPosition
+    let operationIDs: OperationIDSource
+    /// Set in the client behind a ``NexaTransaction``, which shares everything else with the application's client.
+    let scope: TransactionScope?
     let readFields: StandingFields
     let writeFields: StandingFields
     let telemetry: Telemetry
@@ -96,6 +98,24 @@ public final class NexaClient: Service, Sendable {
         timeoutNanoseconds = configuration.timeout.map { UInt64(max(0, $0.nanoseconds)) }
         taskExecutor = LoopExecutor(topology.home)
         telemetry = Telemetry()
+        position = SessionPosition()
+        operationIDs = OperationIDSource()
+        scope = nil
+    }
+
+    init(_ client: NexaClient, in scope: TransactionScope) {
+        self.scope = scope
+        configuration = client.configuration
+        logger = client.logger
+        warnings = client.warnings
+        topology = client.topology
+        readFields = StandingFields()
+        writeFields = StandingFields()
+        timeoutNanoseconds = client.timeoutNanoseconds
+        taskExecutor = client.taskExecutor
+        telemetry = client.telemetry
+        position = client.position
+        operationIDs = client.operationIDs
     }
 
     /// A client for one node.
@@ -103,7 +123,7 @@ public final class NexaClient: Service, Sendable {
         try self.init(configuration: ClientConfiguration(hosts: [HostAddress(host: host, port: port)]))
     }
 
-    deinit { topology.close() }
+    deinit { if scope == nil { topology.close() } }
 
     /// Connects before the first operation, waits until the service group shuts down or the task is cancelled, and closes the
     /// client. An application without a service group need not call it.

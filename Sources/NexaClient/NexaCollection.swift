@@ -29,7 +29,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     /// has one. If the key exists, the error is `duplicateKey`.
     @discardableResult
     public func create(_ element: Element) async throws(NexaError) -> Element {
-        let request = Request.create(database: database, collection: name, data: try EncodedValue(document: element))
+        let request = Request.create(database: database, collection: name, data: try encode(element))
         return try await decode(client.write(request))
     }
 
@@ -37,7 +37,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     @discardableResult
     public func insert(_ element: Element) async throws(NexaError) -> String {
         let request = Request.create(
-            database: database, collection: name, data: try EncodedValue(document: element), returning: "id")
+            database: database, collection: name, data: try encode(element), returning: "id")
         let reply = try await client.write(request)
         let id = try reply.value()
         guard let text = id.stringValue ?? id.documentValue?["id"]?.stringValue ?? id.documentValue?["_id"]?.stringValue else {
@@ -117,9 +117,10 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     public func createMany(
         _ elements: [Element], atomic: Bool = true, ordered: Bool = true
     ) async throws(NexaError) -> BatchResult {
+        let documents: EncodedValue
+        do throws(NexaError) { documents = try EncodedValue(documents: elements) } catch { throw client.failedWrite(error) }
         let request = Request.batchWrite(
-            database: database, collection: name, documents: try EncodedValue(documents: elements), atomic: atomic,
-            ordered: ordered)
+            database: database, collection: name, documents: documents, atomic: atomic, ordered: ordered)
         return BatchResult(try await client.write(request).document())
     }
 
@@ -137,7 +138,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     public func batchWrite(
         guarded operations: [GuardedOperation], atomic: Bool = true, ordered: Bool = true
     ) async throws(NexaError) -> BatchResult {
-        for operation in operations { try operation.check() }
+        do throws(NexaError) { for operation in operations { try operation.check() } } catch { throw client.failedWrite(error) }
         let items = EncodedValue(.array(operations.map { .document($0.document) }))
         var request = Request.batchWrite(
             database: database, collection: name, operations: items, atomic: atomic, ordered: ordered)
@@ -148,6 +149,10 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     /// Drops the collection.
     public func drop() async throws(NexaError) {
         _ = try await client.perform(.dropCollection(database: database, collection: name))
+    }
+
+    func encode(_ element: Element) throws(NexaError) -> EncodedValue {
+        do throws(NexaError) { return try EncodedValue(document: element) } catch { throw client.failedWrite(error) }
     }
 
     private func decode(_ reply: Reply) throws(NexaError) -> Element { try reply.decode(Element.self) }

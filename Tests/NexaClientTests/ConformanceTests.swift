@@ -69,6 +69,15 @@ private final class CaseRunner {
             sort: order(step["sort"]), limit: step["limit"]?.intValue, skip: step["skip"]?.intValue,
             projection: projection(step["projection"]?.documentValue), batchSize: step["batchSize"]?.intValue)
         switch step["op"]?.stringValue {
+        case "transaction":
+            do {
+                try await client.transaction(TransactionOptions(isReadOnly: step["readOnly"] == true)) { transaction in
+                    await CaseRunner(client: transaction.client, names: names).run(step["steps"]?.arrayValue ?? [], "transaction")
+                }
+                return .bool(true)
+            } catch {
+                throw error as? NexaError ?? NexaError(.server, "another error: \(error)")
+            }
         case "ping":
             try await client.ping()
             return .bool(true)

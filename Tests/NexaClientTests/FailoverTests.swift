@@ -26,6 +26,26 @@ import Testing
         try await body(nodes)
     }
 
+    @Test func transactionsKeepACounterExactWhenTheLeaderIsKilled() async throws {
+        try await Self.withNodes(memberCount: 3) { nodes in
+            let client = try NexaClient("nexadb://" + nodes.map { "127.0.0.1:\($0.port)" }.joined(separator: ","))
+            defer { client.close() }
+            let counts = try await withThrowingTaskGroup(of: Int.self) { group in
+                for _ in 0..<20 {
+                    group.addTask {
+                        let count = try await client.transaction { try await increment($0, "c") }
+                        if count == 5 { nodes[0].kill() }
+                        return count
+                    }
+                }
+                return try await group.reduce(into: []) { $0.append($1) }
+            }
+            #expect(counts.sorted() == Array(1...20))
+            let options = TransactionOptions(isReadOnly: true, readPreference: .secondaryPreferred)
+            #expect(try await client.transaction(options) { try await $0.collection("c").get("n")?["n"] } == 20)
+        }
+    }
+
     @Test func anIdleClientLearnsMembersThatAreAddedLater() async throws {
         try await Self.withNodes(memberCount: 1) { nodes in
             let first = "127.0.0.1:\(nodes[0].port)"

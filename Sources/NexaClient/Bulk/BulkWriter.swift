@@ -58,6 +58,7 @@ public actor BulkWriter<Element: Codable & Sendable> {
     public func create(_ element: Element) async throws(NexaError) { try await add("create", element) }
 
     private func add(_ operation: String, _ element: Element) async throws(NexaError) {
+        guard collection.client.scope == nil else { throw .unsupportedInTransaction("A bulk writer") }
         let start = output.byteCount
         output.writeMapHeader(2)
         output.writeString("op")

@@ -26,7 +26,7 @@ extension NexaCollection {
     ) async throws(NexaError) -> UpdateResult {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            data: try EncodedValue(document: element))
+            data: try encode(element))
         return try await changeOne(request)
     }
 
@@ -59,7 +59,7 @@ extension NexaCollection {
     ) async throws(NexaError) -> Element? {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            data: try EncodedValue(document: element), returning: returning.rawValue, projection: projection?.value)
+            data: try encode(element), returning: returning.rawValue, projection: projection?.value)
         return try await findAndChange(request)
     }
 
@@ -133,7 +133,7 @@ extension NexaCollection {
                     throw NexaError(.timeout, "the time is over")
                 }
             } catch {
-                throw progress.ended(by: error)
+                throw client.scope == nil ? progress.ended(by: error) : client.failedWrite(error)
             }
         }
     }

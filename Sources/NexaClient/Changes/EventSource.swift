@@ -99,6 +99,7 @@ final class EventSource: @unchecked Sendable {
     }
 
     private func subscribe() async throws(NexaError) {
+        guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
         let deadline = client.configuration.timeout.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
         let connection = try await client.topology.acquire(.read(client.configuration.readPreference), deadline: deadline)
         guard connection.hello.hasRequestIDs else {

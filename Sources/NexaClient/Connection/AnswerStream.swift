@@ -128,6 +128,11 @@ package final class AnswerStream: Sendable {
         waiting?.resume(returning: .end(error))
     }
 
+    /// The frame that `next` would return, if it has arrived.
+    func peek() -> Reply? { lock.withLock { state.head < state.replies.count ? state.replies[state.head] : nil } }
+
+    var isFinished: Bool { lock.withLock { state.end != nil } }
+
     /// Whether events were dropped because the reader was too slow.
     package var isOverflowing: Bool { lock.withLock { state.isOverflowing } }
 }

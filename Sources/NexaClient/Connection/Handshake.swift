@@ -4,7 +4,7 @@ import NexaWire
 /// The exchange of CONNECT, as pure functions: the client's request, and the reading of the answer.
 package enum Handshake {
     /// The protocol features that this client supports. The node's answer names those that both support.
-    static let features = ["request_id", "token", "stream", "duplicate", "op_id", "guard", "traceparent"]
+    static let features = ["request_id", "token", "stream", "duplicate", "op_id", "guard", "traceparent", "transactions"]
 
     /// The payload of CONNECT.
     package static func greeting(_ configuration: ClientConfiguration) -> Document {
@@ -50,6 +50,8 @@ package struct ServerHello: Sendable {
     package var hasCompression: Bool
     /// Whether the node checks `filters` on the operations of a batch. Older nodes ignore them.
     package var hasGuards: Bool
+    /// Older nodes would ignore `txn` and write at once.
+    package var hasTransactions: Bool
     /// Older nodes reject the field in some requests.
     package var takesTraceparent: Bool
     /// How long the node remembers operation ids; nil: it did not say.
@@ -72,6 +74,7 @@ package struct ServerHello: Sendable {
         hasTokens = granted.contains("token")
         hasOperationIDs = granted.contains("op_id")
         hasGuards = granted.contains("guard")
+        hasTransactions = granted.contains("transactions")
         takesTraceparent = granted.contains("traceparent")
         hasCompression = granted.contains("lz4")
         operationIDWindow = answer["op_id_window_s"]?.intValue.map { .seconds(max(0, min($0, 1 << 31))) }

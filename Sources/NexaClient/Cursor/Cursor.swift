@@ -27,6 +27,7 @@ public struct Cursor<Element: Codable & Sendable>: AsyncSequence, Sendable {
         }
 
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(NexaError) -> Element? {
+            try source.scope?.checkOpen()
             while index == chunk.count {
                 guard let reply = try await source.next() else { return nil }
                 chunk =
@@ -75,6 +76,8 @@ final class ChunkSource: @unchecked Sendable {
         need = .read(client.configuration.readPreference)
     }
 
+    var scope: TransactionScope? { client.scope }
+
     deinit { giveUp() }
 
     private func giveUp() {
@@ -87,6 +90,8 @@ final class ChunkSource: @unchecked Sendable {
 
     /// The next chunk, which is a STREAM_CHUNK or a SUCCESS with all documents; nil at the end.
     func next() async throws(NexaError) -> Reply? {
+        try scope?.enter(isWrite: false)
+        defer { scope?.leave() }
         while true {
             if case .idle = phase {
                 try request.checkNames()
@@ -119,7 +124,7 @@ final class ChunkSource: @unchecked Sendable {
                 case .error:
                     phase = .ended
                     let refusal = reply.refusal
-                    if refusal.code == "TOKEN_LOST" {
+                    if refusal.code == "TOKEN_LOST", scope == nil {
                         client.position.forget(wasFromRead: followsRead)
                         if followsRead, !hasDelivered {
                             phase = .idle
@@ -138,6 +143,7 @@ final class ChunkSource: @unchecked Sendable {
     /// Runs the query again after a failure if a read may be repeated and no document was delivered yet; otherwise throws the
     /// error.
     private func again(_ failure: RetryState.Failure, on connection: Connection) async throws(NexaError) {
+        if let scope { throw scope.failed(failure.error, on: connection) }
         if hasDelivered { throw failure.error }
         switch retries.decide(failure, random: .random(in: 0..<1), isClustered: connection.hello.isInCluster) {
         case .fail(let error): throw error
@@ -174,18 +180,20 @@ final class ChunkSource: @unchecked Sendable {
         let configuration = client.configuration
         let began = NIODeadline.now().uptimeNanoseconds
         let deadline = min(deadline, configuration.timeout.map { began &+ UInt64($0.nanoseconds) } ?? .max)
-        let connection = try await client.topology.acquire(need, deadline: deadline)
-        var request: Request = request
+        var request: Request = if let scope { try scope.statement(request) } else { request }
+        let connection =
+            if let scope { try await scope.connect() } else { try await client.topology.acquire(need, deadline: deadline) }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()
         attempt.sendsTraceparent = connection.hello.takesTraceparent
-        if configuration.readsOwnWrites { client.position.require(in: &attempt, on: connection) }
+        if configuration.readsOwnWrites, scope == nil { client.position.require(in: &attempt, on: connection) }
         followsRead = attempt.followsRead
         let stream = AnswerStream()
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, attempt, client.readFields, ticket: ticket, deadline: .max) {
             return try await again(.notSent(refusal), on: connection)
         }
+        scope?.adopt(stream, ticket: ticket)
         phase = .streaming(connection, stream, ticket: ticket, stream: nil)
     }
 }

@@ -5,7 +5,7 @@ extension NexaClient {
     /// Executes one operation: chooses a node, sends the request, tries again where that is safe, and keeps to the time limit.
     /// Answers a frame that is not an ERROR. `deadline`: set if the operation consists of several requests with one time limit.
     func perform(_ request: Request, deadline given: UInt64? = nil) async throws(NexaError) -> Reply {
-        try request.checkNames()
+        do throws(NexaError) { try request.checkNames() } catch { throw request.isWrite ? failedWrite(error) : error }
         let began = NIODeadline.now().uptimeNanoseconds
         let deadline = given ?? timeoutNanoseconds.map { began &+ $0 } ?? .max
         guard telemetry.isActive || Self.traceparent != nil else {
@@ -24,6 +24,12 @@ extension NexaClient {
         }
     }
 
+    /// Returns the error of a write that could not be sent, which aborts its transaction.
+    func failedWrite(_ error: NexaError) -> NexaError {
+        scope?.fail(error)
+        return error
+    }
+
     /// An attempt that has ended.
     private struct Made {
         let connection: Connection
@@ -36,7 +42,9 @@ extension NexaClient {
     @inline(__always)
     private func carryOut(_ request: Request, began: UInt64, deadline: UInt64) async throws(NexaError) -> Reply {
         let need = request.isWrite ? Need.write : .read(configuration.readPreference)
-        guard !request.hasGuards, let connection = topology.choose(need), !request.isWrite || !connection.slowDown.isAsked else {
+        guard scope == nil, !request.hasGuards, let connection = topology.choose(need),
+            !request.isWrite || !connection.slowDown.isAsked
+        else {
             return try await tryRepeatedly(request, began: began, deadline: deadline, first: nil)
         }
         let attempt = prepare(request, for: connection, now: began, deadline: deadline, operationID: nil)
@@ -75,7 +83,7 @@ extension NexaClient {
     }
 
     /// Evaluates the position and the flag SLOW_DOWN of an answer.
-    private func heard(_ reply: Reply, of connection: Connection, isWrite: Bool) {
+    func heard(_ reply: Reply, of connection: Connection, isWrite: Bool) {
         if let token = reply.token { position.advance(to: token, by: connection.host, isWrite: isWrite) }
         if isWrite { connection.slowDown.heard(reply.isSlowDown) }
     }
@@ -84,6 +92,7 @@ extension NexaClient {
     private func tryRepeatedly(
         _ request: Request, began: UInt64, deadline: UInt64, first: Made?
     ) async throws(NexaError) -> Reply {
+        if let scope { return try await scope.perform(request, deadline: deadline) }
         var need = request.isWrite ? Need.write : .read(configuration.readPreference)
         var now = began
         var made = first
@@ -169,7 +178,7 @@ extension NexaClient {
     }
 
     /// Waits for `delay`, but not beyond the deadline.
-    private func rest(_ delay: Duration, deadline: UInt64, isInDoubt: Bool) async throws(NexaError) {
+    func rest(_ delay: Duration, deadline: UInt64, isInDoubt: Bool) async throws(NexaError) {
         let now = NIODeadline.now().uptimeNanoseconds
         guard now < deadline else { throw timeOver(isInDoubt: isInDoubt, "the node") }
         guard delay > .zero else { return }

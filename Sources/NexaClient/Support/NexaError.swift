@@ -39,6 +39,16 @@ public struct NexaError: Error, Sendable {
         /// `updateMany` or `deleteMany` failed after some documents were changed. `details` hold `matched`, `modified` and
         /// `next`.
         case incompleteWrite = "IncompleteWrite"
+        /// Data that a transaction read has changed, in its last attempt.
+        case transactionConflict = "TransactionConflict"
+        /// The leadership or the connection was lost before a transaction committed.
+        case transactionLost = "TransactionLost"
+        /// One of a transaction's writes failed, it was killed, or its closure left requests running.
+        case transactionAborted = "TransactionAborted"
+        /// A transaction was open for longer than the node allows.
+        case transactionTimeout = "TransactionTimeout"
+        /// A transaction's read set or write set exceeds a limit.
+        case transactionTooLarge = "TransactionTooLarge"
         /// Any other refusal of the node: see `code`.
         case server = "Server"
     }
@@ -97,6 +107,11 @@ public struct NexaError: Error, Sendable {
         case "READ_ONLY", "STORAGE_FAILED": .readOnly
         case "TIMEOUT": .timeout
         case "CANCELLED": .cancelled
+        case "TRANSACTION_CONFLICT": .transactionConflict
+        case "TRANSACTION_LOST": .transactionLost
+        case "TRANSACTION_ABORTED": .transactionAborted
+        case "TRANSACTION_TIMEOUT": .transactionTimeout
+        case "TRANSACTION_TOO_LARGE": .transactionTooLarge
         default: .server
         }
     }

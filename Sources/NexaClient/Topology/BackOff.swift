@@ -17,6 +17,8 @@ package struct BackOff: Sendable {
     package static let leaderless = BackOff(base: .milliseconds(10), limit: .milliseconds(250))
     /// Between attempts of an operation that the leader cannot serve, while it hands over its leadership.
     package static let failover = BackOff(base: .milliseconds(250), limit: .milliseconds(1500))
+    /// Between attempts of a transaction.
+    package static let transaction = BackOff(base: .milliseconds(1), limit: .milliseconds(50))
 
     /// The delay after `failures` failures, counted from 1; `random` is in 0..<1.
     package func delay(failures: Int, random: Double) -> Duration {

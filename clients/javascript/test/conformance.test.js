@@ -69,7 +69,7 @@ async function run(db, steps, saved) {
     const value = (name) => (step[name] === undefined ? undefined : plain(step[name], saved));
     const failure = step.error;
     if (failure !== undefined) {
-      await assert.rejects(async () => perform(db, step, value), (error) => {
+      await assert.rejects(async () => perform(db, step, value, saved), (error) => {
         assert.ok(isKind(error, failure.kind), `${error.name} (${error.message}) is no ${failure.kind}`);
         if (failure.code !== undefined) assert.equal(error.code, failure.code);
         if (failure.mentions !== undefined) assert.ok(error.message.includes(failure.mentions), error.message);
@@ -77,7 +77,7 @@ async function run(db, steps, saved) {
       });
       continue;
     }
-    const result = await perform(db, step, value);
+    const result = await perform(db, step, value, saved);
     if ('expect' in step) {
       assert.ok(holds(result, step.expect, saved), `${JSON.stringify(step).slice(0, 500)}\ngave ${show(result)}`);
     }
@@ -85,10 +85,12 @@ async function run(db, steps, saved) {
   }
 }
 
-async function perform(db, step, value) {
+async function perform(db, step, value, saved) {
   const collection = value('collection');
   const query = { sort: value('sort'), limit: value('limit'), skip: value('skip'), projection: value('projection') };
   switch (step.op) {
+    case 'transaction':
+      return db.transaction((tx) => run(tx, step.steps, saved), { readOnly: step.readOnly });
     case 'ping':
       return db.ping();
     case 'create':

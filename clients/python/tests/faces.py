@@ -5,6 +5,15 @@ from nexadb import AsyncNexaClient, NexaClient
 FLAVOURS = ["sync", "async"]
 
 
+def finish(coroutine):
+    """Runs a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        return stop.value
+    raise AssertionError("suspended")
+
+
 class Blocking:
     """Wraps the methods of an object in coroutines."""
 
@@ -22,6 +31,9 @@ class Blocking:
             return attribute(*arguments, **options)
 
         return call
+
+    async def transaction(self, function, **options):
+        return self.inner.transaction(lambda tx: finish(function(Blocking(tx))), **options)
 
     async def __aenter__(self):
         return Blocking(self.inner.__enter__())

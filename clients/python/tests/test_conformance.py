@@ -1,6 +1,7 @@
 """The test cases that all clients share, with both clients of this package."""
 
 import asyncio
+import copy
 import itertools
 import json
 from pathlib import Path
@@ -73,6 +74,15 @@ class Runner:
 
     async def perform(self, op, step):
         db = self.db
+        if op == "transaction":
+
+            async def body(tx):
+                inner = copy.copy(self)
+                inner.db = tx
+                for each in step["steps"]:
+                    await inner.do(each)
+
+            return await db.transaction(body, read_only=step.get("readOnly", False))
         step = {NAMES.get(name, name): value_of(each, self.saved) for name, each in step.items()}
         if "collection" in step:
             collection = self.collection(step.pop("collection"))

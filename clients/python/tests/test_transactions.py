@@ -7,11 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
-from faces import FLAVOURS, Blocking
+from faces import FLAVOURS, client
 from scripted_node import Scripted
 
 import nexadb
-from nexadb import AsyncNexaClient, NexaClient
 from nexadb._core.codec import decode
 from nexadb._core.frames import HEADER
 from nexadb._core.messages import Request
@@ -19,28 +18,9 @@ from nexadb._core.messages import Request
 both = pytest.mark.parametrize("flavour", FLAVOURS)
 
 
-def finish(coroutine):
-    """Runs a coroutine that never suspends."""
-    try:
-        coroutine.send(None)
-    except StopIteration as stop:
-        return stop.value
-    raise AssertionError("suspended")
-
-
-class BlockingClient(Blocking):
-    async def transaction(self, function, **options):
-        return self.inner.transaction(lambda tx: finish(function(Blocking(tx))), **options)
-
-
 def run(flavour, port, main, **options):
-    options = {"hosts": (("127.0.0.1", port),), **options}
-
     async def with_client():
-        if flavour == "sync":
-            with NexaClient(**options) as db:
-                return await main(BlockingClient(db))
-        async with AsyncNexaClient(**options) as db:
+        async with client(flavour, **{"hosts": (("127.0.0.1", port),), **options}) as db:
             return await main(db)
 
     return asyncio.run(with_client())
@@ -293,9 +273,13 @@ def test_a_lost_commit_counts_once(node, name, flavour, cut, run_count):
 
 
 def test_a_commit_that_cannot_be_resolved_is_reported_as_unknown(node, name):
+    async def main(db):
+        await db.create(name, {})
+        await db.transaction(increment(name, runs), timeout_ms=1000)
+
     runs = []
     with Relay(node.port, "forever") as relay, pytest.raises(nexadb.UnknownOutcomeError, match="unknown"):
-        run("async", relay.port, lambda db: db.transaction(increment(name, runs), timeout_ms=1000))
+        run("async", relay.port, main)
     assert len(runs) == 1
 
 

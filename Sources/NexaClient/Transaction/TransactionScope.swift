@@ -1,0 +1,284 @@
+import Logging
+import NIOConcurrencyHelpers
+import NIOCore
+import NexaWire
+import Synchronization
+
+/// One attempt of a transaction; see "Transactions" in docs/reference/protocol.md.
+///
+/// Invariants: all its requests go to one connection, behind BEGIN, and none is repeated. Its first
+/// fatal error is kept, so the outcome does not depend on what the application does with that error.
+/// COMMIT is sent only if no request is running, and no request starts after that.
+final class TransactionScope: Sendable {
+    private struct State {
+        /// Set when BEGIN is sent.
+        var connection: Connection?
+        /// Whether BEGIN required a position that only a read had returned.
+        var followsRead = false
+        var failure: (error: NexaError, isRetryable: Bool)?
+        var cursors: [(stream: AnswerStream, ticket: UInt64)] = []
+        var runningCount = 0
+        var hasWrites = false
+        var hasEnded = false
+    }
+
+    private static let numbers = Atomic<Int>(0)
+
+    private let client: NexaClient
+    private let plan: TransactionPlan
+    private let number = numbers.add(1, ordering: .relaxed).newValue
+    /// Receives the response to BEGIN, which precedes those of the statements.
+    private let begun = AnswerStream()
+    private let state = NIOLockedValueBox(State())
+
+    init(client: NexaClient, plan: TransactionPlan) {
+        self.client = client
+        self.plan = plan
+    }
+
+    /// The error that ended this attempt, if another attempt may succeed.
+    var retryableFailure: NexaError? { state.withLockedValue { $0.failure?.isRetryable == true ? $0.failure?.error : nil } }
+
+    // MARK: Statements
+
+    /// Sends a statement that has one response. Returns a frame that is not an ERROR.
+    func perform(_ request: Request, deadline: UInt64) async throws(NexaError) -> Reply {
+        let request = try statement(request)
+        try enter(isWrite: request.isWrite)
+        defer { leave() }
+        do throws(NexaError) {
+            let connection = try await connect()
+            let reply = try await exchange(request, on: connection, deadline: min(deadline, plan.deadline))
+            if request.isWrite, reply.type == .duplicate { fail(reply.refusal) }
+            return reply
+        } catch {
+            if request.isWrite { fail(error) }
+            throw error
+        }
+    }
+
+    /// The request as a statement of this transaction.
+    func statement(_ request: Request) throws(NexaError) -> Request {
+        switch request.type {
+        case .read, .multiRead, .query, .count, .distinct, .aggregate, .explain, .create, .update, .delete, .batchWrite,
+            .updateByFilter, .deleteByFilter:
+            var request = request
+            request.add("txn", scalar: number)
+            return request
+        default: throw .unsupportedInTransaction(request.type.name)
+        }
+    }
+
+    /// Counts a request as running, until `leave`.
+    func enter(isWrite: Bool) throws(NexaError) {
+        let refusal: NexaError? = state.withLockedValue { state in
+            if state.hasEnded { return .transactionEnded }
+            if let refusal = Self.refusal(state) { return refusal }
+            state.runningCount += 1
+            if isWrite { state.hasWrites = true }
+            return nil
+        }
+        guard let refusal else { return }
+        // Nobody may be awaiting the task that made this call.
+        if isWrite, refusal.kind == .validation { client.logger.warning("A write was refused: its transaction has ended") }
+        throw refusal
+    }
+
+    func leave() { state.withLockedValue { $0.runningCount -= 1 } }
+
+    func checkOpen() throws(NexaError) {
+        if state.withLockedValue({ $0.hasEnded }) { throw .transactionEnded }
+    }
+
+    /// Registers a cursor's stream, which is closed at the end.
+    func adopt(_ stream: AnswerStream, ticket: UInt64) { state.withLockedValue { $0.cursors.append((stream, ticket)) } }
+
+    /// Records an error after which this attempt must not commit.
+    func fail(_ error: NexaError, isRetryable: Bool = false) {
+        state.withLockedValue { $0.failure = $0.failure ?? (error, isRetryable) }
+    }
+
+    private static func refusal(_ state: State) -> NexaError? {
+        state.failure.map { $0.isRetryable ? $0.error : .transactionAborted("an earlier request failed: \($0.error)") }
+    }
+
+    /// The pinned connection. The first call selects it and sends BEGIN, without waiting for the response.
+    func connect() async throws(NexaError) -> Connection {
+        if let connection = state.withLockedValue({ $0.connection }) { return connection }
+        let chosen: Connection
+        do throws(NexaError) {
+            chosen = try await client.topology.acquire(plan.need, deadline: plan.deadline)
+            guard chosen.hello.hasTransactions else {
+                throw NexaError(.server, "The node \(chosen.host) is too old for transactions", code: "UNSUPPORTED")
+            }
+            let pause = chosen.slowDown.pause
+            if !plan.isReadOnly, pause > .zero { try await client.rest(pause, deadline: plan.deadline, isInDoubt: false) }
+        } catch {
+            fail(error)
+            throw error
+        }
+        var attempt = try prepare(for: chosen, deadline: plan.deadline)
+        if client.configuration.readsOwnWrites { client.position.require(in: &attempt, on: chosen) }
+        let staleness = plan.isReadOnly ? client.configuration.staleness : nil
+        let begin = Request.begin(
+            txn: number, readOnly: plan.isReadOnly.trueOrNil, retry: plan.retryToken,
+            maxStalenessMilliseconds: staleness.map { Int($0.milliseconds) })
+        // Under the lock, so that the statements of other tasks follow BEGIN.
+        let pinned: Result<Connection, NexaError> = state.withLockedValue { state in
+            if state.hasEnded { return .failure(.transactionEnded) }
+            if let connection = state.connection { return .success(connection) }
+            if let refusal = chosen.open(begun, begin, attempt, StandingFields(), ticket: chosen.nextTicket(), deadline: .max) {
+                return .failure(refusal)
+            }
+            (state.connection, state.followsRead) = (chosen, attempt.followsRead)
+            return .success(chosen)
+        }
+        do throws(NexaError) { return try pinned.get() } catch { throw failed(error, on: chosen) }
+    }
+
+    private func prepare(for connection: Connection, deadline: UInt64) throws(NexaError) -> Attempt {
+        let now = NIODeadline.now().uptimeNanoseconds
+        guard now < deadline else { throw .transactionOutOfTime }
+        var attempt = Attempt()
+        attempt.sendsTraceparent = connection.hello.takesTraceparent
+        if deadline != .max { attempt.timeoutMilliseconds = Int((deadline - now) / 1_000_000) + 1 }
+        return attempt
+    }
+
+    private func exchange(_ request: Request, on connection: Connection, deadline: UInt64) async throws(NexaError) -> Reply {
+        let attempt = try prepare(for: connection, deadline: deadline)
+        switch await connection.send(request, attempt, StandingFields(), deadline: deadline) {
+        case .reply(let reply) where !reply.isError: return reply
+        case .reply(let reply): throw failed(reply.refusal, on: connection)
+        case .notSent(let error), .unanswered(let error): throw failed(error, on: connection)
+        case .timedOut: throw NexaError(.timeout, "\(connection.host) did not respond to \(request.type.name) in time")
+        case .cancelled: throw .cancelled
+        }
+    }
+
+    /// Records the error of a request, and returns the one to throw.
+    func failed(_ error: NexaError, on connection: Connection) -> NexaError {
+        // If BEGIN failed, the statements behind it report only that the transaction is not open.
+        let beginError = begun.peek().flatMap { $0.isError ? $0.refusal : nil }
+        let error = beginError ?? error
+        observe(error, on: connection)
+        let isRetryable =
+            switch error.kind {
+            case .connection, .transactionConflict, .transactionLost, .notLeader, .overloaded: true
+            case .staleRead: error.code != "TOKEN_LOST" || state.withLockedValue { $0.followsRead }
+            case .authentication: client.configuration.hasCredentials
+            default: error.code == "SHUTTING_DOWN"
+            }
+        if isRetryable || beginError != nil { fail(error, isRetryable: isRetryable) }
+        return error
+    }
+
+    /// Updates the topology and the session position.
+    private func observe(_ error: NexaError, on connection: Connection) {
+        switch error.code {
+        case "NOT_LEADER":
+            client.topology.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
+        case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": client.topology.refreshRoles()
+        case "UNAUTHENTICATED" where client.configuration.hasCredentials: client.topology.logInAgain(connection)
+        case "TOKEN_LOST": client.position.forget(wasFromRead: state.withLockedValue { $0.followsRead })
+        default: break
+        }
+    }
+
+    // MARK: The end
+
+    /// Refuses further requests and closes the cursors. Returns the state at that moment.
+    private func end() -> State {
+        let final = state.withLockedValue { state in
+            defer { (state.hasEnded, state.cursors) = (true, []) }
+            return state
+        }
+        for (stream, ticket) in final.cursors where !stream.isFinished {
+            stream.finish(.transactionEnded)
+            final.connection?.giveUp(ticket)
+        }
+        return final
+    }
+
+    func abort() {
+        let final = end()
+        // COMMIT has ended a transaction that conflicted.
+        guard let connection = final.connection, !(final.hasEnded && final.failure?.error.kind == .transactionConflict) else {
+            return
+        }
+        _ = connection.open(
+            AnswerStream(), .abort(txn: number), Attempt(), StandingFields(), ticket: connection.nextTicket(), deadline: .max)
+    }
+
+    func commit() async throws(NexaError) {
+        let final = end()
+        if let refusal = Self.refusal(final) { throw refusal }
+        guard final.runningCount == 0 else { throw .transactionAborted("its closure returned while requests were still running") }
+        guard let connection = final.connection else { return }
+        let operationID = final.hasWrites ? client.operationIDs.next() : nil
+        let sent = NIODeadline.now().uptimeNanoseconds
+        let doubt: NexaError
+        switch try await sendCommit(.commit(txn: number), operationID, on: connection) {
+        case .reply(let reply) where !reply.isError: return
+        case .reply(let reply):
+            doubt = reply.refusal
+            let isUnknown = doubt.details?["outcome"] == "unknown" || doubt.code == "STORAGE_FAILED" || doubt.kind == .timeout
+            guard isUnknown else { throw failed(doubt, on: connection) }
+            observe(doubt, on: connection)
+        case .notSent(let error): throw failed(error, on: connection)
+        case .unanswered(let error): doubt = error
+        case .timedOut: doubt = NexaError(.timeout, "\(connection.host) did not respond in time")
+        case .cancelled(let wasSent): throw wasSent && final.hasWrites ? .cancelledWrite : .cancelled
+        }
+        guard let operationID else {
+            throw failed(NexaError(.connection, "The commit was not confirmed: \(doubt.message)"), on: connection)
+        }
+        try await resolve(operationID, sent: sent, hello: connection.hello, doubt)
+    }
+
+    private func sendCommit(
+        _ request: Request, _ operationID: OperationID?, on connection: Connection
+    ) async throws(NexaError) -> Outcome {
+        var attempt = try prepare(for: connection, deadline: plan.deadline)
+        (attempt.operationID, attempt.wantsToken) = (operationID, client.configuration.readsOwnWrites)
+        var request = request
+        request.traceparent = client.telemetry.traceparent(of: nil)
+        let outcome = await connection.send(request, attempt, plan.commitFields, deadline: plan.deadline)
+        if case .reply(let reply) = outcome { client.heard(reply, of: connection, isWrite: operationID != nil) }
+        return outcome
+    }
+
+    /// Returns if an unanswered COMMIT has committed. Throws `transactionLost` if it never will.
+    private func resolve(_ id: OperationID, sent: UInt64, hello: ServerHello, _ doubt: NexaError) async throws(NexaError) {
+        var last = doubt
+        for failures in 1... {
+            guard NIODeadline.now().uptimeNanoseconds < plan.deadline, hello.remembersOperation(since: sent) else { break }
+            do throws(NexaError) {
+                let leader = try await client.topology.acquire(.write, deadline: plan.deadline)
+                // A node that has forgotten the `op_id` would report a loss.
+                guard leader.hello.remembersOperation(since: sent) else { break }
+                switch try await sendCommit(.commit(), id, on: leader) {
+                case .reply(let reply) where !reply.isError: return
+                case .reply(let reply): last = reply.refusal
+                case .notSent(let error), .unanswered(let error): last = error
+                case .timedOut, .cancelled: break
+                }
+                observe(last, on: leader)
+            } catch {
+                last = error
+                // The client was closed, or no node accepts its login.
+                if error.kind == .connection || error.kind == .authentication { break }
+            }
+            if last.kind == .transactionLost {
+                fail(last, isRetryable: true)
+                throw last
+            }
+            let delay = BackOff.leaderless.delay(failures: failures, random: .random(in: 0..<1))
+            try? await client.rest(delay, deadline: plan.deadline, isInDoubt: true)
+            if Task.isCancelled { throw .cancelledWrite }
+        }
+        throw NexaError(
+            .unknownOutcome, "The outcome of the transaction is unknown: COMMIT was sent, and then: \(last.message)",
+            isTimeout: NIODeadline.now().uptimeNanoseconds >= plan.deadline)
+    }
+}
