@@ -6,10 +6,10 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-import bench-replication bench-http bench-tracing bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-import bench-replication bench-http bench-tracing bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: ## Install what is missing (the libraries in docs/dependencies.md, pkg-config) with apt
 	@Tests/scripts/setup.sh build
@@ -48,6 +48,9 @@ bench-vectors: build ## Vector searches on real embeddings, beside hnswlib, fais
 bench-text: build ## Text searches on real documents, beside tantivy, PostgreSQL and MongoDB in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/pip install -q --disable-pip-version-check tantivy==0.27.0
 	@.venv-e2e/bin/python Tests/bench/text_search.py $(ARGS)
+
+bench-transactions: build ## Transfers and order placement, beside MongoDB and PostgreSQL at SERIALIZABLE in one run
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/transactions.py $(ARGS)
 
 bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB
 	@Tests/bench/replication.py $(ARGS)

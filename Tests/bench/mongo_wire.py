@@ -3,14 +3,19 @@
 import datetime
 import socket
 import struct
+import uuid
 
 OP_MSG = 2013
 # Double, Boolean, date, null, int32, timestamp, int64, ObjectId.
 FIXED_FORMATS = {0x01: "<d", 0x08: "<?", 0x09: "<q", 0x0A: "0s", 0x10: "<i", 0x11: "<Q", 0x12: "<q", 0x07: "12s"}
 
 
+class Int64(int):
+    """An integer for a field that must have 64 bits."""
+
+
 def encode(document: dict | list) -> bytes:
-    """BSON of strings, Booleans, 32-bit integers, dates, arrays and documents."""
+    """BSON of strings, Booleans, integers, dates, UUIDs, arrays and documents."""
     elements = []
     for name, value in document.items() if isinstance(document, dict) else enumerate(document):
         if isinstance(value, str):
@@ -19,6 +24,10 @@ def encode(document: dict | list) -> bytes:
             kind, data = 0x08, bytes([value])
         elif isinstance(value, datetime.datetime):
             kind, data = 0x09, struct.pack("<q", round(value.timestamp() * 1000))
+        elif isinstance(value, uuid.UUID):
+            kind, data = 0x05, struct.pack("<iB", 16, 4) + value.bytes
+        elif isinstance(value, Int64):
+            kind, data = 0x12, struct.pack("<q", value)
         elif isinstance(value, int):
             kind, data = 0x10, struct.pack("<i", value)
         else:
