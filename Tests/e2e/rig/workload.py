@@ -33,10 +33,12 @@ class Event(NamedTuple):
 class Workload:
     """The program as a child process, and its events so far. `prefix` puts it on another host."""
 
-    def __init__(self, addresses: list[str], output: Path, prefix: tuple[str, ...] = ()):
+    program, event = __file__, Event
+
+    def __init__(self, addresses: list[str], output: Path, prefix: tuple[str, ...] = (), arguments: tuple[str, ...] = ()):
         self.output, self.offset, self.seen = output, 0, []
         with open(output, "wb") as lines:
-            self.process = subprocess.Popen([*prefix, sys.executable, __file__, "nexadb://" + ",".join(addresses)],
+            self.process = subprocess.Popen([*prefix, sys.executable, self.program, "nexadb://" + ",".join(addresses), *arguments],
                                             stdin=subprocess.PIPE, stdout=lines, env={**os.environ, "PYTHONPATH": str(SOURCES)})
 
     def __enter__(self) -> "Workload":
@@ -51,7 +53,7 @@ class Workload:
             lines.seek(self.offset)
             whole, end, _ = lines.read().rpartition(b"\n")
         self.offset += len(whole + end)
-        self.seen += [Event(*json.loads(line)) for line in whole.splitlines()]
+        self.seen += [self.event(*json.loads(line)) for line in whole.splitlines()]
         return self.seen
 
     def has_progressed(self, since: float) -> bool:
