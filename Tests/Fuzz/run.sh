@@ -61,7 +61,7 @@ module NexaSystem Basics FileSystem/FileSystem.swift
 module NexaWAL Format/{EpochStartRecord,LogFileHeader,LogNote,LogRecord,LogRecordDecoder,ManifestFileName,RecordEncoding}.swift \
     Recovery/DurableEvidence.swift Writer/LogOptions.swift
 module NexaStorage Manifest/{VersionEdit,VersionEdit+Coding,FieldCoding,ManifestState}.swift \
-    Replication/{ReplicatedRecord,LogPoint,ContentHash}.swift Commit/{BatchPayload,WriteBatch}.swift \
+    Replication/{ReplicatedRecord,LogPoint,ContentHash}.swift Commit/BatchPayload.swift \
     Snapshot/CheckpointManifest.swift Version/StoreLayout.swift Iterator/PrefixSuccessor.swift
 module NexaWire .
 module NexaText .

@@ -85,7 +85,9 @@ def all_tests() -> list[Test]:
 
 def select(name: str, stages: dict[str, list[str]]) -> list[tuple[str, list[str]]]:
     """The stages to run, each with its command. Raises LookupError for an unknown name."""
-    stage = "end to end" if name == "e2e" else name.replace("-", " ")
+    stage = name.replace("-", " ")
+    if stage in ("e2e", "end to end"):
+        return [(part, stages[part]) for part in ("end to end", "exclusive")]
     if stage in stages:
         return [(stage, stages[stage])]
     # pytest names one case of a parametrized test `function[case]`.

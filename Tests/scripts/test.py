@@ -31,12 +31,13 @@ def steps():
     # The first lane mostly waits. Its stages restart nodes on ephemeral ports, so they take turns.
     yield [[("swift", selection.SWIFT),
             *((f"client {client}", [f"clients/{client}/test.sh"]) for client in ("python", "javascript"))],
-           [("swift debug", ["Tests/scripts/debug.sh"])],
            [("fuzz smoke", selection.RUNNERS["fuzz smoke"]),
             ("packages", ["Tests/packages/quick.sh"]),
-            ("released", ["Tests/Released/check.sh"]),
-            ("console", ["Tests/console/run.sh"])]]
-    yield [[("end to end", ["Tests/e2e/run.sh"])]]
+            ("released", ["Tests/Released/check.sh"])],
+           [("console", ["Tests/console/run.sh"])]]
+    # The debug build uses the time in which the end-to-end tests wait.
+    yield [[("end to end", ["Tests/e2e/run.sh", "--shared"])], [("swift debug", ["Tests/scripts/debug.sh"])]]
+    yield [[("exclusive", ["Tests/e2e/run.sh", "--exclusive"])]]
 
 
 def build_arguments(stages):

@@ -24,6 +24,7 @@ package struct MalformedBatch: Error, Equatable {
 package struct BatchCursor {
     /// Stands in front of a note where the kind of an operation would.
     static let noteKind: UInt8 = 4
+    static let keyByteCountMax: Int = 65_535
 
     private let bytes: UnsafeRawBufferPointer
     private var position = 0
@@ -43,11 +44,11 @@ package struct BatchCursor {
         }
         guard let kind = OpKind(rawValue: bytes[position]) else { throw MalformedBatch(offset: start) }
         position += 1
-        guard let key = slice(), key.count <= WriteBatch.keyByteCountMax else { throw MalformedBatch(offset: start) }
+        guard let key = slice(), key.count <= Self.keyByteCountMax else { throw MalformedBatch(offset: start) }
         if kind == .delete {
             return BatchOperation(kind: kind, key: key, value: UnsafeRawBufferPointer(start: nil, count: 0), note: note)
         }
-        guard let value = slice(), kind == .put || value.count <= WriteBatch.keyByteCountMax else {
+        guard let value = slice(), kind == .put || value.count <= Self.keyByteCountMax else {
             throw MalformedBatch(offset: start)
         }
         return BatchOperation(kind: kind, key: key, value: value, note: note)

@@ -14,7 +14,7 @@ import NexaSystem
 /// A reusable, thread-confined list of writes that `Engine.commit` applies atomically.
 package final class WriteBatch {
     /// Longest key that the engine takes.
-    package static let keyByteCountMax = 65_535
+    package static let keyByteCountMax: Int = BatchCursor.keyByteCountMax
 
     /// Operations in the batch.
     package private(set) var count = 0
