@@ -140,7 +140,12 @@ final class CommitPipeline: Sendable {
                 recordByteCount: recordByteCount, tableByteCount: tableByteCount, rangeDeletes: batch.rangeDeleteCount,
                 mayBlock: mayBlock, waitsForReaders: batch.waitsForReaders)
             if state.pointee.isFollowing { throw StorageError.following }
-            try batch.validation?.finish(through: state.pointee.nextLSN - 1, mayBlock: mayBlock)
+            try batch.validation?.finish(mayBlock: mayBlock) { () throws(StorageError) in
+                try waitForRoom(
+                    recordByteCount: recordByteCount, tableByteCount: tableByteCount, rangeDeletes: batch.rangeDeleteCount,
+                    waitsForReaders: batch.waitsForReaders)
+                if state.pointee.isFollowing { throw StorageError.following }
+            }
         } catch {
             gate.unlock()
             throw error

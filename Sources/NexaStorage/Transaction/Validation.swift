@@ -67,7 +67,7 @@ package final class Validation: Sendable {
             return pipeline.state.pointee.nextLSN - 1
         }
         guard watchedAfter > lsn else { return }
-        try awaitApplied(watchedAfter, mayBlock: mayBlock)
+        guard awaitApplied(watchedAfter, nanoseconds: mayBlock ? .max : Self.inlineWaitNanoseconds) else { throw .wouldBlock }
         var stepsLeft: Int = mayBlock ? .max : Self.inlineStepCountMax
         let view: View = engine.views.load().view
         for slot in view.memTables where conflict == nil {
@@ -90,21 +90,33 @@ package final class Validation: Sendable {
         pipeline.watches.remove(token)
     }
 
-    /// Under the commit gate, so that no other batch can take an LSN. Writers report before they
-    /// count as applied, and need the gate for neither.
-    func finish(through lsn: LSN, mayBlock: Bool) throws(StorageError) {
-        try awaitApplied(lsn, mayBlock: mayBlock)
+    /// Called, and returns, under the commit gate with all earlier batches applied and checked.
+    ///
+    /// A writer's watchers may wait for a thread that needs the gate, so the wait under it is bounded.
+    /// After that it waits outside and calls `recheck`. The bound grows, so that overlapping large
+    /// batches cannot starve a commit.
+    func finish(mayBlock: Bool, recheck: () throws(StorageError) -> Void) throws(StorageError) {
+        var limit: UInt64 = Self.inlineWaitNanoseconds
+        while case let lsn = pipeline.state.pointee.nextLSN - 1, !awaitApplied(lsn, nanoseconds: limit) {
+            guard mayBlock else { throw .wouldBlock }
+            pipeline.gate.unlock()
+            _ = awaitApplied(lsn, nanoseconds: .max)
+            pipeline.gate.lock()
+            limit *= 4
+            try recheck()
+        }
         if conflict != nil { throw .conflict }
     }
 
-    private func awaitApplied(_ lsn: LSN, mayBlock: Bool) throws(StorageError) {
-        guard pipeline.ring.applied < lsn else { return }
+    private func awaitApplied(_ lsn: LSN, nanoseconds: UInt64) -> Bool {
+        guard pipeline.ring.applied < lsn else { return true }
         let start: UInt64 = MonotonicClock.nanoseconds()
         while pipeline.ring.applied < lsn {
-            let isLong: Bool = MonotonicClock.nanoseconds() &- start > Self.inlineWaitNanoseconds
-            if isLong && !mayBlock { throw .wouldBlock }
-            if isLong { usleep(50) } else { sched_yield() }
+            let waited: UInt64 = MonotonicClock.nanoseconds() &- start
+            if waited > nanoseconds { return false }
+            if waited > Self.inlineWaitNanoseconds { usleep(50) } else { sched_yield() }
         }
+        return true
     }
 
     private func search(_ table: MemTable, after lsn: LSN, _ stepsLeft: inout Int) throws(StorageError) {

@@ -1,3 +1,4 @@
+import Foundation
 import NexaStorage
 import NexaSystem
 import NexaTestKit
@@ -166,5 +167,35 @@ import Testing
         #expect(entries.map { Array($0.key) } == model.keys.sorted { $0.lexicographicallyPrecedes($1) })
         #expect(entries.allSatisfy { model[Array($0.key)] == Array($0.value) })
         withExtendedLifetime(set) {}
+    }
+
+    @Test func aCommitReleasesTheGateForAWatcherThatNeedsIt() throws {
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
+        let (entered, proceed, finished) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0), DispatchGroup())
+        let watch = engine.watch(prefix: 0x6B6B_6B6B) { _, _ in
+            entered.signal()
+            proceed.wait()
+        }
+        let validation = try validate(begin(engine), engine)
+        for key in ["kkkk", "other"] {
+            finished.enter()
+            Thread.detachNewThread {
+                let batch = WriteBatch()
+                batch.put(key, "value")
+                if key == "other" {
+                    batch.validation = validation
+                    entered.signal()
+                }
+                _ = try! engine.commit(batch, durability: .os)
+                finished.leave()
+            }
+            entered.wait()
+        }
+        // Each of these takes the gate, while the second commit waits for the first.
+        for _ in 0..<20_000 { _ = engine.watch(prefix: 1) { _, _ in } }
+        proceed.signal()
+        finished.wait()
+        #expect(try get("other", begin(engine).view, engine) == "value")
+        withExtendedLifetime(watch) {}
     }
 }
