@@ -172,3 +172,16 @@ def test_a_document_that_an_index_read_rejected_conflicts_when_it_comes_to_match
     transaction.ask(wire.CREATE, collection="decisions", data={})
     with pytest.raises(Conflict):
         transaction.commit()
+
+
+@pytest.mark.parametrize("query, array", [({"filters": {"n": {"$gt": 41, "$lt": 49}}}, [5, 95]),
+                                          ({"filters": {"n": {"$gte": 45}}, "sort": {"n": 1}, "limit": 1}, [5, 95])])
+def test_the_first_array_conflicts_without_an_entry_in_the_range_scanned(sessions, query, array):
+    reader, writer = sessions
+    transaction = reader.begin()
+    before = transaction.ask(wire.QUERY, **query)
+    writer.ask(wire.CREATE, data={"n": array})
+    assert writer.ask(wire.QUERY, **query) != before
+    transaction.ask(wire.CREATE, collection="decisions", data={})
+    with pytest.raises(Conflict):
+        transaction.commit()

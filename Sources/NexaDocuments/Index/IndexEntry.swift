@@ -101,6 +101,12 @@ package enum IndexNote: UInt8, CaseIterable {
         key.count > IndexEntry.prefixByteCount && key[0] & 0x80 != 0 && key[IndexEntry.prefixByteCount] == 0
     }
 
+    /// For the key of a note: whether the note decides which ranges a query scans. A transaction
+    /// depends on it, since the first array can match a filter with no entry in the range scanned.
+    static func affectsScans(_ key: UnsafeRawBufferPointer) -> Bool {
+        key.count == IndexEntry.prefixByteCount + 2 && (key.last == hasArrays.rawValue || key.last == hasCutValues.rawValue)
+    }
+
     package func put(_ content: [UInt8], of index: Index, to batch: WriteBatch) {
         let value = [DocumentFlags.replaced.rawValue] + content
         key(of: index.id).withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }

@@ -34,7 +34,7 @@ package final class Transaction: @unchecked Sendable {
         guard snapshot.lsn <= store.engine.appliedLSN, catalog === store.catalog.view else { return nil }
         workspace = Workspace(
             snapshot, microseconds: store.clock.microseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
-        ) { KeySpace.id(of: $0) != KeySpace.catalogID && !IndexNote.isKey($0) }
+        ) { KeySpace.id(of: $0) != KeySpace.catalogID && (!IndexNote.isKey($0) || IndexNote.affectsScans($0)) }
     }
 
     package var lsn: LSN { workspace.snapshot.lsn }
