@@ -48,10 +48,9 @@ package final class OpenTransaction: Sendable {
         state = .active(transaction)
     }
 
-    deinit {
-        end(.aborted, Self.notOpen)
-        manager.release()
-    }
+    deinit { end(.aborted, Self.notOpen) }
+
+    var hasEnded: Bool { lock.withLock { if case .ended = state { true } else { false } } }
 
     package static var notOpen: DocumentError {
         DocumentError(.transactionAborted, "The transaction is not open on this connection: it has ended, or BEGIN has failed")

@@ -26,7 +26,6 @@ package final class TransactionManager: Sendable {
         openCountMax = configuration.transactionCountMax
     }
 
-    /// Includes aborted transactions that their clients have not yet ended.
     package var openCount: Int { open.load(ordering: .relaxed) }
 
     package func count(of result: Result) -> Int {
@@ -38,6 +37,7 @@ package final class TransactionManager: Sendable {
     }
 
     func didEnd(_ result: Result) {
+        release()
         switch result {
         case .committed: committed.add(1, ordering: .relaxed)
         case .conflict: conflicts.add(1, ordering: .relaxed)
@@ -53,5 +53,5 @@ package final class TransactionManager: Sendable {
             details: [.init("limit", .int(Int64(openCountMax))), .init("setting", "max-transactions")])
     }
 
-    func release() { open.subtract(1, ordering: .relaxed) }
+    private func release() { open.subtract(1, ordering: .relaxed) }
 }

@@ -72,6 +72,19 @@ def test_open_transactions_are_limited_for_the_node(node, link):
         second.begin()
 
 
+def test_aborted_transactions_of_a_stalled_client_are_not_counted_and_few_are_kept(node, link, name):
+    def aborted():
+        transaction = link.begin()
+        assert transaction.ask(wire.CREATE, collection=name, data=7).type == wire.ERROR
+        return transaction
+
+    transactions = [aborted() for _ in range(600)]
+    with Link(node) as second:
+        for _ in range(8):
+            second.begin()
+    assert [transactions[0].abort(), transactions[-1].commit().value["cause"]] == [False, "BAD_REQUEST"]
+
+
 @pytest.mark.parametrize("options, begin", [(("--transaction-timeout", "100ms"), {"timeout_ms": 3_600_000}), ((), {"timeout_ms": 100})])
 def test_an_idle_transaction_ends_at_the_shorter_timeout(make_node, options, begin):
     with Link(make_node("node", "--memory", "64MiB", "--transaction-timeout", "1h", *options).start()) as link:

@@ -77,7 +77,7 @@ extension NodeContext {
 
     private func writeOperations(_ text: inout PrometheusText) {
         text.counter("nexadb_slow_queries_total", "Entries of the slow-query log.", profiler.slowQueries.count)
-        text.gauge("nexadb_transactions_open", "Transactions that their clients have not ended.", transactions.openCount)
+        text.gauge("nexadb_transactions_open", "Open transactions.", transactions.openCount)
         text.family("nexadb_transactions_total", "counter", "Ended transactions by result.")
         for result in TransactionManager.Result.allCases {
             text.sample("nexadb_transactions_total", "result=\"\(result.rawValue)\"", transactions.count(of: result))
