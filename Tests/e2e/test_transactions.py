@@ -55,6 +55,12 @@ def test_only_the_commit_has_a_token_and_it_is_the_revision(own, other, name):
     assert revisions["a"] == revisions["c"] == lsn > revisions["b"]
 
 
+def test_a_document_written_by_filter_has_no_revision_yet(own, name):
+    for returned in ("after", "before"):
+        response = own.ok(wire.UPDATE_BY_FILTER, collection=name, filters={"_id": "a"}, updates={"$inc": {"x": 1}}, rev=True, **{"return": returned})
+        assert response["document"]["_rev"] == 0
+
+
 def test_if_match_compares_the_revision_at_the_snapshot(own, other, name):
     revision = other.ok(wire.READ, collection=name, key="a", rev=True)["_rev"]
     transaction = own.begin()

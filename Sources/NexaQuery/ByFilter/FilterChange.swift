@@ -334,13 +334,13 @@ package final class FilterChange {
     package var answersDocument: Bool { spec.answer != .none }
 
     /// Appends the document that the answer shows, or nil if there is none.
-    package func appendDocument(to output: OutputBytes) {
+    package func appendDocument(to output: OutputBytes, isInTransaction: Bool) {
+        let revision: LSN = progress.documentLSN == 0 && !isInTransaction ? lsn : progress.documentLSN
         guard let document = progress.document else { return output.writeNil() }
         let key = progress.upsertedKey ?? progress.lastKey
         key.withUnsafeBytes { key in
             document.withUnsafeBytes { value in
-                guard let view = DocumentView(key: key, value: value, lsn: progress.documentLSN == 0 ? lsn : progress.documentLSN)
-                else { return output.writeNil() }
+                guard let view = DocumentView(key: key, value: value, lsn: revision) else { return output.writeNil() }
                 if let projection {
                     projection.append(view, to: output, shape: spec.shape)
                 } else {

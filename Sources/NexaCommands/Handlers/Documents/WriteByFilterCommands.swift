@@ -179,7 +179,7 @@ extension Executor {
         if hasDocument {
             output.writeString("document")
             let start = output.byteCount
-            change.appendDocument(to: output)
+            change.appendDocument(to: output, isInTransaction: worker.transaction != nil)
             if isTooLarge(mark, output) {
                 output.truncate(to: start)
                 (progress.upsertedKey ?? progress.lastKey).withUnsafeBytes { PlainWriter.writeID($0, output) }

@@ -117,11 +117,12 @@ extension Executor {
             guard let began = open.leadership else { return }
             guard replicationState.leadership == began, replicationState.leads else { throw Self.leadershipChanged }
         }
-        guard transaction.workspace.hasWrites else {
+        func commitWithoutRecord() throws(DocumentError) -> Outcome {
             try checkLeadership()
             try readConcern.confirm(&call, transaction.lsn, asLeader: open.leadership != nil)
             return respond(Reply(["written": 0], at: transaction.lsn, hold: transaction.lsn), call, session, output)
         }
+        guard transaction.workspace.hasWrites else { return try commitWithoutRecord() }
         if replicationState.isClosed { try admitter.admitWrite(&call) }
         let byteCount: Int = transaction.workspace.writes.byteCount + transaction.readByteCount
         if !mayBlock && byteCount > Self.inlineBatchByteCountMax { throw .wouldBlock }
@@ -139,6 +140,8 @@ extension Executor {
         let options: WriteOptions = try writeOptions(call, session)
         switch try worker.commit(transaction, writes, options: options, operation: try fields.idempotencyKey()) {
         case .conflict(let conflict): throw open.error(for: conflict)
+        // Its writes have cancelled out.
+        case .committed(_, 0) where fields.raw(.opID) == nil: return try commitWithoutRecord()
         case let outcome: return respond(to: outcome, call, session, output)
         }
     }
