@@ -304,3 +304,11 @@ def test_a_counter_stays_exact_when_the_leader_is_killed(make_cluster, name):
 
     with ThreadPoolExecutor() as pool:
         assert sorted(count for counts in pool.map(work, FLAVOURS) for count in counts) == list(range(1, 31))
+
+
+def test_the_client_for_threads_refuses_an_async_function(node, name):
+    async def function(tx):
+        tx.create(name, {})
+
+    with nexadb.NexaClient(host="127.0.0.1", port=node.port) as db, pytest.raises(TypeError, match="AsyncNexaClient"):
+        db.transaction(function)

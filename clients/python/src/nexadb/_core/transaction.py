@@ -7,6 +7,7 @@ docs/reference/protocol.md.
 
 from __future__ import annotations
 
+import inspect
 import itertools
 import math
 
@@ -48,6 +49,13 @@ def unsupported(what: str) -> ServerError:
 
 def aborted(reason: str) -> TransactionAbortedError:
     return TransactionAbortedError("TRANSACTION_ABORTED", f"the transaction was aborted: {reason}")
+
+
+def reject_coroutine(result: object) -> None:
+    """A function that returns a coroutine has not made its requests."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("the transaction's function returned a coroutine: an async function needs AsyncNexaClient, and must await its calls")
 
 
 def is_unknown(error: BaseException) -> bool:

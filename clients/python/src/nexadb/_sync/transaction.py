@@ -15,7 +15,7 @@ from .._core.engine import clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import WRITES, Request
 from .._core.retry import NotSent, backoff
-from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, unsupported
+from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, reject_coroutine, unsupported
 from ..errors import AuthenticationError, ClosedError, NexaError, TransactionConflictError, TransactionLostError, UnknownOutcomeError
 from ..types import Document
 from .collection import Collection
@@ -250,6 +250,7 @@ def run_transaction(client: Runner, state: TransactionState, function: Callable[
         runner = AttemptRunner(client, state)
         try:
             result = function(runner)
+            reject_coroutine(result)
             runner.commit()
             return result
         except Exception:
