@@ -72,7 +72,7 @@ def test_a_slow_query_is_logged_without_values_and_its_suggested_index_helps(nod
 
         assert (shape()["count"], shape()["documents_examined"], shape()["suggested_index"]) == (2, 2 * COUNT, entry["suggested_index"])
         printed = tool("slow", "--port", str(node.port)).stdout
-        statement = f'db.getCollection("{name}").createIndex({{"city": 1, "age": -1}})'
+        statement = f'use "default"; db.getCollection("{name}").createIndex({{"city": 1, "age": -1}})'
         assert entry["shape"] in printed and f"suggested index: {statement}" in printed
         assert entry["client"] in tool("slow", "--recent", "--port", str(node.port)).stdout
         assert any("slow query" in line and entry["client"] in line and "duration_ms=" in line for line in node.output().splitlines())

@@ -55,7 +55,8 @@ enum SlowQueryTable {
         var lines: [String] = [entry["request"]?.stringValue ?? entry["shape"]?.stringValue].compactMap(\.self)
         if let keys = entry["suggested_index"], keys != .null, let name = entry["collection"] {
             let collection: String = JSONText.write(name)
-            lines.append("suggested index: db.getCollection(\(collection)).createIndex(\(JSONText.write(keys)))")
+            let use: String = entry["database"].map { "use \(JSONText.write($0)); " } ?? ""
+            lines.append("suggested index: \(use)db.getCollection(\(collection)).createIndex(\(JSONText.write(keys)))")
         }
         return lines.map { "    " + TerminalText.visible($0) }
     }

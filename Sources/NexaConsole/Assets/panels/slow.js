@@ -118,8 +118,8 @@ const shapeTable = (shapes, advice) =>
       cell: (shape) => formatDuration(shape.total_ms / shape.count),
     },
     { title: "Max", class: "number wide-only", cell: (shape) => formatDuration(shape.max_ms) },
-    { title: "Examined", class: "number wide-only", cell: (s) => formatCompact(s.documents_examined) },
-    { title: "Returned", class: "number wide-only", cell: (s) => formatCompact(s.documents_returned) },
+    { title: "Total examined", class: "number wide-only", cell: (s) => formatCompact(s.documents_examined) },
+    { title: "Total returned", class: "number wide-only", cell: (s) => formatCompact(s.documents_returned) },
     {
       title: "Total",
       class: "number",
