@@ -281,6 +281,8 @@ def count_up(connect, request, interrupt, rounds):
                     if answer.value["matched"] != request["count"]:
                         failures.append(answer.value)
                     break
+                if answer.type == wire.ERROR and "leadership changed" in answer.value["error"]:
+                    continue  # an election; protocol.md has clients retry with the same op_id
                 if answer.type != wire.SUCCESS and answer.code not in ("NOT_LEADER", "READ_ONLY", "OVERLOADED", "SHUTTING_DOWN"):
                     return failures.append(answer.value)
             done += 1

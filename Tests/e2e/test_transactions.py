@@ -55,9 +55,11 @@ def test_only_the_commit_has_a_token_and_it_is_the_revision(own, other, name):
     assert revisions["a"] == revisions["c"] == lsn > revisions["b"]
 
 
-def test_a_document_written_by_filter_has_no_revision_yet(own, name):
+def test_a_document_written_by_filter_has_no_revision_yet(own, other, name):
+    transaction = own.begin()
     for returned in ("after", "before"):
-        response = own.ok(wire.UPDATE_BY_FILTER, collection=name, filters={"_id": "a"}, updates={"$inc": {"x": 1}}, rev=True, **{"return": returned})
+        response = transaction.ok(wire.UPDATE_BY_FILTER, collection=name, filters={"_id": "a"}, updates={"$inc": {"x": 1}}, rev=True,
+                                  **{"return": returned})
         assert response["document"]["_rev"] == 0
 
 
