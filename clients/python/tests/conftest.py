@@ -17,6 +17,9 @@ from rig import node as rig_node  # noqa: E402
 
 SEED = int(os.environ.get("NEXA_TEST_SEED") or time.time_ns() % 1_000_000_007)
 
+#: test-spark.sh runs these, in an environment with pyspark.
+collect_ignore = ["spark"]
+
 
 def pytest_report_header():
     return f"node: {rig_node.BINARY}   seed: NEXA_TEST_SEED={SEED}"

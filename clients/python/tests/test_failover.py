@@ -64,6 +64,36 @@ def test_an_idle_client_learns_members_that_are_added_later(make_cluster, tmp_pa
     asyncio.run(until(lambda: all(each.name != "nexadb-poll" for each in threading.enumerate()), "the polling thread to end"))
 
 
+def test_a_counter_that_is_incremented_through_five_failovers_is_exact(make_cluster):
+    cluster = make_cluster()
+    uri = f"nexadb://{','.join(node.address for node in cluster.nodes)}/?serverSelectionTimeoutMS=30000"
+    counts = dict.fromkeys(FLAVOURS, 0)
+    is_done = threading.Event()
+
+    async def increment(flavour):
+        async with client(flavour, uri) as db:
+            while not is_done.is_set():
+                await db.update("counters", "hits", {"$inc": {"n": 1}}, upsert=True)
+                counts[flavour] += 1
+
+    def wait_for_increments():
+        targets = {flavour: count + 20 for flavour, count in counts.items()}
+        cluster.wait(lambda: any(each.done() for each in workers) or all(counts[f] >= targets[f] for f in FLAVOURS), "increments")
+
+    with ThreadPoolExecutor() as pool:
+        workers = in_threads(pool, increment)
+        try:
+            for _ in range(5):
+                wait_for_increments()
+                cluster.failover()
+            wait_for_increments()
+        finally:
+            is_done.set()
+        assert [each.result() for each in workers] == [None, None]
+    with NexaClient(uri) as db:
+        assert db.get("counters", "hits")["n"] == sum(counts.values())
+
+
 def test_a_write_that_waits_on_a_deposed_leader_is_retried_and_waits_for_its_write_concern_again(make_cluster):
     cluster = make_cluster()
     old, heir, absent = cluster.nodes

@@ -16,6 +16,7 @@
             TransactionError           a transaction was not committed
                 TransactionConflictError, TransactionLostError, TransactionAbortedError, TransactionTimeoutError,
                 TransactionTooLargeError
+        SchemaError                    a value does not fit its column of a data frame: `key`, `path`
         BulkWriteError                 items of a bulk write failed; `result` contains the result of each item
         IncompleteWriteError           a change of many documents stopped before the end; `__cause__` is the reason
 
@@ -221,6 +222,16 @@ class TransactionTimeoutError(TransactionError):
 
 class TransactionTooLargeError(TransactionError):
     """The transaction's read set or write set exceeds a limit. `details` has `setting`."""
+
+
+class SchemaError(NexaError, ValueError):
+    """The field `path` of the document with `key` does not fit its column of a data frame."""
+
+    code = "SCHEMA_MISMATCH"
+
+    def __init__(self, message: str, key: object, path: str):
+        super().__init__(message)
+        self.key, self.path = key, path
 
 
 class BulkWriteError(NexaError):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from .._core import requests
 from .._core.arguments import (
@@ -98,6 +98,31 @@ class AsyncCollection(AsyncText[T]):
             timeout_ms=self._timeout_ms,
         )
 
+    async def insert_frame(self, frame: Any, *, key: str | None = None, vectors: Sequence[str] = (), omit_nulls: bool = False) -> int:
+        """Inserts the rows of a pandas DataFrame or an Arrow table or stream, and returns their number.
+
+        The keys are in the column `key`, by default `_id`, or else generated. The columns in `vectors`
+        are stored as float32. Rows are written in order and in batches; an existing key ends the write
+        with a BulkWriteError. Needs the extra `arrow` or `pandas`.
+        """
+        return await self._write_frame(frame, key, vectors, omit_nulls, replaces=False)
+
+    async def put_frame(self, frame: Any, *, key: str = "_id", vectors: Sequence[str] = (), omit_nulls: bool = False) -> int:
+        """Like `insert_frame`, but replaces the documents whose keys exist."""
+        return await self._write_frame(frame, key, vectors, omit_nulls, replaces=True)
+
+    async def _write_frame(self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, *, replaces: bool) -> int:
+        from .._frames.sources import keyed_slices
+
+        async with self.bulk_writer() as writer:
+            for rows in keyed_slices(frame, column, vectors, omit_nulls):
+                for key, document in rows:
+                    if replaces:
+                        await writer.put(key, cast(T, document))
+                    else:
+                        await writer.insert(cast(T, {"_id": key, **document}))
+        return writer.acknowledged
+
     # Reading
 
     async def get(self, key: str) -> T | None:
@@ -145,6 +170,10 @@ class AsyncCollection(AsyncText[T]):
     async def count(self, filters: Filter | None = None, *, hint: str | None = None) -> int:
         call = self._call(requests.count(packed_filter(filters), {"hint": hint} if hint else None))
         return int(document_of(await self._result(call))["count"])
+
+    async def split_points(self, count: int) -> list[str]:
+        """At most `count - 1` ascending keys that divide the collection into ranges of similar size."""
+        return list(document_of(await self._result(self._call(requests.split_points({"count": count}))))["points"])
 
     def watch(
         self,

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
 from types import TracebackType
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from .._core.arguments import documents_of, row_of
 from .._core.calls import Call
-from .._core.codec import decode
+from .._core.codec import decode, decode_exactly
 from .._core.engine import clock
 from .._core.link import Reply
 from .._core.messages import ERROR, SUCCESS
 from .._core.retry import Sent, midway
 from .._core.typed import Shape
-from ..errors import ClosedError
+from .._frames import require
+from ..errors import ClosedError, invalid
 from ..types import Document
 from .connection import Expired, Sink
 from .runner import Runner
@@ -30,6 +32,8 @@ class AsyncCursor(Generic[T]):
 
     _sink: Sink | None = None
     _closed_message = "this cursor was closed"
+    #: Set when the cursor is read as a data frame, whose timestamps have nanoseconds.
+    _is_exact = False
 
     def __init__(self, runner: Runner, call: Call, timeout_ms: int | None, shape: Shape[T]):
         self._runner, self._call, self._timeout_ms, self._shape = runner, call, timeout_ms, shape
@@ -69,6 +73,51 @@ class AsyncCursor(Generic[T]):
             except StopAsyncIteration:
                 break
         return found
+
+    async def to_arrow(self, schema: Any = None) -> Any:
+        """All documents as a `pyarrow.Table`. Needs the extra `arrow`.
+
+        `schema` selects the columns and their types; by default they are inferred from all documents.
+        A value that its column cannot hold exactly raises SchemaError.
+        """
+        from .._frames import reading
+
+        async with self:
+            if schema is not None:
+                schema = reading.checked_schema(schema)
+            parts: list[Any] = []
+            while chunk := await self._next_exact_chunk():
+                parts.append(chunk if schema is None else reading.record_batch(chunk, schema))
+        return reading.table(parts) if schema is None else require("pyarrow", "arrow").Table.from_batches(parts, schema)
+
+    async def to_pandas(self, schema: Any = None) -> Any:
+        """Like `to_arrow`, as a `pandas.DataFrame` with Arrow-backed columns. Needs the extra `pandas`."""
+        pandas = require("pandas", "pandas")
+        require("pyarrow", "pandas")
+        return (await self.to_arrow(schema)).to_pandas(types_mapper=pandas.ArrowDtype)
+
+    async def arrow_batches(self, schema: Any) -> AsyncIterator[Any]:
+        """Like `to_arrow`, as one `pyarrow.RecordBatch` for each chunk, so that memory use is bounded."""
+        from .._frames import reading
+
+        async with self:
+            schema = reading.checked_schema(schema)
+            while chunk := await self._next_exact_chunk():
+                yield reading.record_batch(chunk, schema)
+
+    async def _next_exact_chunk(self) -> list[Document]:
+        """The next documents as `decode_exactly` returns them; empty at the end."""
+        if self._is_started and not self._is_exact:
+            raise invalid("a data frame needs a cursor that has not been read", "cursor")
+        self._is_exact = True
+        while not self._chunk:
+            if self._is_closed:
+                raise ClosedError(self._closed_message)
+            if self._is_over:
+                break
+            await self._advance()
+        chunk, self._chunk = self._chunk, []
+        return [row_of(each) for each in chunk]
 
     async def close(self) -> None:
         """Drops the remaining documents. Further calls do nothing."""
@@ -121,10 +170,11 @@ class AsyncCursor(Generic[T]):
         self._place = 0
         if reply[0] == ERROR:
             raise self._runner.engine.refusal(reply)
+        decoder = decode_exactly if self._is_exact else decode
         if reply[0] == SUCCESS or self._sink is None:
-            self._chunk, self._is_over, self._sink = documents_of(decode(reply[2])), True, None
+            self._chunk, self._is_over, self._sink = documents_of(decoder(reply[2])), True, None
             return
-        documents = self._sink.state.documents(reply)
+        documents = self._sink.state.documents(reply, decoder)
         self._chunk = documents or []
         if documents is None:
             self._is_over, self._sink = True, None

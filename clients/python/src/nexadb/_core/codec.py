@@ -28,6 +28,7 @@ try:
 except ImportError:
     ormsgpack = None  # type: ignore[assignment]
 
+Timestamp: Any = msgpack.Timestamp
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _TIMESTAMP_96 = struct.Struct(">Iq")
 
@@ -195,6 +196,14 @@ def _msgpack_decode(data: bytes | memoryview) -> Any:
         raise _unreadable(error) from error
 
 
+def decode_exactly(data: bytes | memoryview) -> Any:
+    """Like `decode`, but returns every timestamp as a `Timestamp`, which keeps its nanoseconds."""
+    try:
+        return _msgpack_unpackb(data, raw=False, strict_map_key=True)
+    except _UNREADABLE as error:
+        raise _unreadable(error) from error
+
+
 def _moments(value: Any) -> Any:
     """Converts the timestamps in a value to `datetime` where possible."""
     if isinstance(value, dict):
@@ -206,6 +215,8 @@ def _moments(value: Any) -> Any:
 
 #: Encodes a value as MessagePack. Raises the error of `errors.invalid` if the value is not supported.
 encode: Callable[[object], bytes] = _msgpack_encode
+#: Like `encode`, but the bytes do not depend on whether `ormsgpack` is installed.
+encode_portably = _msgpack_encode
 #: Decodes exactly one value. Raises ProtocolError.
 decode: Callable[[bytes | memoryview], Any] = _msgpack_decode
 

@@ -7,6 +7,7 @@ ends with a ProtocolError, so that it cannot use up the memory.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from typing import Any, cast
 
 from ..errors import ProtocolError
@@ -68,12 +69,12 @@ class StreamState:
             return reply, not self.is_complete
         return reply, False
 
-    def documents(self, reply: Reply) -> list[dict[str, Any]] | None:
+    def documents(self, reply: Reply, decoder: Callable[[bytes | memoryview], Any] = decode) -> list[dict[str, Any]] | None:
         """The documents in a frame; None at the end. Error frames are handled by the caller."""
         kind, _, body, _ = reply
         if kind == STREAM_END:
             return None
-        value = decode(body)
+        value = decoder(body)
         if kind == STREAM_CHUNK and isinstance(value, dict):
             value = cast("dict[str, Any]", value).get("documents")
         if not isinstance(value, list):

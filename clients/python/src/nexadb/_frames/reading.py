@@ -1,0 +1,241 @@
+"""Documents to Arrow: schema inference, and conversion one column at a time.
+
+A value enters a column only if the column's type holds it exactly. Anything else is a SchemaError
+that names the document and the field. pyarrow's own conversion is not that strict: it truncates 1.5
+to an integer and a timestamp to a date, and takes a string for a list of characters.
+"""
+
+from __future__ import annotations
+
+import bisect
+import itertools
+import reprlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from types import NoneType
+from typing import Any
+
+from .._core.codec import Timestamp
+from ..errors import SchemaError, invalid
+from ..types import Document
+from ..vector import Vector
+from .scalars import converter, native_type, pa
+
+#: The node returns these fields as ISO 8601 strings in UTC, and ignores them in a write.
+SERVER_TIMES = ("_created_at", "_updated_at")
+#: Objects whose field names are data would otherwise become a column for each distinct name.
+INFERRED_FIELDS_MAX = 10_000
+_INFERRED = {str: pa.string(), bytes: pa.binary(), bool: pa.bool_()}
+
+
+@dataclass(frozen=True)
+class _Place:
+    """The origin of a list of values, for errors."""
+
+    path: str
+    #: The document that contains the value with this index.
+    owner: Callable[[int], Document]
+
+    def field(self, name: str) -> _Place:
+        return _Place(f"{self.path}.{name}" if self.path else name, self.owner)
+
+    def elements(self, offsets: list[int]) -> _Place:
+        return _Place(f"{self.path}[]", lambda index: self.owner(bisect.bisect_right(offsets, index) - 1))
+
+    def error(self, index: int, problem: str) -> SchemaError:
+        key = self.owner(index).get("_id")
+        subject = "a row" if key is None else f"document {key!r}"
+        return SchemaError(f"field '{self.path}' of {subject} {problem}", key, self.path)
+
+    def mismatch(self, index: int, value: object, kind: Any) -> SchemaError:
+        return self.error(index, f"is {reprlib.repr(value)}, which the type {kind} cannot hold exactly")
+
+
+def checked_schema(schema: Any) -> Any:
+    """Returns a `pyarrow.Schema`, or raises an error if documents cannot have one of its types."""
+    try:
+        schema = pa.schema(schema)
+    except (TypeError, ValueError) as error:
+        raise invalid(f"a schema is a pyarrow.Schema, or a map of names to Arrow types: {error}", "schema") from error
+    record_batch([], schema)
+    return schema
+
+
+def table(chunks: Sequence[list[Document]]) -> Any:
+    """A table of all fields of these documents."""
+    schema = infer_schema([document for chunk in chunks for document in chunk])
+    return pa.Table.from_batches([record_batch(chunk, schema) for chunk in chunks], schema)
+
+
+def infer_schema(documents: list[Document]) -> Any:
+    """The schema of all fields, in the order of their first appearance."""
+    top = _Place("", documents.__getitem__)
+    fields: list[Any] = []
+    for name in _names(documents, top):
+        values = [each.get(name) for each in documents]
+        if name == "id" and any(type(each) not in (str, NoneType) for each in values):
+            values = _stored_ids(documents)
+        elif name in SERVER_TIMES:
+            values = _server_times(values)
+        fields.append(pa.field(name, _infer(values, top.field(name))))
+    return pa.schema(fields)
+
+
+def record_batch(documents: list[Document], schema: Any, *, checks_fields: bool = False, checks_nested_fields: bool = False) -> Any:
+    """Converts documents. Fields outside the schema are ignored, or an error if they are checked."""
+    top = _Place("", documents.__getitem__)
+    if checks_fields:
+        _check_names(documents, schema, top)
+    columns: list[Any] = []
+    for field in schema:
+        name = field.name
+        if name == "id" and native_type(getattr(field.type, "value_type", field.type)) is not str:
+            values = _stored_ids(documents)
+        else:
+            values = [each.get(name) for each in documents]
+        if name in SERVER_TIMES and pa.types.is_timestamp(field.type):
+            values = _server_times(values)
+        columns.append(_column(values, documents, field, top.field(name), checks_nested_fields))
+    return pa.RecordBatch.from_struct_array(pa.Array.from_buffers(pa.struct(schema), len(documents), [None], children=columns))
+
+
+def _stored_ids(documents: list[Document]) -> list[Any]:
+    """The values of `id`, without the copy of `_id` that the node shows in a document that has none."""
+    return [None if each.get("id") == each.get("_id") else each.get("id") for each in documents]
+
+
+def _server_times(values: list[Any]) -> list[Any]:
+    """Parses the node's times. A pipeline can put other values in these fields, which are kept."""
+    try:
+        ticks = pa.array(values, pa.string()).cast(pa.timestamp("us")).cast(pa.int64()).to_pylist()
+    except pa.ArrowException:
+        return values
+    return [None if each is None else Timestamp(each // 10**6, each % 10**6 * 1000) for each in ticks]
+
+
+def _names(objects: list[Any], place: _Place) -> list[str]:
+    names: dict[str, Any] = {}
+    for index, each in enumerate(objects):
+        names.update(each or ())
+        if len(names) > INFERRED_FIELDS_MAX:
+            problem = f"is beyond the {INFERRED_FIELDS_MAX} fields that are inferred for one object; give a schema"
+            raise place.field(next(reversed(names))).error(index, problem)
+    return list(names)
+
+
+def _infer(values: list[Any], place: _Place) -> Any:
+    present = [each for each in values if each is not None]
+    kinds: set[type] = set(map(type, present))
+    if not kinds:
+        return pa.null()
+    if kinds == {int}:
+        return pa.int64() if max(present) < 1 << 63 else pa.uint64()
+    if kinds <= {int, float}:
+        return pa.float64()
+    if kinds == {Timestamp}:
+        return pa.timestamp("ns" if any(each.nanoseconds % 1000 for each in present) else "us", "UTC")
+    if kinds == {dict}:
+        return pa.struct([(name, _infer(_members(values, name), place.field(name))) for name in _names(values, place)])
+    if kinds == {list}:
+        return pa.list_(_infer([element for each in present for element in each], place.elements(_offsets(values))))
+    first: Any = present[0]
+    if len(kinds) == 1:
+        if type(first) in _INFERRED:
+            return _INFERRED[type(first)]
+        raise place.error(values.index(first), f"is {reprlib.repr(first)}, which has no Arrow type")
+    alike: tuple[Any, ...] = (int, float, NoneType) if type(first) in (int, float) else (first.__class__, NoneType)
+    index = next(index for index, each in enumerate(values) if type(each) not in alike)
+    raise place.error(index, f"is {reprlib.repr(values[index])}, but an earlier value is {reprlib.repr(first)}: a column has one type")
+
+
+def _members(objects: list[Any], name: str) -> list[Any]:
+    return [None if each is None else each.get(name) for each in objects]
+
+
+def _offsets(containers: list[Any]) -> list[int]:
+    return [0, *itertools.accumulate(0 if each is None else len(each) for each in containers)]
+
+
+def _check_names(objects: list[Any], fields: Any, place: _Place) -> None:
+    known = {each.name for each in fields}
+    for index, each in enumerate(objects):
+        if each and not known.issuperset(each):
+            raise place.field(next(name for name in each if name not in known)).error(index, "is not in the schema")
+
+
+def _check_type(values: list[Any], expected: type, kind: Any, place: _Place) -> None:
+    for index, each in enumerate(values):
+        if each is not None and type(each) is not expected:
+            raise place.mismatch(index, each, kind)
+
+
+def _column(values: list[Any], parents: list[Any] | None, field: Any, place: _Place, checks_fields: bool) -> Any:
+    """The array of a field. A value may be null in spite of its field if its parent is null."""
+    if not field.nullable:
+        for index, each in enumerate(values):
+            if each is None and (parents is None or parents[index] is not None):
+                raise place.error(index, "is null or missing, but is not nullable in the schema")
+    return _array(values, field.type, place, checks_fields)
+
+
+def _array(values: list[Any], kind: Any, place: _Place, checks_fields: bool) -> Any:
+    types = pa.types
+    if types.is_dictionary(kind):
+        return _array(values, kind.value_type, place, checks_fields).dictionary_encode().cast(kind)
+    if types.is_struct(kind):
+        _check_type(values, dict, kind, place)
+        if checks_fields:
+            _check_names(values, kind, place)
+        children = [_column(_members(values, each.name), values, each, place.field(each.name), checks_fields) for each in kind]
+        return _nested(values, kind, None, children)
+    if types.is_map(kind) and native_type(kind.key_type) is str:
+        _check_type(values, dict, kind, place)
+        offsets, objects = _offsets(values), [each for each in values if each]
+        names = pa.array([name for each in objects for name in each], kind.key_type)
+        items = _column([item for each in objects for item in each.values()], None, kind.item_field, place.elements(offsets), checks_fields)
+        return _nested(values, kind, offsets, [pa.StructArray.from_arrays([names, items], fields=[kind.key_field, kind.item_field])])
+    if types.is_list(kind) or types.is_large_list(kind) or types.is_fixed_size_list(kind):
+        return _lists(values, kind, place, checks_fields)
+    return _scalars(values, kind, place)
+
+
+def _lists(values: list[Any], kind: Any, place: _Place, checks_fields: bool) -> Any:
+    if pa.types.is_floating(kind.value_type):
+        values = [Vector(each).tolist() if type(each) is bytes and len(each) % 4 == 0 else each for each in values]
+    _check_type(values, list, kind, place)
+    offsets = _offsets(values)
+    elements = [element for each in values if each for element in each]
+    child = _column(elements, None, kind.value_field, place.elements(offsets), checks_fields)
+    if not pa.types.is_fixed_size_list(kind):
+        return _nested(values, kind, offsets, [child])
+    for index, each in enumerate(values):
+        if each is not None and len(each) != kind.list_size:
+            raise place.mismatch(index, each, kind)
+    if None in values:
+        # A null occupies as many elements as any other list.
+        slots = [None if each is None else start + n for each, start in zip(values, offsets, strict=False) for n in range(kind.list_size)]
+        child = child.take(pa.array(slots, pa.int64()))
+    return _nested(values, kind, None, [child])
+
+
+def _nested(values: list[Any], kind: Any, offsets: list[int] | None, children: list[Any]) -> Any:
+    buffers = [pa.array([each is not None for each in values], pa.bool_()).buffers()[1]]
+    if offsets is not None:
+        buffers.append(pa.array(offsets, pa.int64() if pa.types.is_large_list(kind) else pa.int32()).buffers()[1])
+    return pa.Array.from_buffers(kind, len(values), buffers, children=children)
+
+
+def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
+    if {native_type(kind), NoneType}.issuperset(map(type, values)) and native_type(kind) is not None:
+        try:
+            return pa.array(values, kind)
+        except (OverflowError, pa.ArrowInvalid):
+            pass  # An integer is out of range. The loop below finds it.
+    convert = converter(kind)
+    if convert is None:
+        raise invalid(f"field '{place.path}' has the type {kind}, which cannot be read from a document", "schema")
+    converted = [None if each is None else convert(each) for each in values]
+    for index, each in enumerate(converted):
+        if each is None and values[index] is not None:
+            raise place.mismatch(index, values[index], kind)
+    return pa.array(converted, kind)

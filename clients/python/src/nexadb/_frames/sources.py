@@ -1,0 +1,103 @@
+"""The rows of a pandas DataFrame, or of any object with Arrow's stream interface.
+
+A pandas column of Python objects does not go through Arrow, whose inference would coerce its values
+to one type: a datetime after a date would lose its time.
+"""
+
+from __future__ import annotations
+
+import datetime
+import math
+import sys
+import uuid
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, cast
+
+from .._core.codec import timestamp
+from ..errors import invalid
+from ..types import Document
+from . import require
+from .scalars import number, pa, seconds
+from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
+
+_MICROSECOND = datetime.timedelta(microseconds=1)
+
+
+def keyed_slices(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[tuple[str, Document]]]:
+    """The rows of a frame, a slice at a time. Generated keys ascend in the order of the rows."""
+    pandas: Any = sys.modules.get("pandas")
+    if pandas is not None and isinstance(frame, pandas.DataFrame):
+        frame = _with_index(frame)
+        slices = _pandas_slices(frame, Layout.of(list(frame.columns), key, vectors, omit_nulls))
+    else:
+        try:
+            reader = pa.RecordBatchReader.from_stream(frame)
+        except (TypeError, pa.ArrowInvalid) as error:
+            raise invalid(f"a frame is a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
+        layout = Layout.of(reader.schema.names, key, vectors, omit_nulls)
+        layout.check_types(reader.schema)
+        slices = (rows for batch in reader for rows in layout.arrow_rows(batch))
+    prefix, count = new_key_prefix(), 0
+    for rows in slices:
+        yield [(given or f"{prefix}-{n:010x}", document) for n, (given, document) in enumerate(rows, count)]
+        count += len(rows)
+
+
+def _with_index(frame: Any) -> Any:
+    """Moves the named levels of the index to columns. Unnamed integers are row numbers."""
+    named: list[int] = []
+    for level, name in enumerate(frame.index.names):
+        if name is not None:
+            values = frame.index.get_level_values(level)
+            # `set_index(name, drop=False)` leaves the same values in a column.
+            if not (list(frame.columns).count(name) == 1 and values.equals(type(values)(frame[name]))):
+                named.append(level)
+        elif len(frame) and frame.index.get_level_values(level).dtype.kind not in "iu":
+            raise invalid("the index has no name: name it with rename_axis, or drop it with reset_index(drop=True)", "frame")
+    return frame.reset_index(named, allow_duplicates=True) if named else frame
+
+
+def _pandas_slices(frame: Any, layout: Layout) -> Iterator[list[Row]]:
+    for start in range(0, len(frame), SLICE_ROW_COUNT):
+        part = frame.iloc[start : start + SLICE_ROW_COUNT]
+        yield layout.rows({name: _series(name, part[name], layout) for name in layout.names}, len(part))
+
+
+def _series(name: str, series: Any, layout: Layout) -> list[Any]:
+    pandas = require("pandas", "pandas")
+    try:
+        if series.dtype == object:
+            return [None if isinstance(each, float) and math.isnan(each) else _stored(each, pandas) for each in series]
+        array = pa.array(series, from_pandas=True)
+    except (TypeError, ValueError, RecursionError, pa.ArrowException) as error:
+        raise invalid(f"column '{name}' cannot be stored: {error}", name) from error
+    return layout.values(name, array.combine_chunks() if isinstance(array, pa.ChunkedArray) else array)
+
+
+def _stored(value: Any, pandas: Any) -> Any:
+    """Converts a Python object as its Arrow type is converted. The codec handles other objects."""
+    if value is None or value is pandas.NA or value is pandas.NaT:
+        return None
+    if isinstance(value, str | bytes | int | float):
+        return value
+    if isinstance(value, Mapping):
+        return {name: _stored(each, pandas) for name, each in cast("Mapping[Any, Any]", value).items()}
+    if isinstance(value, list | tuple):
+        return [_stored(each, pandas) for each in cast("Sequence[Any]", value)]
+    if isinstance(value, datetime.datetime):
+        return timestamp(value if value.tzinfo else value.replace(tzinfo=datetime.timezone.utc))
+    if isinstance(value, datetime.date):
+        return timestamp(datetime.datetime.combine(value, datetime.time(), datetime.timezone.utc))
+    if isinstance(value, datetime.timedelta):
+        return seconds(value // _MICROSECOND * 1000 + getattr(value, "nanoseconds", 0))
+    if isinstance(value, datetime.time | uuid.UUID):
+        return str(value)
+    if isinstance(value, Decimal):
+        return number(value)
+    # The codec would round an array of doubles to a float32 vector.
+    if getattr(getattr(value, "dtype", None), "kind", None) in ("f", "O"):
+        if value.dtype.itemsize > 8:
+            raise ValueError(f"a document cannot hold the numpy type {value.dtype}")
+        return _stored(value.tolist(), pandas)
+    return value

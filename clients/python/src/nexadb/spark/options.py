@@ -1,0 +1,142 @@
+"""The options of a read or write, parsed from Spark's strings. An unknown option is an error."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from typing import Any, cast
+
+from .._sync.client import NexaClient
+from ..errors import ConfigurationError, suggestion
+from ..options import BY_URI_NAME
+from ..types import Document
+from ..uri import parse_uri
+
+#: The limit of SPLIT_POINTS.
+PARTITIONS_MAX = 4096
+_COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
+_READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters")
+_WRITE = (*_COMMON, "key", "vectors", "omitNulls")
+#: A follower serves a linearizable read once it has every acknowledged write, so a job reads what
+#: the previous one wrote, and a scan that resumes on another node does not go back in time.
+_CLIENT_DEFAULTS = {"read_preference": "secondaryPreferred", "read_concern": "linearizable", "app_name": "spark"}
+
+
+@dataclass(frozen=True)
+class Target:
+    """A collection and the way to it. Unlike a client, it can be sent to an executor."""
+
+    url: str = field(repr=False)
+    api_key: str | None = field(repr=False)
+    database: str | None
+    collection: str
+
+    def client(self, **overrides: Any) -> NexaClient:
+        named = {BY_URI_NAME[each].name for each in parse_uri(self.url).options}
+        defaults = {name: value for name, value in _CLIENT_DEFAULTS.items() if name not in named}
+        given = {name: value for name, value in (("api_key", self.api_key), ("database", self.database)) if value is not None}
+        options: dict[str, Any] = defaults | given | overrides
+        return NexaClient(self.url, **options)
+
+
+@dataclass(frozen=True)
+class ReadOptions:
+    target: Target
+    filter: Document
+    columns: list[str]
+    partitions: int | None
+    sample_size: int
+    batch_size: int
+    push_filters: bool
+
+    @staticmethod
+    def parse(options: Mapping[str, str]) -> ReadOptions:
+        given = _Given(options, _READ, "read")
+        return ReadOptions(
+            given.target(),
+            _filter(given.text("filter")),
+            given.names("columns"),
+            given.number("partitions", PARTITIONS_MAX),
+            given.number("sampleSize", 10_000_000) or 1000,
+            given.number("batchSize", 100_000) or 4096,
+            given.flag("pushFilters"),
+        )
+
+
+@dataclass(frozen=True)
+class WriteOptions:
+    target: Target
+    key: str | None
+    vectors: list[str]
+    omit_nulls: bool
+    batch_size: int
+
+    @staticmethod
+    def parse(options: Mapping[str, str]) -> WriteOptions:
+        given = _Given(options, _WRITE, "write")
+        batch_size = given.number("batchSize", 100_000) or 1000
+        return WriteOptions(given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), batch_size)
+
+
+class _Given:
+    """Options by their names, which Spark treats as case-insensitive."""
+
+    def __init__(self, options: Mapping[str, str], known: tuple[str, ...], operation: str):
+        self._values = {name.lower(): value for name, value in options.items()}
+        for name in sorted(self._values.keys() - {each.lower() for each in known}):
+            raise ConfigurationError(f"'{name}' is not an option of a {operation}{suggestion(name, known)}")
+
+    def text(self, name: str) -> str | None:
+        value = self._values.get(name.lower())
+        if name.lower() in self._values and not value:
+            raise ConfigurationError(f"the option '{name}' is empty")
+        return value
+
+    def names(self, name: str) -> list[str]:
+        text = self.text(name)
+        return [] if text is None else list(dict.fromkeys(each.strip() for each in text.split(",")))
+
+    def number(self, name: str, high: int) -> int | None:
+        text = self.text(name)
+        if text is not None and not (text.isdecimal() and 1 <= int(text) <= high):
+            raise ConfigurationError(f"the option '{name}' is an integer from 1 to {high}, not {text!r}")
+        return None if text is None else int(text)
+
+    def flag(self, name: str) -> bool:
+        text = (self.text(name) or "false").lower()
+        if text not in ("true", "false"):
+            raise ConfigurationError(f"the option '{name}' is true or false, not {text!r}")
+        return text == "true"
+
+    def target(self) -> Target:
+        url, names = self.text("url"), {self.text("collection"), self.text("path")} - {None}
+        if url is None:
+            raise ConfigurationError("the option 'url' is required: a connection string such as nexadb://db1,db2,db3")
+        if len(names) != 1:
+            raise ConfigurationError("name one collection: in load() or save(), or in the option 'collection'")
+        parse_uri(url)
+        return Target(url, self.text("apiKey"), self.text("database"), str(names.pop()))
+
+
+def _filter(text: str | None) -> Document:
+    try:
+        value = json.loads(text or "{}", object_pairs_hook=_object)
+    except (ValueError, RecursionError) as error:
+        raise ConfigurationError(f"the option 'filter' is not valid: {error}") from error
+    if type(value) is not dict:
+        raise ConfigurationError("the option 'filter' is a JSON object")
+    return cast(Document, value)
+
+
+def _object(pairs: list[tuple[str, Any]]) -> object:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        raise ValueError("an object repeats a name; combine such conditions with $and")
+    if list(fields) != ["$date"]:
+        return fields
+    if not isinstance(fields["$date"], str):
+        raise ValueError("$date takes an ISO 8601 string")
+    moment = datetime.fromisoformat(fields["$date"].replace("Z", "+00:00"))
+    return moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)

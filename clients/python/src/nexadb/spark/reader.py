@@ -1,0 +1,149 @@
+"""Reads a collection in key ranges, one task for each.
+
+The ranges cover all keys, so they remain correct when the collection changes after planning. A task
+scans its range in key order and converts each chunk of the stream to one Arrow batch. If the stream
+breaks, it resumes after the last key on any node, so no document is skipped or returned twice.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from .._core import requests
+from .._core.values import list_of, map_of
+from .._frames.reading import infer_schema, record_batch
+from .._sync.client import NexaClient
+from .._sync.collection import Collection
+from ..errors import ConfigurationError, NexaError, SchemaError
+from ..options import Address
+from ..types import Document
+from ..uri import parse_address
+from .api import arrow_schema, datasource, pa, spark_type
+from .filters import is_path_segment, translate
+from .options import PARTITIONS_MAX, ReadOptions
+from .retry import pause_or_raise
+
+#: The default size of a partition in compressed table files. A task takes a few seconds for it.
+_PARTITION_DISK_BYTES = 16 << 20
+#: A sample is spread over this many ranges, because old and new documents tend to differ.
+_SAMPLE_RANGE_COUNT = 10
+#: The node's limit.
+_PROJECTION_FIELDS_MAX = 1000
+
+
+@dataclass
+class KeyRange(datasource.InputPartition):  # type: ignore[misc]
+    """The keys from `low` up to but excluding `high`. None is unbounded."""
+
+    low: str | None
+    high: str | None
+    #: All members of the cluster. A new client that knew only the leader would read from it.
+    hosts: tuple[Address, ...] = ()
+
+
+def sample_schema(options: ReadOptions) -> Any:
+    """The StructType of the first documents of several ranges."""
+    with options.target.client() as client:
+        collection = client.collection(options.target.collection)
+        ranges = _ranges(collection, _SAMPLE_RANGE_COUNT)
+        limit = -(-options.sample_size // len(ranges))
+        chunks = (_scan(collection, each, [options.filter], options.columns, options.batch_size, limit) for each in ranges)
+        documents = [document for chunk in itertools.chain.from_iterable(chunks) for document in chunk]
+    if options.columns:
+        documents = [{name: each[name] for name in ("_id", *options.columns) if name in each} for each in documents]
+    fields = {field.name: field for field in infer_schema(documents)}
+    if not fields:
+        raise ConfigurationError(f"collection '{options.target.collection}' has no matching document to infer a schema from: give one")
+    for name in options.columns:
+        if name not in fields:
+            raise ConfigurationError(f"no sampled document has the field '{name}': give a schema, or raise the option 'sampleSize'")
+    return spark_type(pa.struct([fields[name] for name in options.columns or fields]))
+
+
+class Reader(datasource.DataSourceReader):  # type: ignore[misc]
+    def __init__(self, options: ReadOptions, schema: Any, is_inferred: bool):
+        if options.columns and not is_inferred:
+            raise ConfigurationError("the option 'columns' cannot be combined with a schema, which selects the columns itself")
+        self._options, self._schema, self._arrow_schema = options, schema, arrow_schema(schema)
+        #: An inferred schema stands for all fields, so one that the sample missed is an error.
+        self._is_inferred = is_inferred
+        self._conditions = [options.filter]
+        record_batch([], self._arrow_schema)
+
+    def partitions(self) -> list[KeyRange]:
+        with self._options.target.client() as client:
+            name, count = self._options.target.collection, self._options.partitions
+            if count is None:
+                disk_bytes = client._map(requests.collection_stats({"scan": False}), collection=name)["disk_bytes"]
+                count = min(int(disk_bytes) // _PARTITION_DISK_BYTES + 1, PARTITIONS_MAX)
+            return _ranges(client.collection(name), count, _members(client))
+
+    def read(self, partition: KeyRange) -> Iterator[Any]:
+        options = self._options
+        columns: list[str] = options.columns if self._is_inferred else self._schema.names
+        with options.target.client(hosts=partition.hosts) as client:
+            collection = client.collection(options.target.collection)
+            for chunk in _scan(collection, partition, self._conditions, columns, options.batch_size):
+                yield self._batch(chunk)
+
+    def _batch(self, documents: list[Document]) -> Any:
+        if not self._is_inferred:
+            return record_batch(documents, self._arrow_schema)
+        try:
+            return record_batch(documents, self._arrow_schema, checks_fields=not self._options.columns, checks_nested_fields=True)
+        except SchemaError as error:
+            advice = "The schema was inferred from a sample: give one, or raise the option 'sampleSize'"
+            raise SchemaError(f"{error}. {advice}", error.key, error.path) from None
+
+
+class PushingReader(Reader):
+    """A reader that also sends Spark's filters to the node. Used only on request.
+
+    Spark keeps one planned reader for each `load()` and replaces it whenever it pushes filters
+    (`PythonDataSourceV2.readInfo`). Every other scan of that DataFrame then runs with these filters,
+    and a reader cannot tell which scan it serves.
+    """
+
+    def pushFilters(self, filters: list[Any]) -> Iterable[Any]:
+        self._conditions = [self._options.filter, *translate(filters, self._schema)]
+        return filters
+
+
+def _ranges(collection: Collection[Document], count: int, hosts: tuple[Address, ...] = ()) -> list[KeyRange]:
+    return [KeyRange(low, high, hosts) for low, high in itertools.pairwise([None, *collection.split_points(count), None])]
+
+
+def _members(client: NexaClient) -> tuple[Address, ...]:
+    listed = list_of(map_of(client.status().get("replication")).get("members"))
+    addresses = [address for each in listed if (address := parse_address(str(map_of(each).get("address", ""))))]
+    return tuple(dict.fromkeys([*client.options.hosts, *addresses]))
+
+
+def _scan(
+    collection: Collection[Document],
+    keys: KeyRange,
+    conditions: list[Document],
+    columns: Sequence[str],
+    batch_size: int,
+    limit: int | None = None,
+) -> Iterator[list[Document]]:
+    """The matching documents of a range in key order, in chunks."""
+    is_projected = 0 < len(columns) < _PROJECTION_FIELDS_MAX and all(map(is_path_segment, columns))
+    projection = dict.fromkeys(("_id", *columns), 1) if is_projected else None
+    start, failures = {"$gte": keys.low or ""}, 0
+    while limit != 0:
+        bounds = start if keys.high is None else {**start, "$lt": keys.high}
+        filters = {"$and": [{"_id": bounds}, *filter(None, conditions)]}
+        try:
+            with collection.find(filters, sort="_id", projection=projection, batch_size=batch_size, limit=limit) as cursor:
+                while chunk := cursor._next_exact_chunk():
+                    start, failures = {"$gt": chunk[-1]["_id"]}, 0
+                    limit = None if limit is None else limit - len(chunk)
+                    yield chunk
+            return
+        except NexaError as error:
+            failures += 1
+            pause_or_raise(error, failures)

@@ -1,0 +1,205 @@
+"""Jobs on a real Spark with two executor processes. Everything listens on 127.0.0.1 only."""
+
+import datetime as dt
+import itertools
+import os
+import re
+import signal
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+from pathlib import Path
+
+import pyarrow as pa
+import pyspark
+import pytest
+from driver import content
+from gated import GatedSource
+from pyspark.sql import SparkSession
+
+from nexadb import NexaClient
+from nexadb.spark import NexaDataSource
+
+IS_SOAK = os.environ.get("NEXA_SOAK") == "1"
+soak_only = pytest.mark.skipif(not IS_SOAK, reason="runs with NEXA_SOAK=1")
+pytestmark = [pytest.mark.timeout(3600 if IS_SOAK else 600), pytest.mark.filterwarnings("ignore::ResourceWarning")]
+
+#: Short jobs spend most of their time starting JVMs, which these flags make cheaper.
+JVM_FLAGS = "-XX:+UseSerialGC -XX:-UsePerfData" + ("" if IS_SOAK else " -XX:TieredStopAtLevel=1 -XX:-BytecodeVerificationRemote")
+
+
+@pytest.fixture(scope="module")
+def spark(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("spark")
+    # Executors write their logs below SPARK_HOME.
+    for part in ("bin", "jars", "python"):
+        (directory / part).symlink_to(Path(pyspark.__file__).parent / part)
+    (directory / "RELEASE").touch()
+    environment = {
+        "SPARK_HOME": directory,
+        "SPARK_LOCAL_IP": "127.0.0.1",
+        "SPARK_LOCAL_HOSTNAME": "127.0.0.1",
+        "SPARK_LOCAL_DIRS": directory,
+        "SPARK_SCALA_VERSION": "2.13",
+        "SPARK_LAUNCHER_OPTS": JVM_FLAGS,
+        "PYSPARK_PYTHON": sys.executable,
+    }
+    settings = {
+        "spark.master": "local-cluster[2,1,1024]",
+        "spark.ui.enabled": "false",
+        "spark.ui.showConsoleProgress": "false",
+        "spark.master.rest.enabled": "false",
+        "spark.driver.host": "127.0.0.1",
+        "spark.driver.bindAddress": "127.0.0.1",
+        "spark.driver.extraJavaOptions": JVM_FLAGS,
+        "spark.executor.extraJavaOptions": JVM_FLAGS,
+        "spark.executorEnv.PYTHONPATH": os.environ["PYTHONPATH"],
+        "spark.sql.warehouse.dir": str(directory / "warehouse"),
+        "spark.sql.shuffle.partitions": "4",
+        "spark.sql.session.timeZone": "Asia/Tokyo",
+        "spark.sql.python.filterPushdown.enabled": "true",
+    }
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in environment.items():
+            patch.setenv(name, str(value))
+        session = SparkSession.builder.config(map=settings).getOrCreate()
+        gateway = session.sparkContext._gateway
+        try:
+            session.dataSource.register(GatedSource)
+            yield session
+        finally:
+            session.stop()
+            gateway.shutdown()
+            # The JVM exits when its standard input ends.
+            gateway.proc.communicate(timeout=120)
+
+
+def executor_of(worker, spark):
+    """The process id of the executor that started a Python worker. It is a child of this session's JVM."""
+    pid = worker
+    while (parent := int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])) != spark.sparkContext._gateway.proc.pid:
+        assert parent > 1, f"process {worker} does not belong to this session"
+        pid = parent
+    return pid
+
+
+def write_through_faults(spark, cluster, frame, gate, gate_rows, **options):
+    """Writes the collection `copy`. When both executors are in the middle of a task, kills one and the leader."""
+    gate.mkdir()
+    url = "nexadb://" + ",".join(node.address for node in cluster.nodes)
+    writer = frame.write.format("gated").options(url=url, gate=str(gate), gateRows=gate_rows, **options).mode("append")
+    with ThreadPoolExecutor() as pool, NexaClient(url) as db:
+        job = pool.submit(writer.save, "copy")
+        try:
+            cluster.wait(lambda: job.done() or len(list(gate.iterdir())) >= 2, "two paused tasks", within=500, every=0.2)
+            assert not job.done(), job.exception()
+            executors = {executor_of(int(each.name), spark) for each in gate.iterdir()}
+            assert len(executors) == 2
+            assert db.count("copy") > 0
+            leader = cluster.wait_leader()
+            os.kill(executors.pop(), signal.SIGKILL)
+            leader.kill()
+        finally:
+            (gate / "open").touch()
+        job.result()
+    return url
+
+
+def documents(start, end):
+    numbers = range(start, end)
+    return pa.record_batch(
+        {
+            "_id": [f"k{n:08}" for n in numbers],
+            "n": [2**62 + n if n % 5 else None for n in numbers],
+            "x": [n / 7 for n in numbers],
+            "at": pa.array([n * 1_000_003 - 10**9 for n in numbers], pa.timestamp("us", "UTC")),
+            "tags": [["é", str(n)][: n % 3] for n in numbers],
+            "place": [{"city": f"city {n % 100}", "open": n % 2 == 0} if n % 11 else None for n in numbers],
+        }
+    )
+
+
+def test_the_tour_runs(spark, url):
+    (tour,) = re.findall(r"```python\n(.*?)```", (Path(__file__).parents[2] / "docs" / "spark.md").read_text(), re.S)
+    assert "nexadb://localhost" in tour
+    exec(tour.replace("nexadb://localhost", url), {})
+
+
+def test_a_copy_is_equal_although_an_executor_and_the_leader_are_killed(spark, make_cluster, tmp_path):
+    count = 5_000_000 if IS_SOAK else 6000
+    cluster = make_cluster(3, *(("--memory", "512MiB") if IS_SOAK else ()))
+    url = f"nexadb://{cluster[0].address}"
+    with NexaClient(url) as db:
+        parts = (documents(start, min(count, start + 10_000)) for start in range(0, count, 10_000))
+        db.collection("original").insert_frame(pa.RecordBatchReader.from_batches(documents(0, 20).schema, parts))
+
+    started = time.monotonic()
+    options = {"partitions": 16} if IS_SOAK else {"partitions": 3, "batchSize": 100}
+    frame = spark.read.format("gated").options(url=url, **options).load("original")
+    # The writer must get several batches for each task.
+    spark.conf.set("spark.sql.execution.arrow.maxRecordsPerBatch", 10_000 if IS_SOAK else 100)
+    url = write_through_faults(spark, cluster, frame, tmp_path / "gate", 50_000 if IS_SOAK else 300, batchSize=1000 if IS_SOAK else 100)
+    print(f"copied {count} documents in {time.monotonic() - started:.0f} s")
+
+    with NexaClient(url) as db:
+        assert db.count("copy") == count
+        for original, copy in itertools.zip_longest(db.find("original"), db.find("copy")):
+            assert content(copy) == content(original)
+
+
+@soak_only
+def test_shuffled_rows_without_keys_are_written_once_through_the_same_faults(spark, make_cluster, tmp_path):
+    cluster = make_cluster()
+    frame = spark.range(0, 200_000, numPartitions=8).selectExpr("id % 70000 AS n").repartition(4, "n")
+    url = write_through_faults(spark, cluster, frame, tmp_path / "gate", 10_000)
+    with NexaClient(url) as db:
+        assert Counter(each["n"] for each in db.find("copy")) == Counter(n % 70_000 for n in range(200_000))
+
+
+@soak_only
+def test_a_failed_job_removes_its_rows_without_keys(spark, target, items):
+    spark.dataSource.register(NexaDataSource)
+    frame = spark.range(0, 100_000, numPartitions=1).selectExpr("id AS n", "assert_true(id < 90000, 'too late') AS checked")
+    with pytest.raises(Exception, match="too late"):
+        frame.write.format("nexadb").options(**target).mode("append").save()
+    assert items.name in NexaClient(target["url"]).list_collections()
+    assert items.count() == 0
+
+
+@soak_only
+def test_the_types_of_spark_round_trip(spark, target, items):
+    spark.dataSource.register(NexaDataSource)
+    frame = spark.sql(
+        """SELECT 1Y AS tiny, 0.1F AS single, 1.10BD AS price, DATE'1969-12-31' AS day, TIMESTAMP'2026-03-01 09:00:00.000001' AS at,
+        TIMESTAMP_NTZ'2026-03-01 09:00:00' AS local, INTERVAL '1 00:00:00.5' DAY TO SECOND AS span, X'00ff' AS raw, NULL AS nothing,
+        map('a', array(1L, NULL)) AS lists, named_struct('x', 1, 'y', CAST(NULL AS string)) AS point"""
+    )
+    frame.write.format("nexadb").options(**target).mode("append").save()
+    assert spark.read.format("nexadb").options(**target).schema(frame.schema).load().collect() == frame.collect()
+    stored = items.find_one()
+    assert (stored["at"], Decimal(str(stored["price"]))) == (dt.datetime(2026, 3, 1, 0, 0, 0, 1, dt.timezone.utc), Decimal("1.1"))
+
+
+@soak_only
+def test_pushed_filters_give_the_results_of_spark(spark, target, items):
+    spark.dataSource.register(NexaDataSource)
+    items.insert_frame(pa.Table.from_batches([documents(0, 2000)]))
+    items.insert_one({"_id": "nan", "x": float("nan")})
+    conditions = ["x > 200", "n IS NULL", "place.city IN ('city 1', 'city 2')", "at < TIMESTAMP'1970-01-01 09:00:00'", "_id LIKE 'k000001%'"]
+    for condition in [*conditions, "NOT place.open <=> true", "_created_at > TIMESTAMP'2020-01-01 00:00:00' AND x < 1"]:
+        plain, pushed = (spark.read.format("nexadb").options(pushFilters=each, **target).load().where(condition) for each in (False, True))
+        keys = plain.select("_id").collect()
+        assert 0 < len(keys) < 2000
+        assert pushed.select("_id").collect() == keys, condition
+
+
+@soak_only
+def test_a_frame_can_be_scanned_repeatedly_unless_filters_are_pushed(spark, target, items):
+    spark.dataSource.register(NexaDataSource)
+    items.insert_many({"n": n} for n in range(10))
+    plain, pushed = (spark.read.format("nexadb").options(pushFilters=each, **target).load() for each in (False, True))
+    assert (plain.where("n > 5").count(), plain.count(), plain.where("n < 2").union(plain.where("n > 6")).count()) == (4, 10, 5)
+    # The defect of Spark that docs/spark.md describes. Once this fails, pushdown can be the default.
+    assert (pushed.where("n > 5").count(), pushed.count()) == (4, 4)
