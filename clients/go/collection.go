@@ -1,0 +1,126 @@
+package nexadb
+
+import (
+	"context"
+
+	"nexadb.example/nexadb/internal/codec"
+)
+
+// A Collection reads and writes the documents of a collection as values of type T, which is a
+// struct, a pointer to one, or a map. It is safe for concurrent use.
+type Collection[T any] struct {
+	client   *Client
+	tx       *Tx
+	name     string
+	defaults []Option
+	err      error
+}
+
+// NewCollection returns a handle, and sends nothing: the first write creates a collection.
+//
+// The options are defaults for its calls: WithDatabase, WithRevision, WithIncludeVector, and those
+// that override Config. If T has the field "_rev", WithRevision is implied.
+func NewCollection[T any](client *Client, name string, opts ...Option) *Collection[T] {
+	c := &Collection[T]{client: client, name: name}
+	allowed := append([]string{"database", "rev", "include_vector"}, transactionOptions...)
+	var others []Option
+	if c.defaults, others = partition(opts, allowed...); len(others) > 0 {
+		c.err = newError(ErrValidation, "%q cannot be a default of a collection", others[0].name)
+	}
+	if codec.HasField[T]("_rev") {
+		c.defaults = append(c.defaults, WithRevision())
+	}
+	return c
+}
+
+// Name returns the name of the collection.
+func (c *Collection[T]) Name() string { return c.name }
+
+// In returns a handle whose calls are part of a transaction.
+func (c *Collection[T]) In(tx *Tx) *Collection[T] {
+	bound := *c
+	if bound.tx = tx; tx == nil || tx.client != c.client {
+		bound.err = newError(ErrValidation, "the transaction is nil or belongs to another client")
+	}
+	return &bound
+}
+
+func (c *Collection[T]) request(command Command) *request {
+	r := c.client.request(command)
+	r.tx, r.defaults, r.err = c.tx, c.defaults, c.err
+	return r.add("collection", c.name)
+}
+
+// Insert stores a new document and returns its key. An existing key is ErrDuplicateKey.
+func (c *Collection[T]) Insert(ctx context.Context, document T, opts ...Option) (string, error) {
+	return result[string](ctx, c.request(CommandCreate).set("data", document).set("return", "id").with(opts))
+}
+
+// Create is Insert, but returns the document as it was stored. That lacks "_rev"; Get has it.
+func (c *Collection[T]) Create(ctx context.Context, document T, opts ...Option) (T, error) {
+	return resultDocument[T](ctx, c.request(CommandCreate).set("data", document).with(opts))
+}
+
+// Get returns the document with a key, or ErrNotFound.
+func (c *Collection[T]) Get(ctx context.Context, key string, opts ...Option) (T, error) {
+	return resultDocument[T](ctx, c.request(CommandRead).set("key", key).with(opts))
+}
+
+// GetMany reads up to 10,000 documents from one snapshot. The result lacks the missing keys.
+func (c *Collection[T]) GetMany(ctx context.Context, keys []string, opts ...Option) (map[string]T, error) {
+	r := c.request(CommandMultiRead).set("keys", append([]string{}, keys...)).with(opts)
+	raws, err := result[[]codec.Raw](ctx, r)
+	if err != nil {
+		return nil, err
+	} else if len(raws) != len(keys) {
+		return nil, newError(ErrProtocol, "%d keys have %d results", len(keys), len(raws))
+	}
+	documents := make(map[string]T, len(keys))
+	for i, raw := range raws {
+		if raw != nil {
+			if documents[keys[i]], err = decodeDocument[T](raw); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return documents, nil
+}
+
+// Update sets fields or applies update operators, and returns the result, or ErrNotFound.
+// Options: WithUpsert, WithIfMatch.
+func (c *Collection[T]) Update(ctx context.Context, key string, update M, opts ...Option) (T, error) {
+	return resultDocument[T](ctx, c.request(CommandUpdate).set("key", key).set("updates", update).with(opts))
+}
+
+// Put creates or replaces the document with a key. It takes the options of PutOp.
+func (c *Collection[T]) Put(ctx context.Context, key string, document T, opts ...Option) error {
+	conditions, opts := partition(opts, "upsert", "if_match", "filters")
+	r := c.request(CommandBatchWrite).set("atomic", true)
+	_, err := r.setOperations([]Op{PutOp(key, document, conditions...)}).with(opts).do(ctx)
+	return err
+}
+
+// Delete removes the document with a key, or returns ErrNotFound. Option: WithIfMatch.
+func (c *Collection[T]) Delete(ctx context.Context, key string, opts ...Option) error {
+	_, err := c.request(CommandDelete).set("key", key).with(opts).do(ctx)
+	return err
+}
+
+// CreateIndex creates an index, or returns it if it exists. It waits for the build, however long
+// that takes, until ctx is done; the node then continues to build.
+//
+// Options: WithName, WithUnique, WithSparse, WithFilter, WithExpireAfter, WithVectorIndex,
+// WithTextIndex, WithWait.
+func (c *Collection[T]) CreateIndex(ctx context.Context, keys Sort, opts ...Option) (Index, error) {
+	for {
+		r := c.request(CommandCreateIndex).set("keys", keys).with(opts)
+		r.reportsProgress = true
+		index, err := result[Index](ctx, r)
+		if err == nil && index.State == IndexStateFailed {
+			err = newError(ErrServer, "the build of index %s failed: %s", index.Name, index.Error)
+		}
+		if err != nil || index.State != IndexStateBuilding || find(opts, "wait") == false {
+			return index, err
+		}
+	}
+}

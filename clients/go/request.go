@@ -1,0 +1,200 @@
+package nexadb
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"nexadb.example/nexadb/internal/codec"
+)
+
+// A Command is the type of a request.
+type Command byte
+
+// A spec describes a request of the protocol.
+type spec struct {
+	name       string
+	isWrite    bool
+	isInternal bool // it changes the state of a connection
+	fields     []string
+}
+
+func (s *spec) has(field string) bool { return contains(s.fields, field) }
+
+// depthMax is the node's limit for the nesting of a payload. The client enforces it, because a
+// write that the node cannot parse aborts all transactions of the shared connection.
+const depthMax = 100
+
+// A request is one operation, which may be sent several times. Its fields are encoded once, so
+// that every attempt is the same write. The first mistake in building it is kept in err.
+type request struct {
+	client   *Client
+	tx       *Tx
+	command  Command
+	spec     *spec
+	defaults []Option // of its collection
+	depth    int      // the levels that enclose its object in the payload
+
+	names      []string
+	body       []byte
+	err        error
+	preference ReadPreference
+	hasGuard   bool
+	opID       []byte
+
+	deadline time.Time // zero for none
+	// isOpenEnded withholds the deadline from the node, where it would end a whole stream.
+	isOpenEnded bool
+	// reportsProgress gives the node an earlier deadline, so that its response arrives in time.
+	reportsProgress bool
+
+	progress
+}
+
+func (r *request) reject(format string, args ...any) *request {
+	if r.err == nil {
+		r.err = newError(ErrValidation, format, args...)
+	}
+	return r
+}
+
+// set adds a field that the request must have in the protocol.
+func (r *request) set(name string, value any) *request {
+	if !r.spec.has(name) {
+		return r.reject("%s has no field %q%s", r.spec.name, name, suggestion(name, r.spec.fields))
+	}
+	return r.add(name, value)
+}
+
+// add encodes a field. It refuses the values that the node would take for a default or for "all".
+func (r *request) add(name string, value any) *request {
+	if contains(r.names, name) {
+		return r.reject("%q is given twice, or is not an option of this call", name)
+	}
+	if r.names == nil {
+		r.names, r.body = make([]string, 0, 6), make([]byte, 0, 64)
+	}
+	r.names, r.body = append(r.names, name), codec.AppendString(r.body, name)
+	mode := codec.Plain
+	switch name {
+	case "key", "like", "collection", "database", "username":
+		text, _ := value.(string)
+		if text == "" || !utf8.ValidString(text) {
+			return r.reject("the %s must be a non-empty UTF-8 string", name)
+		}
+		r.body = codec.AppendString(r.body, text)
+		return r
+	case "data", "updates":
+		mode = codec.Document
+	case "filters", "pipeline":
+		mode = codec.Filter
+	}
+	start := len(r.body)
+	var err error
+	if r.body, err = codec.Append(r.body, value, mode, depthMax-1-r.depth); err != nil && r.err == nil {
+		r.err = newError(ErrValidation, "cannot encode %s", name).because(err)
+	} else if name == "filters" && !codec.IsObject(r.body[start:]) {
+		r.reject("the filter is nil or not an object; M{} matches all documents")
+	} else if mode == codec.Document && !codec.IsObject(r.body[start:]) {
+		r.reject("%s must be a struct or a map, and not nil", name)
+	}
+	return r
+}
+
+// where adds the filter of a read, for which nil means all documents.
+func (r *request) where(filter M) *request {
+	if filter == nil {
+		filter = M{}
+	}
+	return r.set("filters", filter)
+}
+
+// with completes the request: the options of the call, then the defaults that apply to it.
+func (r *request) with(opts []Option) *request {
+	for _, o := range opts {
+		preference, ok := o.value.(ReadPreference)
+		switch {
+		case !ok || o.name != readPreferenceOption:
+			r.set(o.name, o.value)
+		case r.spec.isWrite || r.tx != nil || r.preference != "":
+			r.reject("the read preference is given twice, or for a write or within a transaction")
+		default:
+			r.preference = preference
+		}
+	}
+	r.fallBackOn(r.defaults)
+	if r.client != nil {
+		r.fallBackOn(r.client.defaults)
+	}
+	if r.preference == "" {
+		r.preference = Primary
+	} else if !contains(readPreferences, r.preference) {
+		r.reject("the read preference must be one of %v", readPreferences)
+	}
+	return r
+}
+
+// transactionOptions belong to a transaction as a whole, and not to its statements.
+var transactionOptions = []string{
+	"w", "wtimeout_ms", "durability", "read_concern", "max_staleness_ms", readPreferenceOption,
+}
+
+func (r *request) fallBackOn(defaults []Option) {
+	for _, o := range defaults {
+		switch {
+		case r.tx != nil && contains(transactionOptions, o.name):
+		case o.name == readPreferenceOption:
+			if r.preference == "" && !r.spec.isWrite {
+				r.preference = o.value.(ReadPreference)
+			}
+		case r.spec.has(o.name) && !contains(r.names, o.name):
+			r.add(o.name, o.value)
+		}
+	}
+}
+
+// appendObject appends the fields as an object, with those that depend on the attempt.
+func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []byte {
+	start, count := len(b), len(r.names)
+	b = append(append(b, 0xde, 0, 0), r.body...)
+	field := func(name string) []byte {
+		count++
+		return codec.AppendString(b, name)
+	}
+	if !r.deadline.IsZero() && !r.isOpenEnded && r.spec.has("timeout_ms") {
+		left := time.Until(r.deadline)
+		if r.reportsProgress && left > 4*time.Second {
+			left -= time.Second
+		} else if r.reportsProgress {
+			left -= left / 4
+		}
+		// Zero would mean no limit.
+		if left < time.Millisecond {
+			left = time.Millisecond
+		}
+		b = codec.AppendUint(field("timeout_ms"), uint64(roundUp(left, time.Millisecond)))
+	}
+	if r.tx != nil {
+		b = codec.AppendUint(field("txn"), r.tx.number)
+	} else if !info.isSingle() && r.command != commandSubscribeChanges && r.spec.has("after") {
+		var after position
+		if after, r.followsRead = r.client.session.readPosition(); after != (position{}) {
+			b = codec.AppendUint(codec.AppendUint(append(field("after"), 0x92), after.epoch), after.lsn)
+		}
+	}
+	if r.opID != nil && info.has("op_id") {
+		b = append(append(field("op_id"), 0xc4, byte(len(r.opID))), r.opID...)
+	}
+	if traceParent != "" && utf8.ValidString(traceParent) && info.has("traceparent") {
+		b = codec.AppendString(field("traceparent"), traceParent)
+	}
+	b[start+1], b[start+2] = byte(count>>8), byte(count)
+	return b
+}
+
+// flags asks for the position of a response if a later read may go to a node that lacks it.
+func (r *request) flags(info *nodeInfo) byte {
+	if (r.spec.isWrite || r.preference != Primary) && r.tx == nil && !info.isSingle() && info.has("token") {
+		return flagToken
+	}
+	return 0
+}

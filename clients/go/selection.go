@@ -1,0 +1,107 @@
+package nexadb
+
+import (
+	"math/rand"
+	"time"
+)
+
+// A node is what the client knows about one address. All fields but the address are guarded by
+// topology.mu.
+type node struct {
+	address string
+	isSeed  bool
+
+	conns     []*conn
+	info      *nodeInfo // of the latest CONNECT
+	isReady   bool      // it has a connection, and nothing has contradicted info
+	isProbing bool
+	isShared  bool // the address leads to several nodes, so the pool does not grow
+	roundTrip time.Duration
+	failures  int
+	probedAt  time.Time // when the latest probe ended
+	polledAt  time.Time
+	retryAt   time.Time
+	err       error // why it is not ready
+}
+
+// leaderOf returns the ready node that leads the newest epoch, or nil.
+func leaderOf(nodes []*node) (leader *node) {
+	for _, n := range nodes {
+		if n.isReady && n.info.leads() && (leader == nil || n.info.Epoch > leader.info.Epoch) {
+			leader = n
+		}
+	}
+	return leader
+}
+
+// choose returns a node for a read preference, or nil. A node without a cluster suits all of them.
+func choose(nodes []*node, preference ReadPreference, threshold time.Duration) *node {
+	leader := leaderOf(nodes)
+	if preference == Primary || preference == PrimaryPreferred && leader != nil {
+		return leader
+	}
+	candidates := make([]*node, 0, 8)
+	var fastest time.Duration
+	for _, n := range nodes {
+		if n.isReady && (n.info.Role != "leader" || preference == Nearest) {
+			if len(candidates) == 0 || n.roundTrip < fastest {
+				fastest = n.roundTrip
+			}
+			candidates = append(candidates, n)
+		}
+	}
+	near := candidates[:0]
+	for _, n := range candidates {
+		if n.roundTrip <= fastest+threshold {
+			near = append(near, n)
+		}
+	}
+	if len(near) == 0 {
+		if preference == SecondaryPreferred {
+			return leader
+		}
+		return nil
+	}
+	// The less loaded of two random choices.
+	first, second := near[rand.Intn(len(near))], near[rand.Intn(len(near))]
+	if second.leastLoaded().load.Load() < first.leastLoaded().load.Load() {
+		return second
+	}
+	return first
+}
+
+func (n *node) leastLoaded() *conn {
+	best := n.conns[0]
+	for _, c := range n.conns[1:] {
+		if c.load.Load() < best.load.Load() {
+			best = c
+		}
+	}
+	return best
+}
+
+// fail takes the node out of selection until a later probe succeeds.
+func (n *node) fail(err error, now time.Time) {
+	n.isReady, n.err = false, err
+	n.failures++
+	n.retryAt = now.Add(retryAfter(err) + backoff(n.failures, 40*time.Millisecond, 500*time.Millisecond))
+}
+
+// isDue reports whether an operation that finds no suitable node should probe this one.
+func (n *node) isDue(now time.Time) bool {
+	if n.isReady {
+		return now.Sub(n.probedAt) >= searchInterval
+	}
+	return !now.Before(n.retryAt)
+}
+
+// isDueInBackground reports whether the monitor should probe the node. It never repeats a refused
+// login, because nodes count those.
+func (n *node) isDueInBackground(now time.Time) bool {
+	age := now.Sub(n.probedAt)
+	if n.isReady {
+		return !n.info.isSingle() && age >= refreshInterval
+	}
+	return asError(n.err).Kind != ErrAuthentication && n.isDue(now) &&
+		(age >= refreshInterval || age >= time.Duration(n.failures)*pollInterval)
+}

@@ -1,0 +1,88 @@
+package nexadb
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	throttleMin = time.Millisecond
+	throttleMax = 250 * time.Millisecond
+)
+
+// A session is the state that connects the requests of one client.
+type session struct {
+	id      [16]byte
+	counter atomic.Uint64
+	delay   atomic.Int64 // the time.Duration that each write waits while a node asks to slow down
+
+	mu        sync.Mutex
+	seen      position // the latest in any response; reads must observe it
+	written   position // the latest of a write
+	delayedAt time.Time
+}
+
+func (s *session) newOpID() []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 24), s.id[:]...), s.counter.Add(1))
+}
+
+// readPosition returns the position for a read, and whether only a read has returned it.
+func (s *session) readPosition() (position, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.seen, s.seen != s.written
+}
+
+// forget drops a position that a failover has rolled back. If it was that of a read, the client's
+// own writes are still required.
+func (s *session) forget(wasRead bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !wasRead {
+		s.written = position{}
+	}
+	s.seen = s.written
+}
+
+// observe records the position of a response. The delay of writes doubles with SLOW_DOWN and halves
+// without it, at most once per delay.
+func (s *session) observe(f *frame, isWrite bool) {
+	isSlowed, delay := f.flags&flagSlowDown != 0, time.Duration(s.delay.Load())
+	adjusts := isWrite && (isSlowed || delay > 0)
+	if f.flags&flagToken == 0 && !adjusts {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.seen.before(f.position) {
+		s.seen = f.position
+	}
+	if isWrite && s.written.before(f.position) {
+		s.written = f.position
+	}
+	if !adjusts || time.Since(s.delayedAt) < delay {
+		return
+	}
+	switch {
+	case isSlowed && delay < throttleMin:
+		delay = throttleMin
+	case isSlowed && 2*delay <= throttleMax:
+		delay *= 2
+	case !isSlowed && delay > throttleMin:
+		delay /= 2
+	case !isSlowed:
+		delay = 0
+	}
+	s.delay.Store(int64(delay))
+	s.delayedAt = time.Now()
+}
+
+func (s *session) throttle(ctx context.Context, deadline time.Time) error {
+	if delay := s.delay.Load(); delay > 0 {
+		return pause(ctx, deadline, time.Duration(delay), nil)
+	}
+	return nil
+}

@@ -1,0 +1,399 @@
+package nexadb
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// searchInterval is how often nodes are asked for their role while none is suitable.
+	searchInterval = 100 * time.Millisecond
+	// refreshInterval is how often the role of a member and the member list are read.
+	refreshInterval = 10 * time.Second
+	// pollInterval replaces it for the list of a cluster with one member: if that one fails before
+	// the client has heard of a second, no address leads to the new leader.
+	pollInterval = 500 * time.Millisecond
+	// preferenceWait is how long a read waits for nodes that it may prefer and that are untried.
+	preferenceWait = time.Second
+	// growthLoad is the number of requests on each connection at which the pool grows.
+	growthLoad = 16
+
+	// A silent connection gets a PING after 2 s. It is closed after 3 s if another node has taken
+	// over its leadership, and otherwise after 8 s. Counting ticks instead of reading a clock keeps
+	// a suspended client from blaming the node.
+	tickInterval  = 250 * time.Millisecond
+	pingTicks     = 8
+	replacedTicks = 12
+	lostTicks     = 32
+)
+
+// A topology owns the connections of a client, discovers the nodes and selects among them.
+// A conn must not be closed while mu is held, because that calls forget.
+type topology struct {
+	config  *Config
+	ctx     context.Context // done when the client is closed
+	cancel  context.CancelFunc
+	workers sync.WaitGroup
+
+	mu      sync.Mutex
+	nodes   []*node
+	members []string
+	conns   map[*conn]bool // all open connections; true for those to close once they are idle
+	changed chan struct{}  // closed and replaced when a probe ends
+}
+
+func newTopology(config *Config) *topology {
+	t := &topology{config: config, conns: map[*conn]bool{}, changed: make(chan struct{})}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	for _, address := range config.Hosts {
+		t.nodes = append(t.nodes, &node{address: address, isSeed: true})
+	}
+	t.spawn(t.monitor)
+	return t
+}
+
+// spawn requires t.mu, so that close waits for every goroutine.
+func (t *topology) spawn(work func()) {
+	if t.ctx.Err() == nil {
+		t.workers.Add(1)
+		go func() {
+			defer t.workers.Done()
+			work()
+		}()
+	}
+}
+
+func (t *topology) close() {
+	t.mu.Lock()
+	t.cancel()
+	conns := t.openConns()
+	t.nodes = nil
+	t.mu.Unlock()
+	for c := range conns {
+		c.close(errClientClosed)
+	}
+	t.workers.Wait()
+}
+
+func (t *topology) openConns() map[*conn]bool {
+	conns := make(map[*conn]bool, len(t.conns))
+	for c, isRetired := range t.conns {
+		conns[c] = isRetired
+	}
+	return conns
+}
+
+// acquire returns a shared connection to a node that suits the preference.
+func (t *topology) acquire(ctx context.Context, deadline time.Time, preference ReadPreference) (*conn, error) {
+	var started time.Time
+	for {
+		t.mu.Lock()
+		n := choose(t.nodes, preference, t.config.LocalThreshold)
+		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
+			c := n.leastLoaded()
+			if len(n.conns) < t.config.PoolSize && c.load.Load() >= growthLoad && !n.isShared &&
+				n.isDue(time.Now()) {
+				t.probe(n)
+			}
+			t.mu.Unlock()
+			return c, nil
+		}
+		now := time.Now()
+		if started.IsZero() {
+			started = now
+		}
+		var err error
+		if n == nil {
+			err = t.search(preference, started, now)
+		}
+		changed := t.changed
+		t.mu.Unlock()
+		if err != nil {
+			return nil, err
+		}
+		if err = pause(ctx, deadline, searchInterval/4, changed); err == errDeadline {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			return nil, newError(ErrTimeout, "%s", t.explain(preference, time.Since(started)))
+		} else if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// awaitsFirstProbe reports whether a node was discovered so recently that its role is unknown.
+func (t *topology) awaitsFirstProbe() bool {
+	for _, n := range t.nodes {
+		if n.probedAt.IsZero() && n.isProbing && time.Since(n.polledAt) < preferenceWait {
+			return true
+		}
+	}
+	return false
+}
+
+// search probes the nodes that are due, or returns why an operation should stop looking.
+func (t *topology) search(preference ReadPreference, started, now time.Time) error {
+	if t.ctx.Err() != nil {
+		return errClientClosed
+	}
+	var refusal error
+	isAnyReady := false
+	for _, n := range t.nodes {
+		isAnyReady = isAnyReady || n.isReady
+		if asError(n.err).Kind == ErrAuthentication && n.probedAt.After(started) {
+			refusal = n.err
+		} else if n.isDue(now) {
+			t.probe(n)
+		}
+	}
+	if refusal != nil && !isAnyReady {
+		return refusal
+	}
+	if waited := now.Sub(started); waited > t.config.ServerSelectionTimeout {
+		return newError(ErrServerSelection, "%s", t.explain(preference, waited))
+	}
+	return nil
+}
+
+func (t *topology) explain(preference ReadPreference, waited time.Duration) string {
+	var states []string
+	for _, n := range t.nodes {
+		state := "no response yet"
+		if n.isReady {
+			state = "ready as " + n.info.Role
+		} else if n.err != nil {
+			state = describe(n.err)
+		}
+		states = append(states, n.address+": "+state)
+	}
+	return "found no " + string(preference) + " node in " + waited.Round(time.Millisecond).String() +
+		": " + strings.Join(states, "; ")
+}
+
+// open returns a new connection that is in no pool. It is closed with the client at the latest.
+func (t *topology) open(ctx context.Context, n *node) (*conn, error) {
+	socket, info, err := dial(ctx, t.config, n.address)
+	if err != nil {
+		return nil, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil {
+		closeSocket(socket)
+		return nil, errClientClosed
+	}
+	c := newConn(socket, n, info, t.forget)
+	t.conns[c] = false
+	t.spawn(c.readLoop)
+	t.spawn(c.writeLoop)
+	return c, nil
+}
+
+// probe connects to a node in the background to learn its role and the members of its cluster. The
+// connection joins the pool if there is room. It requires t.mu.
+func (t *topology) probe(n *node) {
+	if n.isProbing {
+		return
+	}
+	started := time.Now()
+	n.isProbing, n.polledAt = true, started
+	t.spawn(func() {
+		c, err := t.open(t.ctx, n)
+		elapsed := time.Since(started)
+		if err == nil && !c.info.isSingle() {
+			t.pollMembers(c)
+		}
+		t.mu.Lock()
+		n.isProbing, n.probedAt = false, time.Now()
+		if _, isOpen := t.conns[c]; err == nil && !isOpen {
+			err = newError(ErrConnection, "the node closed the connection after CONNECT")
+		}
+		isKept := err == nil && t.admit(c, elapsed)
+		// A node that refuses one more connection still serves those that it has.
+		if err != nil && !n.isReady {
+			n.fail(err, n.probedAt)
+			if !n.isSeed && n.failures > 3 && !contains(t.members, n.address) {
+				t.nodes = without(t.nodes, n)
+			}
+		}
+		close(t.changed)
+		t.changed = make(chan struct{})
+		t.mu.Unlock()
+		if c != nil && !isKept {
+			c.close(errClientClosed)
+		}
+	})
+}
+
+// admit records a successful probe, and reports whether its connection joined the pool.
+func (t *topology) admit(c *conn, elapsed time.Duration) bool {
+	n := c.node
+	if len(n.conns) > 0 && n.info.ID != c.info.ID {
+		// All connections of a pool lead to one node. Another one replaces it, unless it leads.
+		if n.isShared = true; n.isReady && n.info.leads() {
+			return false
+		}
+		t.retire(n)
+	}
+	if n.roundTrip == 0 {
+		n.roundTrip = elapsed
+	}
+	n.roundTrip += (elapsed - n.roundTrip) / 5
+	n.info, n.isReady, n.failures, n.err = c.info, true, 0, nil
+	if !c.info.leads() {
+		t.discover(c.info.Leader)
+	}
+	if len(n.conns) >= t.config.PoolSize {
+		return false
+	}
+	n.conns = append(n.conns, c)
+	return true
+}
+
+// pollMembers adds the members that a node lists. A failure only delays their discovery.
+func (t *topology) pollMembers(c *conn) {
+	var status struct {
+		Replication struct {
+			Members []struct {
+				Address string `nexadb:"address"`
+			} `nexadb:"members"`
+		} `nexadb:"replication"`
+	}
+	r := &request{command: CommandStatus, spec: specs[CommandStatus], deadline: time.Now().Add(refreshInterval)}
+	f, err := r.roundTrip(t.ctx, c)
+	if err != nil || decodeResponse(f.payload, &status) != nil || len(status.Replication.Members) == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.members = nil
+	for _, member := range status.Replication.Members {
+		if n := t.discover(member.Address); n != nil {
+			t.members = append(t.members, n.address)
+		}
+	}
+}
+
+// discover returns the node at an address that another node named, or nil if it is invalid.
+func (t *topology) discover(address string) *node {
+	address, err := parseHost(address)
+	if err != nil || t.ctx.Err() != nil {
+		return nil
+	}
+	for _, n := range t.nodes {
+		if n.address == address {
+			return n
+		}
+	}
+	n := &node{address: address}
+	t.nodes = append(t.nodes, n)
+	t.probe(n)
+	return n
+}
+
+// retire empties the pool of a node. The requests in flight finish first.
+func (t *topology) retire(n *node) {
+	for _, c := range n.conns {
+		t.conns[c] = true
+	}
+	n.conns, n.isReady = nil, false
+}
+
+func (t *topology) forget(c *conn, reason error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.conns, c)
+	if n := c.node; contains(n.conns, c) {
+		if n.conns = without(n.conns, c); len(n.conns) == 0 {
+			n.isReady, n.err, n.retryAt = false, reason, time.Time{}
+		}
+	}
+}
+
+func without[T comparable](list []T, value T) (rest []T) {
+	for _, each := range list {
+		if each != value {
+			rest = append(rest, each)
+		}
+	}
+	return rest
+}
+
+// observe records what an error response says about the node that sent it.
+func (t *topology) observe(c *conn, e *Error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch n := c.node; {
+	case e.Code == "UNAUTHENTICATED":
+		if t.config.hasCredentials() && contains(n.conns, c) {
+			t.retire(n)
+		}
+	case e.Code == "NOT_LEADER" || e.Code == "SHUTTING_DOWN" || isDeposed(e):
+		if n.isReady {
+			n.fail(e, time.Now())
+		}
+		address, _ := e.Details["leader"].(string)
+		if leader := t.discover(address); leader != nil && leader != n && leader != leaderOf(t.nodes) {
+			t.probe(leader)
+		}
+	case e.Code == "STALE_READ" || e.Code == "CORRUPTION":
+		// The leadership may be about to change.
+		if !c.info.isSingle() && n.isDue(time.Now()) {
+			t.probe(n)
+		}
+	}
+}
+
+// monitor keeps the roles and members current, also while the client is idle, and closes
+// connections that have gone silent.
+func (t *topology) monitor() {
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-t.ctx.Done():
+			return
+		}
+		t.mu.Lock()
+		now := time.Now()
+		for _, n := range t.nodes {
+			if n.isDueInBackground(now) {
+				t.probe(n)
+			} else if n.isReady && !n.info.isSingle() && len(t.members) < 2 &&
+				now.Sub(n.polledAt) > pollInterval-tickInterval/2 {
+				c := n.conns[0]
+				n.polledAt = now
+				t.spawn(func() { t.pollMembers(c) })
+			}
+		}
+		conns := t.openConns()
+		t.mu.Unlock()
+		for c, isRetired := range conns {
+			switch ticks := c.tick(); {
+			case isRetired && c.load.Load() == 0:
+				c.close(newError(ErrConnection, "the connection to %s was replaced", c.node.address))
+			case ticks == pingTicks:
+				c.notify(CommandPing, nil)
+			case ticks >= lostTicks, ticks > pingTicks && t.isReplaced(c.node) && ticks >= replacedTicks:
+				silence := time.Duration(ticks) * tickInterval
+				c.close(newError(ErrConnection, "%s has been silent for %v", c.node.address, silence))
+			}
+		}
+	}
+}
+
+// isReplaced asks the other nodes who leads, and reports whether one has succeeded the silent node.
+func (t *topology) isReplaced(silent *node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range t.nodes {
+		if n != silent && n.isDue(time.Now()) {
+			t.probe(n)
+		}
+	}
+	leader := leaderOf(t.nodes)
+	return leader != nil && silent.info != nil && silent.info.leads() && leader.info.Epoch > silent.info.Epoch
+}

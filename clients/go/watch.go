@@ -1,0 +1,237 @@
+package nexadb
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"nexadb.example/nexadb/internal/codec"
+)
+
+// heartbeatInterval keeps the resume token of an idle stream within the log that nodes retain.
+const heartbeatInterval = 5 * time.Second
+
+// The types of events that every change stream gets, whatever WithOperations says.
+const (
+	ChangeTypeDropCollection ChangeType = "dropCollection"
+	ChangeTypeDropDatabase   ChangeType = "dropDatabase"
+)
+
+// A Change is a committed write.
+type Change[T any] struct {
+	Type       ChangeType
+	Database   string
+	Collection string
+	Key        string // empty for a drop
+	// Document is the result of an insert or update. It is nil if the event would exceed a frame.
+	Document      *T
+	UpdatedFields M        // the top-level fields that an update changed
+	RemovedFields []string // and those that it removed
+	Time          time.Time
+	ResumeToken   []byte // for WithResumeAfter
+}
+
+type changeEvent struct {
+	Type      ChangeType `nexadb:"operationType"`
+	Namespace struct {
+		Database   string `nexadb:"db"`
+		Collection string `nexadb:"coll"`
+	} `nexadb:"ns"`
+	Key struct {
+		ID string `nexadb:"_id"`
+	} `nexadb:"documentKey"`
+	Document codec.Raw `nexadb:"fullDocument"`
+	Update   struct {
+		Updated M        `nexadb:"updatedFields"`
+		Removed []string `nexadb:"removedFields"`
+	} `nexadb:"updateDescription"`
+	Timestamp float64 `nexadb:"timestamp"`
+	Token     []byte  `nexadb:"resume_token"`
+}
+
+// A ChangeStream delivers committed writes in order. If its node fails, it resumes on another
+// without missing or repeating one. It has its own connection, so a slow reader delays nothing
+// else, and it must be closed. It is not safe for concurrent use: interrupt Next by its context.
+type ChangeStream[T any] struct {
+	build    func() *request
+	opts     []Option
+	token    []byte
+	conn     *conn // nil while it is not subscribed
+	waiter   *waiter
+	failures int
+	err      error
+}
+
+// Watch subscribes to the changes of the collection from now on.
+// Options: WithResumeAfter, WithOperations, WithReadPreference.
+func (c *Collection[T]) Watch(ctx context.Context, opts ...Option) (*ChangeStream[T], error) {
+	if c.tx != nil {
+		return nil, codeError("UNSUPPORTED", "a change stream cannot be part of a transaction")
+	}
+	return watch[T](ctx, opts, func() *request { return c.request(commandSubscribeChanges) })
+}
+
+// Watch is Collection.Watch for the database of WithDatabase or Config.Database, or else for all.
+func (c *Client) Watch(ctx context.Context, opts ...Option) (*ChangeStream[M], error) {
+	return watch[M](ctx, opts, func() *request { return c.request(commandSubscribeChanges) })
+}
+
+func watch[T any](ctx context.Context, opts []Option, build func() *request) (*ChangeStream[T], error) {
+	s := &ChangeStream[T]{build: build, opts: opts}
+	if err := s.subscribe(ctx); err != nil {
+		return nil, err
+	}
+	_, s.opts = partition(opts, "resume_after")
+	runtime.SetFinalizer(s, (*ChangeStream[T]).Close)
+	return s, nil
+}
+
+func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
+	r := s.build().set("heartbeat_ms", heartbeatInterval.Milliseconds()).with(s.opts)
+	if s.token != nil {
+		r.set("resume_after", s.token)
+	}
+	return r.run(ctx, func(shared *conn) error {
+		// A connection to a frozen leader would take ConnectTimeout to fail. A PING finds it sooner.
+		ping := r.client.request(CommandPing).with(nil)
+		ping.deadline = r.deadline
+		if _, err := ping.roundTrip(ctx, shared); err != nil {
+			return err
+		}
+		c, err := r.client.topology.open(ctx, shared.node)
+		if err != nil {
+			if asError(err).Details == nil && err != errClientClosed {
+				r.isSent, err = true, shared.lost(err)
+			}
+			return err
+		}
+		w := newWaiter()
+		w.isSubscription = true
+		var f frame
+		var start changeEvent
+		if err = r.submit(ctx, c, w); err == nil {
+			f, err = r.await(ctx, c, w)
+		}
+		if err == nil {
+			err = decodeEvent(f, responseSuccess, &start)
+		}
+		if err != nil {
+			c.close(errCursorClosed)
+			return err
+		}
+		s.conn, s.waiter, s.token = c, w, start.Token
+		return nil
+	})
+}
+
+func decodeEvent(f frame, kind byte, event *changeEvent) error {
+	if f.kind != kind {
+		return unexpected(f)
+	} else if err := decodeResponse(f.payload, event); err != nil || event.Token != nil {
+		return err
+	}
+	return newError(ErrProtocol, "a change event has no resume token")
+}
+
+// Next waits for the next change, until ctx is done; Config.Timeout does not apply. The stream
+// remains usable after that, and after ErrDecode, which skips the change. Other errors end it, such
+// as ErrHistoryLost if the node's log no longer reaches back to its position.
+func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
+	for s.err == nil {
+		var event changeEvent
+		err := s.read(ctx, &event)
+		if err == nil {
+			if s.token, s.failures = event.Token, 0; event.Type != "heartbeat" {
+				return newChange[T](&event)
+			}
+			continue
+		} else if err := contextError(ctx); err != nil {
+			return Change[T]{}, err
+		}
+		e := asError(err)
+		if token, ok := e.Details["resume_token"].([]byte); ok && e.Code == "SUBSCRIPTION_LOST" {
+			s.token = token
+		}
+		if s.disconnect(); !isResumable(e) {
+			s.err = err
+			break
+		}
+		s.failures++
+		if err := pause(ctx, time.Time{}, backoff(s.failures, 20*time.Millisecond, 2*time.Second), nil); err != nil {
+			return Change[T]{}, err
+		}
+	}
+	return Change[T]{}, s.err
+}
+
+func (s *ChangeStream[T]) read(ctx context.Context, event *changeEvent) error {
+	if err := contextError(ctx); err != nil {
+		return err
+	} else if s.conn == nil {
+		if err := s.subscribe(ctx); err != nil {
+			return err
+		}
+	}
+	f, err := s.conn.receive(ctx, time.Time{}, s.waiter, false)
+	if err != nil {
+		return err
+	} else if err = f.err(); err != nil {
+		// No event follows an error, even if the context ends before it is handled.
+		s.disconnect()
+		return err
+	}
+	return decodeEvent(f, responseChangeEvent, event)
+}
+
+func isResumable(e *Error) bool {
+	switch e.Kind {
+	case ErrConnection, ErrServerSelection, ErrTimeout, ErrQueueFull, ErrOverloaded, ErrNotLeader:
+		return true
+	}
+	return e.Code == "SUBSCRIPTION_LOST" || e.Code == "SHUTTING_DOWN" || e.Code == "STALE_READ"
+}
+
+func newChange[T any](e *changeEvent) (Change[T], error) {
+	change := Change[T]{
+		Type: e.Type, Database: e.Namespace.Database, Collection: e.Namespace.Collection, Key: e.Key.ID,
+		UpdatedFields: e.Update.Updated, RemovedFields: e.Update.Removed, ResumeToken: e.Token,
+		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(),
+	}
+	if e.Document == nil {
+		return change, nil
+	}
+	document, err := decodeDocument[T](e.Document)
+	if err == nil {
+		change.Document = &document
+	}
+	return change, err
+}
+
+// All returns an iterator, an iter.Seq2[Change[T], error], that calls Next. An error is its last
+// element. It does not close the stream.
+func (s *ChangeStream[T]) All(ctx context.Context) func(yield func(Change[T], error) bool) {
+	return func(yield func(Change[T], error) bool) {
+		for {
+			if change, err := s.Next(ctx); !yield(change, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// ResumeToken returns the position after the last change that Next returned. Store it to continue
+// with WithResumeAfter after a restart.
+func (s *ChangeStream[T]) ResumeToken() []byte { return append([]byte(nil), s.token...) }
+
+// Close ends the stream. It may be called more than once.
+func (s *ChangeStream[T]) Close() {
+	s.disconnect()
+	s.err = newError(ErrClosed, "the change stream was closed")
+}
+
+func (s *ChangeStream[T]) disconnect() {
+	if s.conn != nil {
+		s.conn.close(errCursorClosed)
+		s.conn, s.waiter = nil, nil
+	}
+}
