@@ -1,0 +1,85 @@
+package io.nexadb;
+
+import io.nexadb.errors.TooLargeException;
+import io.nexadb.errors.ValidationException;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+
+/** Checks of arguments. An empty or null name, key or filter never means a default, or all. */
+final class Arguments {
+    private static final Pattern NAME = Pattern.compile("[A-Za-z_][A-Za-z0-9_.-]{0,119}");
+    private static final int KEY_BYTES_MAX = 1024;
+
+    private Arguments() {
+    }
+
+    static boolean isName(String name) {
+        return name != null && NAME.matcher(name).matches();
+    }
+
+    static String name(String what, String name) {
+        if (!isName(name)) {
+            throw new ValidationException("invalid " + what + " name '" + name + "': expected " + NAME);
+        }
+        return name;
+    }
+
+    static <V> V present(String what, V value) {
+        if (value == null) {
+            throw new ValidationException(what + " is null");
+        }
+        return value;
+    }
+
+    static String key(String key) {
+        keyBytes(key);
+        return key;
+    }
+
+    static byte[] keyBytes(String key) {
+        if (key == null || key.isEmpty()) {
+            throw new ValidationException("the key is null or empty");
+        }
+        try {
+            byte[] bytes = Encoder.utf8(key);
+            if (bytes.length > KEY_BYTES_MAX) {
+                throw new TooLargeException("the key has " + bytes.length + " bytes; the limit is " + KEY_BYTES_MAX);
+            }
+            return bytes;
+        } catch (PathException e) {
+            throw new ValidationException("invalid key: " + e.describe());
+        }
+    }
+
+    /** Rounds up, because 0 means no timeout. */
+    static long millis(Duration timeout) {
+        if (present("timeout", timeout).isNegative() || timeout.compareTo(Duration.ofMillis(Integer.MAX_VALUE)) > 0) {
+            throw new ValidationException("a timeout is between 0 and " + Integer.MAX_VALUE + " ms, not " + timeout);
+        }
+        return timeout.plusNanos(999_999).toMillis();
+    }
+
+    /** Returns a hint that names the nearest known name, or the empty string if none is near. */
+    static String suggestion(String name, Collection<String> known) {
+        return known.stream().filter(each -> distance(name, each) <= 2)
+                .min(Comparator.comparingInt(each -> distance(name, each)))
+                .map(each -> "; did you mean " + each + "?").orElse("");
+    }
+
+    /** The Levenshtein distance, ignoring case. */
+    private static int distance(String a, String b) {
+        int[] row = IntStream.rangeClosed(0, b.length()).toArray();
+        for (int i = 0; i < a.length(); i++) {
+            int diagonal = row[0]++;
+            for (int j = 0; j < b.length(); j++) {
+                int replaced = diagonal + (a.regionMatches(true, i, b, j, 1) ? 0 : 1);
+                diagonal = row[j + 1];
+                row[j + 1] = Math.min(replaced, Math.min(row[j], diagonal) + 1);
+            }
+        }
+        return row[b.length()];
+    }
+}

@@ -1,0 +1,468 @@
+package io.nexadb;
+
+import io.nexadb.errors.DuplicateKeyException;
+import io.nexadb.errors.IncompleteWriteException;
+import io.nexadb.errors.TooLargeException;
+import io.nexadb.options.AggregateOptions;
+import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.CreateIndexOptions;
+import io.nexadb.options.DeleteByFilterOptions;
+import io.nexadb.options.DeleteOptions;
+import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.Options;
+import io.nexadb.options.QueryOptions;
+import io.nexadb.options.Sort;
+import io.nexadb.options.SubscribeChangesOptions;
+import io.nexadb.options.TextSearchOptions;
+import io.nexadb.options.UpdateByFilterOptions;
+import io.nexadb.options.UpdateOptions;
+import io.nexadb.options.VectorSearchOptions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/**
+ * A collection whose operations return futures. Immutable and thread-safe. Every error, including
+ * an invalid argument, fails the future.
+ *
+ * @param <T> the type of the documents: {@link Document} or a record
+ */
+public final class AsyncCollection<T> {
+    private static final int PIPELINE_KEYS_MAX = 10_000;
+
+    private final Scope scope;
+    private final String name;
+    private final Class<T> type;
+    private final boolean wantsRevision;
+
+    AsyncCollection(Scope scope, String name, Class<T> type, boolean wantsRevision) {
+        this.scope = scope;
+        this.name = Arguments.name("collection", name);
+        this.type = Mapper.checkDocumentType(type);
+        this.wantsRevision = wantsRevision || Mapper.hasRevision(type);
+    }
+
+    /** Returns the blocking view of this collection. */
+    public NexaCollection<T> sync() {
+        return new NexaCollection<>(this);
+    }
+
+    /** Returns the name. */
+    public String name() {
+        return name;
+    }
+
+    /** Returns a view with another type of documents. */
+    public <R> AsyncCollection<R> as(Class<R> documentType) {
+        return new AsyncCollection<>(scope, name, documentType, false);
+    }
+
+    /** Returns a view whose documents have {@code _rev}. A record with that field always has it. */
+    public AsyncCollection<T> withRevisions() {
+        return new AsyncCollection<>(scope, name, type, true);
+    }
+
+    /** Returns a view with another timeout for each operation and its retries. Zero means none. */
+    public AsyncCollection<T> withTimeout(Duration timeout) {
+        return new AsyncCollection<>(scope.withTimeout(Arguments.millis(timeout)), name, type, wantsRevision);
+    }
+
+    /**
+     * Inserts a document and returns its key. An existing key is a {@link DuplicateKeyException}.
+     */
+    public CompletableFuture<String> insert(T document) {
+        return scope.run(RequestType.CREATE,
+                () -> fields().append("data", Mapper.toDocument(document)).append("return", "id"),
+                frame -> Frame.expect(frame.value(), String.class));
+    }
+
+    /** Inserts a document and returns it as stored, with its key and times. */
+    public CompletableFuture<T> create(T document) {
+        return scope.run(RequestType.CREATE,
+                () -> fields().append("data", Mapper.toDocument(document)), frame -> convert(frame.value()));
+    }
+
+    /** Inserts or replaces the document with this key. */
+    public CompletableFuture<Void> put(String key, T document) {
+        return Futures.map(write(List.of(Write.put(key, document))), result -> null);
+    }
+
+    /** Returns the document with this key. */
+    public CompletableFuture<Optional<T>> get(String key) {
+        return scope.run(RequestType.READ, () -> reading().append("key", Arguments.key(key)), this::optional);
+    }
+
+    /** Returns the documents with these keys, in order, from one snapshot. */
+    public CompletableFuture<List<Optional<T>>> getMany(List<String> keys) {
+        return scope.run(RequestType.MULTI_READ,
+                () -> reading().append("keys", each("keys", keys, Arguments::key)),
+                frame -> Frame.list(frame.value(), value -> Optional.ofNullable(value).map(this::convert)));
+    }
+
+    /**
+     * Sends one read for each of up to 10,000 keys in a single write. Unlike {@link #getMany}, the
+     * reads share no snapshot and no size limit, and their documents are decoded on access.
+     */
+    public CompletableFuture<PipelinedReads<T>> getPipelined(List<String> keys) {
+        return Futures.call(() -> {
+            if (Arguments.present("keys", keys).size() > PIPELINE_KEYS_MAX) {
+                throw new TooLargeException("a pipeline has at most " + PIPELINE_KEYS_MAX + " keys");
+            }
+            byte[][] encoded = keys.stream().map(Arguments::keyBytes).toArray(byte[][]::new);
+            CompletableFuture<Frame[]> responses = encoded.length == 0 ? Futures.done(new Frame[0])
+                    : scope.start(RequestType.READ, () -> fields().append("key", ""), (request, node, extra, flags) -> {
+                        // A point read is short, and the client's own timer bounds the wait.
+                        extra.remove("timeout_ms");
+                        if (wantsRevision) {
+                            extra.put("rev", true);
+                        }
+                        if (!scope.database().equals(scope.session().database)) {
+                            extra.put("database", scope.database());
+                        }
+                        return PipelineExchange.of(name, encoded, extra, flags);
+                    });
+            return Futures.map(responses, frames -> new PipelinedReads<>(frames, this::optional));
+        });
+    }
+
+    /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
+    public CompletableFuture<Optional<T>> update(String key, Map<String, ?> updates) {
+        return update(key, updates, new UpdateOptions());
+    }
+
+    /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
+    public CompletableFuture<Optional<T>> update(String key, Map<String, ?> updates, UpdateOptions options) {
+        return scope.run(RequestType.UPDATE,
+                () -> reading(options).append("key", Arguments.key(key)).append("updates", updates), this::optional);
+    }
+
+    /** Deletes a document. Returns whether it existed. */
+    public CompletableFuture<Boolean> delete(String key) {
+        return delete(key, new DeleteOptions());
+    }
+
+    /** Deletes a document. Returns whether it existed. */
+    public CompletableFuture<Boolean> delete(String key, DeleteOptions options) {
+        return scope.run(RequestType.DELETE, () -> fields(options).append("key", Arguments.key(key)), Frame::isFound);
+    }
+
+    /** Inserts all documents or none. */
+    public CompletableFuture<BatchResult> insertMany(List<? extends T> documents) {
+        return insertMany(documents, new BatchWriteOptions());
+    }
+
+    /** Inserts documents in one request. If it is not atomic, the result lists the failures. */
+    public CompletableFuture<BatchResult> insertMany(List<? extends T> documents, BatchWriteOptions options) {
+        return batch(() -> fields(options).append("documents", each("documents", documents, Mapper::toDocument)));
+    }
+
+    /** Applies all writes or none. */
+    public CompletableFuture<BatchResult> write(List<Write> writes) {
+        return write(writes, new BatchWriteOptions());
+    }
+
+    /** Applies writes in one request. If it is not atomic, the result lists the failures. */
+    public CompletableFuture<BatchResult> write(List<Write> writes, BatchWriteOptions options) {
+        return batch(() -> fields(options).append("operations", each("writes", writes, Write::toFields)));
+    }
+
+    /** Updates the first document that matches, in key order. */
+    public CompletableFuture<UpdateResult> updateOne(Map<String, ?> filter, Map<String, ?> updates) {
+        return updateOne(filter, updates, new UpdateByFilterOptions());
+    }
+
+    /** Updates the first document that matches. */
+    public CompletableFuture<UpdateResult> updateOne(
+            Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
+        return scope.run(RequestType.UPDATE_BY_FILTER,
+                () -> updating(filter, updates, options), frame -> UpdateResult.of(frame.document()));
+    }
+
+    /**
+     * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
+     */
+    public CompletableFuture<UpdateResult> updateMany(Map<String, ?> filter, Map<String, ?> updates) {
+        return updateMany(filter, updates, new UpdateByFilterOptions());
+    }
+
+    /**
+     * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
+     */
+    public CompletableFuture<UpdateResult> updateMany(
+            Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
+        return ManyWrite.run(scope, RequestType.UPDATE_BY_FILTER, () -> updating(filter, updates, options));
+    }
+
+    /** Replaces the first document that matches, in key order. */
+    public CompletableFuture<UpdateResult> replaceOne(Map<String, ?> filter, T document) {
+        return replaceOne(filter, document, new UpdateByFilterOptions());
+    }
+
+    /** Replaces the first document that matches. */
+    public CompletableFuture<UpdateResult> replaceOne(
+            Map<String, ?> filter, T document, UpdateByFilterOptions options) {
+        return scope.run(RequestType.UPDATE_BY_FILTER,
+                () -> matching(filter, options).append("data", Mapper.toDocument(document)),
+                frame -> UpdateResult.of(frame.document()));
+    }
+
+    /** Deletes the first document that matches, in key order. Returns whether there was one. */
+    public CompletableFuture<Boolean> deleteOne(Map<String, ?> filter) {
+        return deleteOne(filter, new DeleteByFilterOptions());
+    }
+
+    /** Deletes the first document that matches. Returns whether there was one. */
+    public CompletableFuture<Boolean> deleteOne(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return scope.run(RequestType.DELETE_BY_FILTER,
+                () -> matching(filter, options), frame -> UpdateResult.of(frame.document()).modified() > 0);
+    }
+
+    /** Deletes all documents that match, and returns their number. */
+    public CompletableFuture<Long> deleteMany(Map<String, ?> filter) {
+        return deleteMany(filter, new DeleteByFilterOptions());
+    }
+
+    /** Deletes all documents that match, and returns their number. */
+    public CompletableFuture<Long> deleteMany(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return Futures.map(
+                ManyWrite.run(scope, RequestType.DELETE_BY_FILTER, () -> matching(filter, options)),
+                UpdateResult::modified);
+    }
+
+    /** Atomically updates the first document that matches, and returns it. */
+    public CompletableFuture<Optional<T>> findOneAndUpdate(
+            Map<String, ?> filter, Map<String, ?> updates, ReturnDocument version, UpdateByFilterOptions options) {
+        return findAndModify(RequestType.UPDATE_BY_FILTER, version, () -> updating(filter, updates, options));
+    }
+
+    /** Atomically replaces the first document that matches, and returns it. */
+    public CompletableFuture<Optional<T>> findOneAndReplace(
+            Map<String, ?> filter, T document, ReturnDocument version, UpdateByFilterOptions options) {
+        return findAndModify(RequestType.UPDATE_BY_FILTER, version,
+                () -> matching(filter, options).append("data", Mapper.toDocument(document)));
+    }
+
+    /** Atomically deletes the first document that matches, and returns it. */
+    public CompletableFuture<Optional<T>> findOneAndDelete(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return findAndModify(RequestType.DELETE_BY_FILTER, ReturnDocument.BEFORE, () -> matching(filter, options));
+    }
+
+    /** Opens a cursor over the documents that match. */
+    public CompletableFuture<AsyncCursor<T>> find(Map<String, ?> filter) {
+        return find(filter, new QueryOptions());
+    }
+
+    /** Opens a cursor over the documents that match. */
+    public CompletableFuture<AsyncCursor<T>> find(Map<String, ?> filter, QueryOptions options) {
+        return cursor(RequestType.QUERY, () -> withRevision(matching(filter, options)), this::convert);
+    }
+
+    /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
+    public CompletableFuture<List<T>> query(Map<String, ?> filter) {
+        return query(filter, new QueryOptions());
+    }
+
+    /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
+    public CompletableFuture<List<T>> query(Map<String, ?> filter, QueryOptions options) {
+        return scope.run(RequestType.QUERY,
+                () -> withRevision(matching(filter, options)), frame -> Frame.list(frame.value(), this::convert));
+    }
+
+    /** Returns the first document that matches. */
+    public CompletableFuture<Optional<T>> findOne(Map<String, ?> filter) {
+        return Futures.map(query(filter, new QueryOptions().limit(1)), found -> found.stream().findFirst());
+    }
+
+    /**
+     * Returns a page of {@code limit} documents. {@code token} is null for the first page, and then
+     * the previous page's {@link Page#next}.
+     */
+    public CompletableFuture<Page<T>> page(Map<String, ?> filter, QueryOptions options, byte[] token) {
+        return scope.run(RequestType.QUERY,
+                () -> withRevision(matching(filter, options)).append("page", token == null ? true : token), frame -> {
+                    Document page = frame.document();
+                    return new Page<>(Frame.list(page.get("documents"), this::convert), page.get("next", byte[].class));
+                });
+    }
+
+    /** Counts the documents that match. */
+    public CompletableFuture<Long> count(Map<String, ?> filter) {
+        return scope.run(RequestType.COUNT, () -> fields().append("filters", Arguments.present("filter", filter)),
+                frame -> Frame.expect(frame.document().get("count"), Long.class));
+    }
+
+    /** Returns the distinct values of a field in the documents that match, in sort order. */
+    public CompletableFuture<List<Object>> distinct(String path, Map<String, ?> filter) {
+        return scope.run(RequestType.DISTINCT,
+                () -> fields().append("field", path).append("filters", Arguments.present("filter", filter)),
+                frame -> Frame.list(frame.document().get("values"), value -> value));
+    }
+
+    /** Runs an aggregation pipeline. Build stages whose order of fields matters from documents. */
+    public CompletableFuture<AsyncCursor<Document>> aggregate(List<? extends Map<String, ?>> pipeline) {
+        return aggregate(pipeline, Document.class, new AggregateOptions());
+    }
+
+    /** Runs an aggregation pipeline, and converts its rows to {@link Document} or a record. */
+    public <R> CompletableFuture<AsyncCursor<R>> aggregate(
+            List<? extends Map<String, ?>> pipeline, Class<R> rowType, AggregateOptions options) {
+        return cursor(RequestType.AGGREGATE, () -> {
+            Mapper.checkDocumentType(rowType);
+            return fields(options).append("pipeline", pipeline);
+        }, row -> Mapper.fromDocument(Frame.expect(row, Document.class), rowType));
+    }
+
+    /** Runs a query, and returns its plan and statistics instead of its documents. */
+    public CompletableFuture<Document> explain(Map<String, ?> filter, QueryOptions options) {
+        return scope.run(RequestType.EXPLAIN, () -> matching(filter, options), Frame::document);
+    }
+
+    /** Returns the nearest neighbors of a vector, best first. */
+    public CompletableFuture<List<Hit<T>>> vectorSearch(float[] vector, VectorSearchOptions options) {
+        return search(RequestType.VECTOR_SEARCH,
+                () -> reading(options).append("vector", Arguments.present("vector", vector)));
+    }
+
+    /** Returns the nearest neighbors of a document's vector, without that document. */
+    public CompletableFuture<List<Hit<T>>> vectorSearchLike(String key, VectorSearchOptions options) {
+        return search(RequestType.VECTOR_SEARCH, () -> reading(options).append("like", Arguments.key(key)));
+    }
+
+    /** Returns the best matches of a text query. It needs a text index. */
+    public CompletableFuture<List<Hit<T>>> textSearch(String text, TextSearchOptions options) {
+        return search(RequestType.TEXT_SEARCH, () -> reading(options).append("text", text));
+    }
+
+    /** Fuses the rankings of a text search and a vector search. */
+    public CompletableFuture<List<Hit<T>>> hybridSearch(String text, float[] vector, HybridSearchOptions options) {
+        return search(RequestType.HYBRID_SEARCH, () -> reading(options).append("text", text).append("vector", vector));
+    }
+
+    /** Creates an index, waits for its build, and returns its description. */
+    public CompletableFuture<Document> createIndex(Sort keys) {
+        return createIndex(keys, new CreateIndexOptions());
+    }
+
+    /**
+     * Creates an index and returns its description. The wait for the build is not limited by the
+     * timeout as long as the node responds; cancelling ends the wait, not the build.
+     */
+    public CompletableFuture<Document> createIndex(Sort keys, CreateIndexOptions options) {
+        return Futures.call(() -> {
+            Document fields = fields(options).append("keys", Arguments.present("keys", keys).toPairs());
+            boolean waits = !Boolean.FALSE.equals(fields.get("wait"));
+            Document encoded = Request.snapshot(fields);
+            return Futures.repeat(() -> scope.run(RequestType.CREATE_INDEX, () -> new Document(encoded),
+                    frame -> Optional.of(frame.document())
+                            .filter(it -> !waits || !"building".equals(it.get("state")))));
+        });
+    }
+
+    /** Drops an index. */
+    public CompletableFuture<Void> dropIndex(String indexName) {
+        return scope.run(RequestType.DROP_INDEX, () -> fields().append("name", indexName), frame -> null);
+    }
+
+    /** Returns the indexes with their options, state and statistics. */
+    public CompletableFuture<List<Document>> listIndexes() {
+        return scope.run(RequestType.LIST_INDEXES, this::fields,
+                frame -> Frame.list(frame.document().get("indexes"), index -> Frame.expect(index, Document.class)));
+    }
+
+    /** Drops the collection with its documents and indexes. */
+    public CompletableFuture<Void> drop() {
+        return scope.run(RequestType.DROP_COLLECTION, this::fields, frame -> null);
+    }
+
+    /** Opens a change stream, which includes every change committed after this call completes. */
+    public CompletableFuture<AsyncChangeStream<T>> watch() {
+        return watch(new SubscribeChangesOptions());
+    }
+
+    /** Opens a change stream, for example at the resume token of an earlier one. */
+    public CompletableFuture<AsyncChangeStream<T>> watch(SubscribeChangesOptions options) {
+        return AsyncChangeStream.open(scope, () -> fields(options), this::convert);
+    }
+
+    BulkWriter<T> bulkWriter() {
+        scope.requireNoTransaction("a bulk writer");
+        return new BulkWriter<>(this);
+    }
+
+    CompletableFuture<BatchResult> writeEncoded(List<Document> operations) {
+        return batch(() -> fields().append("operations", operations));
+    }
+
+    private CompletableFuture<BatchResult> batch(Supplier<Document> fields) {
+        return scope.run(RequestType.BATCH_WRITE, fields, frame -> frame.document().as(BatchResult.class));
+    }
+
+    private CompletableFuture<Optional<T>> findAndModify(
+            RequestType request, ReturnDocument version, Supplier<Document> fields) {
+        return scope.run(request,
+                () -> withRevision(fields.get())
+                        .append("return", Arguments.present("version", version).name().toLowerCase(Locale.ROOT)),
+                frame -> Optional.ofNullable(frame.document().get("document")).map(this::convert));
+    }
+
+    private <R> CompletableFuture<AsyncCursor<R>> cursor(
+            RequestType request, Supplier<Document> fields, Function<Object, R> convert) {
+        return Futures.map(scope.start(request, () -> fields.get().append("stream", true), CursorExchange::new),
+                exchange -> new AsyncCursor<>(exchange, scope, convert));
+    }
+
+    private CompletableFuture<List<Hit<T>>> search(RequestType request, Supplier<Document> fields) {
+        return scope.run(request, fields, frame -> Frame.list(frame.value(), value -> {
+            Document hit = Frame.expect(value, Document.class);
+            return new Hit<>(Frame.expect(hit.remove("id"), String.class),
+                    Frame.expect(hit.remove("score"), Number.class).doubleValue(), convert(hit.remove("document")),
+                            hit);
+        }));
+    }
+
+    private Document fields() {
+        return Document.of("collection", name);
+    }
+
+    private Document fields(Options options) {
+        return new Document(Arguments.present("options", options).toMap()).append("collection", name);
+    }
+
+    private Document reading() {
+        return withRevision(fields());
+    }
+
+    private Document reading(Options options) {
+        return withRevision(fields(options));
+    }
+
+    private Document withRevision(Document fields) {
+        return wantsRevision ? fields.append("rev", true) : fields;
+    }
+
+    private Document matching(Map<String, ?> filter, Options options) {
+        return fields(options).append("filters", Arguments.present("filter", filter));
+    }
+
+    private Document updating(Map<String, ?> filter, Map<String, ?> updates, Options options) {
+        return matching(filter, options).append("updates", Arguments.present("updates", updates));
+    }
+
+    private static <V> List<Object> each(String what, List<V> values, Function<V, Object> check) {
+        return Arguments.present(what, values).stream()
+                .map(value -> check.apply(Arguments.present("an element of " + what, value))).toList();
+    }
+
+    private T convert(Object value) {
+        return Mapper.fromDocument(Frame.expect(value, Document.class), type);
+    }
+
+    private Optional<T> optional(Frame frame) {
+        return frame.isFound() ? Optional.of(convert(frame.value())) : Optional.empty();
+    }
+}

@@ -1,0 +1,289 @@
+package io.nexadb;
+
+import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.ConnectionException;
+import io.nexadb.errors.NexaException;
+import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.QueueFullException;
+import io.nexadb.errors.UnknownOutcomeException;
+import io.nexadb.options.ReadConcern;
+import io.nexadb.options.ReadPreference;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+
+/**
+ * One operation, from the selection of a node through all retries to its result. The timeout covers
+ * all of it. However the future completes, the request in flight is abandoned.
+ */
+final class Call<R> extends CompletableFuture<R> {
+    /** With less time left there is no retry, because its timeout would hide the real error. */
+    private static final long ATTEMPT_MILLIS_MIN = 20;
+
+    /** Builds the exchange for one attempt from the fields and flags that the call adds. */
+    interface Sender<R> {
+        Sender<Frame> SINGLE = (request, node, extra, flags) -> Exchange.single(request.frame(node, extra, flags));
+
+        Exchange<R> prepare(Request request, ServerInfo node, Map<String, Object> extra, int flags);
+    }
+
+    // A transaction adjusts these five before it starts a call.
+    long deadline;
+    boolean isWrite;
+    byte[] opId;
+    /** False if the caller handles retries. Errors then reach it unchanged. */
+    boolean retries = true;
+    /** The number of the transaction of which this is a statement, or 0. */
+    long transaction;
+
+    volatile ReadPreference preference;
+    /** The connection of the latest attempt. If it is set before the start, no node is selected. */
+    volatile Connection connection;
+    /** Whether the latest attempt required a position that only a read had returned. */
+    volatile boolean followsRead;
+
+    private final Session session;
+    private final Settings settings;
+    private final Request request;
+    private final Sender<R> sender;
+    private volatile Future<?> selection;
+    // The rest is guarded by this.
+    private Exchange<R> exchange;
+    private Position after;
+    private int tries;
+    private int redirects;
+    /** Whether an earlier attempt of this write may have been executed. */
+    private boolean isInDoubt;
+    private boolean isExpired;
+    private long sentAt;
+    private long sentAtWallClock;
+
+    Call(Session session, Settings settings, Request request, Sender<R> sender) {
+        this.session = session;
+        this.settings = settings;
+        this.request = request;
+        this.sender = sender;
+        this.deadline = Scheduler.deadline(settings.timeoutMillis());
+        this.isWrite = request.type.isWrite();
+        this.preference = isWrite ? ReadPreference.PRIMARY : settings.readPreference();
+        boolean needsOpId = request.type.access == RequestType.Access.RETRYABLE_WRITE;
+        this.opId = needsOpId && session.options.flag(Setting.RETRY_WRITES) ? session.newOpId() : null;
+    }
+
+    /** Makes this call the retry of a write with an unknown outcome. */
+    synchronized void resume(Call<?> earlier) {
+        opId = earlier.opId;
+        sentAt = earlier.sentAt;
+        sentAtWallClock = earlier.sentAtWallClock;
+        isInDoubt = true;
+    }
+
+    /** Returns the future for the caller, which completes after the call has left the queue. */
+    CompletableFuture<R> start() {
+        if (session.inFlight.incrementAndGet() > session.maxQueue) {
+            session.inFlight.decrementAndGet();
+            return Futures.failed(new QueueFullException(session.maxQueue + " operations are in flight (maxQueue)"));
+        }
+        Future<?> timer = deadline >= Scheduler.NEVER ? null
+                : Scheduler.after(deadline - Scheduler.now(), this::expire);
+        CompletableFuture<R> result = Futures.handle(this, (value, error) -> {
+            session.inFlight.decrementAndGet();
+            if (timer != null) {
+                timer.cancel(false);
+            }
+            if (error != null) {
+                abandon();
+            }
+            return this;
+        });
+        schedule(isWrite && transaction == 0 ? session.writePauseMillis : 0);
+        return result;
+    }
+
+    private void schedule(long pause) {
+        if (pause > 0) {
+            Scheduler.after(pause, () -> schedule(0));
+        } else if (session.topology.isClosed()) {
+            finish(new ClosedException("the client is closed"));
+        } else if (!isDone()) {
+            Connection chosen = !retries && connection != null ? connection : session.topology.ready(preference);
+            if (chosen != null) {
+                send(chosen);
+                return;
+            }
+            CompletableFuture<Connection> selected = session.topology.select(preference);
+            selection = selected;
+            selected.whenComplete((found, error) -> {
+                if (error == null) {
+                    send(found);
+                } else if (error instanceof NexaException failure) {
+                    finish(failure);
+                }
+            });
+        }
+    }
+
+    private void send(Connection chosen) {
+        Exchange<R> attempt;
+        try {
+            synchronized (this) {
+                if (isDone() || isExpired) {
+                    return;
+                }
+                if (isInDoubt && !isRemembered(chosen.info)) {
+                    throw new ConnectionException("the node may have forgotten its op_id, so it is not retried");
+                }
+                if (!isInDoubt && isWrite) {
+                    sentAt = Scheduler.now();
+                    sentAtWallClock = System.currentTimeMillis();
+                }
+                boolean wantsToken = transaction == 0 && (isWrite || preference != ReadPreference.PRIMARY);
+                attempt = sender.prepare(request, chosen.info, extraFields(chosen), wantsToken ? Frame.TOKEN : 0);
+                connection = chosen;
+                exchange = attempt;
+            }
+        } catch (NexaException e) {
+            finish(e);
+            return;
+        }
+        attempt.whenComplete((value, error) -> received(attempt, value, (NexaException) error));
+        chosen.send(attempt);
+        if (isCompletedExceptionally()) {
+            chosen.abandon(attempt);
+        }
+    }
+
+    private Map<String, Object> extraFields(Connection chosen) {
+        Document extra = new Document();
+        boolean isRead = request.type.access == RequestType.Access.READ;
+        boolean isBegin = request.type == RequestType.BEGIN;
+        long timeout = Scheduler.remaining(deadline);
+        if (timeout > 0 && !request.isStream && (request.type.access != RequestType.Access.NONE || isBegin)) {
+            extra.put("timeout_ms", timeout - (request.reportsProgress ? responseMillis(timeout) : 0));
+        }
+        if (settings.traceparent() != null && chosen.info.features().contains("traceparent")) {
+            extra.put("traceparent", settings.traceparent());
+        }
+        if (transaction != 0) {
+            extra.put("txn", transaction);
+        } else if (request.type.isWrite()) {
+            extra.putAll(settings.writeConcern().toMap());
+            if (opId != null && chosen.info.features().contains("op_id")) {
+                extra.put("op_id", opId);
+            }
+        } else if (isRead || isBegin) {
+            after = chosen.node.info.isStandalone() ? null : session.observed;
+            followsRead = after != null && !after.equals(session.written);
+            if (after != null) {
+                extra.put("after", List.of(after.epoch(), after.lsn()));
+            }
+            if (isRead && settings.readConcern() != ReadConcern.LOCAL) {
+                extra.put("read_concern", settings.readConcern().name().toLowerCase(Locale.ROOT));
+            }
+            long staleness = session.options.number(Setting.MAX_STALENESS_SECONDS) * 1000L;
+            if (staleness > 0 && (isRead || preference != ReadPreference.PRIMARY)) {
+                extra.put("max_staleness_ms", staleness);
+            }
+        }
+        return extra;
+    }
+
+    /** Returns the part of a timeout that is reserved for a response with the progress. */
+    static long responseMillis(long timeout) {
+        return Math.min(timeout / 4, 1000);
+    }
+
+    /**
+     * Returns whether the node still knows the {@code op_id}. Only half of its window counts. The
+     * wall clock is consulted because the monotonic one stops while the machine sleeps.
+     */
+    synchronized boolean isRemembered(ServerInfo node) {
+        long age = Math.max(Scheduler.now() - sentAt, System.currentTimeMillis() - sentAtWallClock);
+        return opId != null && node.features().contains("op_id")
+                && (node.opIdWindowMillis() == 0 || age < node.opIdWindowMillis() / 2);
+    }
+
+    private void received(Exchange<R> attempt, R value, NexaException error) {
+        Frame last = attempt.last;
+        if (last != null && (isWrite || last.position() != null)) {
+            session.record(last, isWrite);
+        }
+        if (error == null) {
+            complete(value);
+            return;
+        }
+        session.topology.observe(attempt.connection, error);
+        long pause = pauseAfter(attempt.connection, error);
+        if (pause == Retry.NO) {
+            finish(error);
+        } else if (Scheduler.now() + pause + ATTEMPT_MILLIS_MIN < deadline) {
+            schedule(pause);
+        } else {
+            finish(error instanceof ConnectionLostException ? timeout(error.getMessage()) : error);
+        }
+    }
+
+    private synchronized long pauseAfter(Connection failed, NexaException error) {
+        exchange = null;
+        isInDoubt |= isWrite && Retry.leavesDoubt(error);
+        if (error.code().equals("TOKEN_LOST") && after != null) {
+            session.forget(after);
+        } else if (error.code().equals("STALE_READ") || error.code().equals("CORRUPTION")) {
+            preference = ReadPreference.PRIMARY;
+        }
+        boolean hasCredentials = session.options.hasCredentials();
+        if (Retry.isRedirect(error, hasCredentials)) {
+            redirects++;
+        } else {
+            tries++;
+        }
+        boolean mayResend = isWrite ? isRemembered(failed.info) : session.options.flag(Setting.RETRY_READS);
+        return !retries ? Retry.NO : Retry.pause(error, new Retry.State(
+                tries, redirects, isWrite, !failed.node.info.isStandalone(), mayResend, followsRead, hasCredentials));
+    }
+
+    private void expire() {
+        boolean isSent;
+        synchronized (this) {
+            isExpired = true;
+            isSent = exchange != null;
+            isInDoubt |= isWrite && isSent;
+        }
+        finish(timeout(isSent ? "no response from " + connection.node.address : session.topology.toString()));
+    }
+
+    private NexaException timeout(String reason) {
+        return new NexaTimeoutException(request.type + " timed out: " + reason);
+    }
+
+    private void finish(NexaException error) {
+        boolean isUnknown;
+        synchronized (this) {
+            isUnknown = retries && isInDoubt && !Retry.isVerdict(error);
+        }
+        if (error instanceof ConnectionLostException && session.topology.isClosed() && !isUnknown && retries) {
+            completeExceptionally(new ClosedException("the client is closed"));
+        } else {
+            completeExceptionally(isUnknown ? new UnknownOutcomeException(error) : error);
+        }
+    }
+
+    synchronized boolean isInDoubt() {
+        return isInDoubt;
+    }
+
+    private void abandon() {
+        Exchange<R> attempt;
+        synchronized (this) {
+            attempt = exchange;
+        }
+        if (attempt != null) {
+            connection.abandon(attempt);
+        }
+        if (selection != null) {
+            selection.cancel(false);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+package io.nexadb;
+
+/**
+ * A committed change.
+ *
+ * @param <T> the type of the document
+ * @param operation {@code insert}, {@code update}, {@code delete}, {@code dropCollection} or
+ *     {@code dropDatabase}
+ * @param database the database
+ * @param collection the collection; null for {@code dropDatabase}
+ * @param key the key of the document; null for a drop
+ * @param document the document after an insert or update, unless it exceeds a frame; otherwise null
+ * @param resumeToken the position after this event, for the option {@code resumeAfter}
+ * @param details all fields of the event, such as {@code updateDescription} and {@code timestamp}
+ */
+public record ChangeEvent<T>(String operation, String database, String collection, String key, T document,
+        byte[] resumeToken, Document details) {
+}

@@ -1,0 +1,21 @@
+package io.nexadb;
+
+import java.util.Arrays;
+
+/**
+ * A MessagePack extension value other than a timestamp.
+ *
+ * @param type the extension type
+ * @param data its bytes, which are not copied
+ */
+public record Extension(byte type, byte[] data) {
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof Extension that && type == that.type && Arrays.equals(data, that.data);
+    }
+
+    @Override
+    public int hashCode() {
+        return 31 * type + Arrays.hashCode(data);
+    }
+}

@@ -1,0 +1,14 @@
+package io.nexadb;
+
+/**
+ * A result of a vector, text or hybrid search.
+ *
+ * @param <T> the type of the document
+ * @param id the key of the document
+ * @param score its score; higher is better
+ * @param document the document
+ * @param details the other fields of the result: {@code highlights}, and in a hybrid search the
+ *     rankings {@code text} and {@code vector}
+ */
+public record Hit<T>(String id, double score, T document, Document details) {
+}

@@ -1,0 +1,78 @@
+package io.nexadb;
+
+import io.nexadb.errors.IncompleteWriteException;
+import io.nexadb.errors.NexaException;
+import io.nexadb.errors.NexaTimeoutException;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+
+/**
+ * An update or delete of many documents. A node that stops early, for example in a switchover,
+ * returns the last key processed, and the next request continues there. One timeout covers all.
+ */
+final class ManyWrite {
+    private final Scope scope;
+    private final RequestType type;
+    private final long deadline;
+    private Document fields;
+    private long matched;
+    private long modified;
+    private String lastKey;
+
+    private ManyWrite(Scope scope, RequestType type) {
+        this.scope = scope;
+        this.type = type;
+        this.deadline = Scheduler.deadline(scope.settings().timeoutMillis());
+    }
+
+    static CompletableFuture<UpdateResult> run(Scope scope, RequestType type, Supplier<Document> arguments) {
+        ManyWrite write = new ManyWrite(scope, type);
+        return Futures.repeat(() -> write.step(arguments));
+    }
+
+    private CompletableFuture<Optional<UpdateResult>> step(Supplier<Document> arguments) {
+        CompletableFuture<Document> response = scope.withTimeout(Scheduler.remaining(deadline)).run(type, () -> {
+            if (fields == null) {
+                fields = Request.snapshot(arguments.get().append("many", true));
+            }
+            return lastKey == null ? new Document(fields) : new Document(fields).append("start_after", lastKey);
+        }, Frame::document);
+        return Futures.handle(response, (result, error) -> {
+            if (error != null) {
+                throw error instanceof NexaException known ? stopped(known) : Futures.unchecked(error);
+            }
+            String upsertedId = add(result);
+            if (Boolean.TRUE.equals(result.get("done"))) {
+                return Futures.done(Optional.of(new UpdateResult(matched, modified, upsertedId)));
+            }
+            lastKey = Frame.expect(result.get("next"), String.class);
+            if (deadline - Scheduler.now() <= Call.responseMillis(scope.settings().timeoutMillis())) {
+                throw stopped(new NexaTimeoutException(type + " timed out"));
+            }
+            return Futures.done(Optional.empty());
+        });
+    }
+
+    private String add(Map<String, Object> progress) {
+        UpdateResult part = UpdateResult.of(progress);
+        matched += part.matched();
+        modified += part.modified();
+        return part.upsertedId();
+    }
+
+    private NexaException stopped(NexaException error) {
+        if (scope.transaction() != null) {
+            scope.transaction().report(error, true);
+            return error;
+        }
+        if (error.details().get("next") instanceof String next) {
+            Document progress = new Document(error.details());
+            progress.putIfAbsent("matched", progress.getOrDefault("modified", progress.get("deleted")));
+            add(progress);
+            lastKey = next;
+        }
+        return matched == 0 ? error : new IncompleteWriteException(matched, modified, lastKey, error);
+    }
+}

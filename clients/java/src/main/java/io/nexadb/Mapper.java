@@ -1,0 +1,267 @@
+package io.nexadb;
+
+import io.nexadb.errors.MappingException;
+import io.nexadb.errors.ValidationException;
+import java.lang.reflect.Array;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Method;
+import java.lang.reflect.ParameterizedType;
+import java.lang.reflect.RecordComponent;
+import java.lang.reflect.Type;
+import java.lang.reflect.WildcardType;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.time.DateTimeException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/** Converts between records and decoded values. A conversion never changes a value; it fails. */
+final class Mapper {
+    private static final ClassValue<Shape> SHAPES = new ClassValue<>() {
+        @Override
+        protected Shape computeValue(Class<?> type) {
+            return Shape.of(type);
+        }
+    };
+
+    /** The reflective view of a record class. The lists are in the order of its components. */
+    private record Shape(Constructor<?> constructor, List<String> names, List<Type> types, List<Method> accessors) {
+        static Shape of(Class<?> type) {
+            List<RecordComponent> components = List.of(type.getRecordComponents());
+            List<String> names = components.stream().map(Shape::name).toList();
+            if (Set.copyOf(names).size() < names.size()) {
+                throw new ValidationException(type.getName() + " maps two components to one field: " + names);
+            }
+            try {
+                Constructor<?> constructor = type.getDeclaredConstructor(
+                        components.stream().map(RecordComponent::getType).toArray(Class<?>[]::new));
+                List<Method> accessors = components.stream().map(RecordComponent::getAccessor).toList();
+                constructor.setAccessible(true);
+                accessors.forEach(accessor -> accessor.setAccessible(true));
+                return new Shape(
+                        constructor, names, components.stream().map(RecordComponent::getGenericType).toList(),
+                        accessors);
+            } catch (NoSuchMethodException | RuntimeException e) {
+                throw new ValidationException(type.getName() + " is not accessible: " + e.getMessage(), e);
+            }
+        }
+
+        private static String name(RecordComponent component) {
+            Field field = component.getAnnotation(Field.class);
+            return field == null ? component.getName() : field.value();
+        }
+    }
+
+    private Mapper() {
+    }
+
+    static <T> Class<T> checkDocumentType(Class<T> type) {
+        if (type != Document.class && (type == null || !type.isRecord())) {
+            throw new ValidationException("the type of documents is Document or a record, not " + type);
+        }
+        return type;
+    }
+
+    static boolean hasRevision(Class<?> type) {
+        return type.isRecord() && SHAPES.get(type).names().contains("_rev");
+    }
+
+    static Document components(Record object) {
+        Shape shape = SHAPES.get(object.getClass());
+        Document fields = new Document();
+        for (int i = 0; i < shape.names().size(); i++) {
+            try {
+                Object value = shape.accessors().get(i).invoke(object);
+                fields.put(shape.names().get(i), value instanceof Optional<?> optional ? optional.orElse(null) : value);
+            } catch (ReflectiveOperationException e) {
+                throw new ValidationException("cannot read " + shape.accessors().get(i), e.getCause());
+            }
+        }
+        return fields;
+    }
+
+    /** Returns the fields to store. A record's null key lets the node generate one. */
+    static Map<?, ?> toDocument(Object value) {
+        if (value instanceof Map<?, ?> map) {
+            return map;
+        }
+        if (!(value instanceof Record)) {
+            throw new ValidationException("a document is a map or a record, not " + describe(value));
+        }
+        Document fields = components((Record) value);
+        fields.remove("_id", null);
+        fields.remove("id", null);
+        // A stored _rev would hide the real revision from later reads.
+        fields.remove("_rev");
+        return fields;
+    }
+
+    static <T> T fromDocument(Document document, Class<T> type) {
+        try {
+            return type.cast(convert(document, type));
+        } catch (PathException e) {
+            throw failure(document, e);
+        }
+    }
+
+    static Object field(Document document, String name, Type type) {
+        try {
+            return convert(document.get(name), type);
+        } catch (PathException e) {
+            throw failure(document, e.under(name));
+        }
+    }
+
+    private static MappingException failure(Document document, PathException e) {
+        String subject = document.id() == null ? "a document" : "document '" + document.id() + "'";
+        return new MappingException("cannot convert " + subject + ": " + e.describe(), e.getCause());
+    }
+
+    private static Object convertUnder(Object segment, Object value, Type type) {
+        try {
+            return convert(value, type);
+        } catch (PathException e) {
+            throw e.under(segment);
+        }
+    }
+
+    private static Object convert(Object value, Type type) {
+        if (type instanceof WildcardType wildcard) {
+            return convert(value, wildcard.getUpperBounds()[0]);
+        }
+        Object result = null;
+        if (type instanceof ParameterizedType generic) {
+            if (generic.getRawType() == Optional.class) {
+                return Optional.ofNullable(convert(value, generic.getActualTypeArguments()[0]));
+            }
+            result = convertGeneric(value, generic.getRawType(), generic.getActualTypeArguments());
+        } else if (type instanceof Class<?> target) {
+            result = target.isInstance(value) ? value : convertPlain(value, target);
+        }
+        if (result == null && (value != null || type instanceof Class<?> target && target.isPrimitive())) {
+            throw new PathException(describe(value) + " does not fit " + type.getTypeName());
+        }
+        return result;
+    }
+
+    /** Like the methods below, returns null if the value does not fit. */
+    private static Object convertGeneric(Object value, Type raw, Type[] arguments) {
+        if (value instanceof List<?> list && (raw == List.class || raw == Collection.class || raw == Set.class)) {
+            Collection<Object> elements = raw == Set.class ? new LinkedHashSet<>() : new ArrayList<>(list.size());
+            for (int i = 0; i < list.size(); i++) {
+                elements.add(convertUnder(i, list.get(i), arguments[0]));
+            }
+            return elements;
+        } else if (value instanceof Map<?, ?> map && raw == Map.class && arguments[0] == String.class) {
+            Map<Object, Object> entries = new LinkedHashMap<>();
+            map.forEach((name, each) -> entries.put(name, convertUnder(name, each, arguments[1])));
+            return entries;
+        }
+        return null;
+    }
+
+    private static Object convertPlain(Object value, Class<?> target) {
+        if (value instanceof Number number) {
+            return convertNumber(number, target);
+        } else if (value instanceof Boolean && target == boolean.class) {
+            return value;
+        } else if (value instanceof Map<?, ?> map && target.isRecord()) {
+            return construct(map, target);
+        } else if (value instanceof String text && target.isEnum()) {
+            return Stream.of(target.getEnumConstants())
+                    .filter(constant -> ((Enum<?>) constant).name().equals(text)).findAny().orElse(null);
+        } else if (value instanceof String text && target == Instant.class) {
+            return parseTime(text);
+        } else if (value instanceof byte[] bytes && target == float[].class && bytes.length % Float.BYTES == 0) {
+            float[] vector = new float[bytes.length / Float.BYTES];
+            ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).asFloatBuffer().get(vector);
+            return vector;
+        } else if (value instanceof List<?> list && target.isArray()) {
+            Object array = Array.newInstance(target.getComponentType(), list.size());
+            for (int i = 0; i < list.size(); i++) {
+                // A vector is float32 by definition, so only here a number may be rounded.
+                Object each = target == float[].class && list.get(i) instanceof Double d ? d.floatValue() : list.get(i);
+                Array.set(array, i, convertUnder(i, each, target.getComponentType()));
+            }
+            return array;
+        }
+        return null;
+    }
+
+    private static Object convertNumber(Number number, Class<?> target) {
+        Number result;
+        if (target == long.class || target == Long.class) {
+            result = number.longValue();
+        } else if (target == int.class || target == Integer.class) {
+            result = number.intValue();
+        } else if (target == double.class || target == Double.class) {
+            result = number.doubleValue();
+        } else if (target == float.class || target == Float.class) {
+            result = number.floatValue();
+        } else if (target == short.class || target == Short.class) {
+            result = number.shortValue();
+        } else if (target == byte.class || target == Byte.class) {
+            result = number.byteValue();
+        } else if (target == BigInteger.class) {
+            result = BigInteger.valueOf(number.longValue());
+        } else {
+            return null;
+        }
+        return isSameValue(number, result) ? result : null;
+    }
+
+    private static boolean isSameValue(Number a, Number b) {
+        if (Double.compare(a.doubleValue() + 0.0, b.doubleValue() + 0.0) != 0) {
+            return false;
+        }
+        // Integers from 2^53 on are rounded by doubleValue.
+        return Math.abs(a.doubleValue()) < 0x1p53 || !Double.isFinite(a.doubleValue()) || exact(a).equals(exact(b));
+    }
+
+    private static BigInteger exact(Number number) {
+        boolean isFloat = number instanceof Double || number instanceof Float;
+        return isFloat ? new BigDecimal(number.doubleValue()).toBigInteger() : new BigInteger(number.toString());
+    }
+
+    /** Also accepts the node's own times, which are in UTC without a zone. */
+    private static Instant parseTime(String text) {
+        try {
+            return Instant.parse(text.matches(".*T.*[Z+-].*") ? text : text + "Z");
+        } catch (DateTimeException e) {
+            return null;
+        }
+    }
+
+    private static Object construct(Map<?, ?> fields, Class<?> type) {
+        Shape shape = SHAPES.get(type);
+        Object[] arguments = new Object[shape.names().size()];
+        for (int i = 0; i < arguments.length; i++) {
+            String name = shape.names().get(i);
+            // Some responses, such as those of CREATE and change events, have no revision.
+            Object value = name.equals("_rev") && fields.get(name) == null ? (Object) 0L : fields.get(name);
+            arguments[i] = convertUnder(name, value, shape.types().get(i));
+        }
+        try {
+            return shape.constructor().newInstance(arguments);
+        } catch (ReflectiveOperationException e) {
+            throw new PathException("the constructor of " + type.getName() + " failed: " + e.getCause(), e.getCause());
+        }
+    }
+
+    private static String describe(Object value) {
+        if (value == null) {
+            return "a null or missing value";
+        }
+        return value instanceof Number ? "the number " + value : "a value of type " + value.getClass().getSimpleName();
+    }
+}

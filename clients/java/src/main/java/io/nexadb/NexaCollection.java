@@ -1,0 +1,330 @@
+package io.nexadb;
+
+import io.nexadb.errors.DuplicateKeyException;
+import io.nexadb.errors.IncompleteWriteException;
+import io.nexadb.options.AggregateOptions;
+import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.CreateIndexOptions;
+import io.nexadb.options.DeleteByFilterOptions;
+import io.nexadb.options.DeleteOptions;
+import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.QueryOptions;
+import io.nexadb.options.Sort;
+import io.nexadb.options.SubscribeChangesOptions;
+import io.nexadb.options.TextSearchOptions;
+import io.nexadb.options.UpdateByFilterOptions;
+import io.nexadb.options.UpdateOptions;
+import io.nexadb.options.VectorSearchOptions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * A collection whose operations block. Immutable and thread-safe; the requests of concurrent threads
+ * are pipelined on shared connections.
+ *
+ * @param <T> the type of the documents: {@link Document} or a record
+ */
+public final class NexaCollection<T> {
+    private final AsyncCollection<T> async;
+
+    NexaCollection(AsyncCollection<T> async) {
+        this.async = async;
+    }
+
+    /** Returns the view of this collection whose operations return futures. */
+    public AsyncCollection<T> async() {
+        return async;
+    }
+
+    /** Returns a writer for more documents than fit one batch. */
+    public BulkWriter<T> bulkWriter() {
+        return async.bulkWriter();
+    }
+
+    // The rest is generated from AsyncCollection by clients/java/tools/blocking.py. Do not edit.
+
+    /** Returns the name. */
+    public String name() {
+        return async.name();
+    }
+
+    /** Returns a view with another type of documents. */
+    public <R> NexaCollection<R> as(Class<R> documentType) {
+        return async.as(documentType).sync();
+    }
+
+    /** Returns a view whose documents have {@code _rev}. A record with that field always has it. */
+    public NexaCollection<T> withRevisions() {
+        return async.withRevisions().sync();
+    }
+
+    /** Returns a view with another timeout for each operation and its retries. Zero means none. */
+    public NexaCollection<T> withTimeout(Duration timeout) {
+        return async.withTimeout(timeout).sync();
+    }
+
+    /**
+     * Inserts a document and returns its key. An existing key is a {@link DuplicateKeyException}.
+     */
+    public String insert(T document) {
+        return Futures.await(() -> async.insert(document));
+    }
+
+    /** Inserts a document and returns it as stored, with its key and times. */
+    public T create(T document) {
+        return Futures.await(() -> async.create(document));
+    }
+
+    /** Inserts or replaces the document with this key. */
+    public void put(String key, T document) {
+        Futures.await(() -> async.put(key, document));
+    }
+
+    /** Returns the document with this key. */
+    public Optional<T> get(String key) {
+        return Futures.await(() -> async.get(key));
+    }
+
+    /** Returns the documents with these keys, in order, from one snapshot. */
+    public List<Optional<T>> getMany(List<String> keys) {
+        return Futures.await(() -> async.getMany(keys));
+    }
+
+    /**
+     * Sends one read for each of up to 10,000 keys in a single write. Unlike {@link #getMany}, the
+     * reads share no snapshot and no size limit, and their documents are decoded on access.
+     */
+    public PipelinedReads<T> getPipelined(List<String> keys) {
+        return Futures.await(() -> async.getPipelined(keys));
+    }
+
+    /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
+    public Optional<T> update(String key, Map<String, ?> updates) {
+        return Futures.await(() -> async.update(key, updates));
+    }
+
+    /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
+    public Optional<T> update(String key, Map<String, ?> updates, UpdateOptions options) {
+        return Futures.await(() -> async.update(key, updates, options));
+    }
+
+    /** Deletes a document. Returns whether it existed. */
+    public boolean delete(String key) {
+        return Futures.await(() -> async.delete(key));
+    }
+
+    /** Deletes a document. Returns whether it existed. */
+    public boolean delete(String key, DeleteOptions options) {
+        return Futures.await(() -> async.delete(key, options));
+    }
+
+    /** Inserts all documents or none. */
+    public BatchResult insertMany(List<? extends T> documents) {
+        return Futures.await(() -> async.insertMany(documents));
+    }
+
+    /** Inserts documents in one request. If it is not atomic, the result lists the failures. */
+    public BatchResult insertMany(List<? extends T> documents, BatchWriteOptions options) {
+        return Futures.await(() -> async.insertMany(documents, options));
+    }
+
+    /** Applies all writes or none. */
+    public BatchResult write(List<Write> writes) {
+        return Futures.await(() -> async.write(writes));
+    }
+
+    /** Applies writes in one request. If it is not atomic, the result lists the failures. */
+    public BatchResult write(List<Write> writes, BatchWriteOptions options) {
+        return Futures.await(() -> async.write(writes, options));
+    }
+
+    /** Updates the first document that matches, in key order. */
+    public UpdateResult updateOne(Map<String, ?> filter, Map<String, ?> updates) {
+        return Futures.await(() -> async.updateOne(filter, updates));
+    }
+
+    /** Updates the first document that matches. */
+    public UpdateResult updateOne(Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
+        return Futures.await(() -> async.updateOne(filter, updates, options));
+    }
+
+    /**
+     * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
+     */
+    public UpdateResult updateMany(Map<String, ?> filter, Map<String, ?> updates) {
+        return Futures.await(() -> async.updateMany(filter, updates));
+    }
+
+    /**
+     * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
+     */
+    public UpdateResult updateMany(Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
+        return Futures.await(() -> async.updateMany(filter, updates, options));
+    }
+
+    /** Replaces the first document that matches, in key order. */
+    public UpdateResult replaceOne(Map<String, ?> filter, T document) {
+        return Futures.await(() -> async.replaceOne(filter, document));
+    }
+
+    /** Replaces the first document that matches. */
+    public UpdateResult replaceOne(Map<String, ?> filter, T document, UpdateByFilterOptions options) {
+        return Futures.await(() -> async.replaceOne(filter, document, options));
+    }
+
+    /** Deletes the first document that matches, in key order. Returns whether there was one. */
+    public boolean deleteOne(Map<String, ?> filter) {
+        return Futures.await(() -> async.deleteOne(filter));
+    }
+
+    /** Deletes the first document that matches. Returns whether there was one. */
+    public boolean deleteOne(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return Futures.await(() -> async.deleteOne(filter, options));
+    }
+
+    /** Deletes all documents that match, and returns their number. */
+    public long deleteMany(Map<String, ?> filter) {
+        return Futures.await(() -> async.deleteMany(filter));
+    }
+
+    /** Deletes all documents that match, and returns their number. */
+    public long deleteMany(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return Futures.await(() -> async.deleteMany(filter, options));
+    }
+
+    /** Atomically updates the first document that matches, and returns it. */
+    public Optional<T> findOneAndUpdate(
+            Map<String, ?> filter, Map<String, ?> updates, ReturnDocument version, UpdateByFilterOptions options) {
+        return Futures.await(() -> async.findOneAndUpdate(filter, updates, version, options));
+    }
+
+    /** Atomically replaces the first document that matches, and returns it. */
+    public Optional<T> findOneAndReplace(
+            Map<String, ?> filter, T document, ReturnDocument version, UpdateByFilterOptions options) {
+        return Futures.await(() -> async.findOneAndReplace(filter, document, version, options));
+    }
+
+    /** Atomically deletes the first document that matches, and returns it. */
+    public Optional<T> findOneAndDelete(Map<String, ?> filter, DeleteByFilterOptions options) {
+        return Futures.await(() -> async.findOneAndDelete(filter, options));
+    }
+
+    /** Opens a cursor over the documents that match. */
+    public Cursor<T> find(Map<String, ?> filter) {
+        return new Cursor<>(Futures.await(() -> async.find(filter)));
+    }
+
+    /** Opens a cursor over the documents that match. */
+    public Cursor<T> find(Map<String, ?> filter, QueryOptions options) {
+        return new Cursor<>(Futures.await(() -> async.find(filter, options)));
+    }
+
+    /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
+    public List<T> query(Map<String, ?> filter) {
+        return Futures.await(() -> async.query(filter));
+    }
+
+    /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
+    public List<T> query(Map<String, ?> filter, QueryOptions options) {
+        return Futures.await(() -> async.query(filter, options));
+    }
+
+    /** Returns the first document that matches. */
+    public Optional<T> findOne(Map<String, ?> filter) {
+        return Futures.await(() -> async.findOne(filter));
+    }
+
+    /**
+     * Returns a page of {@code limit} documents. {@code token} is null for the first page, and then
+     * the previous page's {@link Page#next}.
+     */
+    public Page<T> page(Map<String, ?> filter, QueryOptions options, byte[] token) {
+        return Futures.await(() -> async.page(filter, options, token));
+    }
+
+    /** Counts the documents that match. */
+    public long count(Map<String, ?> filter) {
+        return Futures.await(() -> async.count(filter));
+    }
+
+    /** Returns the distinct values of a field in the documents that match, in sort order. */
+    public List<Object> distinct(String path, Map<String, ?> filter) {
+        return Futures.await(() -> async.distinct(path, filter));
+    }
+
+    /** Runs an aggregation pipeline. Build stages whose order of fields matters from documents. */
+    public Cursor<Document> aggregate(List<? extends Map<String, ?>> pipeline) {
+        return new Cursor<>(Futures.await(() -> async.aggregate(pipeline)));
+    }
+
+    /** Runs an aggregation pipeline, and converts its rows to {@link Document} or a record. */
+    public <R> Cursor<R> aggregate(
+            List<? extends Map<String, ?>> pipeline, Class<R> rowType, AggregateOptions options) {
+        return new Cursor<>(Futures.await(() -> async.aggregate(pipeline, rowType, options)));
+    }
+
+    /** Runs a query, and returns its plan and statistics instead of its documents. */
+    public Document explain(Map<String, ?> filter, QueryOptions options) {
+        return Futures.await(() -> async.explain(filter, options));
+    }
+
+    /** Returns the nearest neighbors of a vector, best first. */
+    public List<Hit<T>> vectorSearch(float[] vector, VectorSearchOptions options) {
+        return Futures.await(() -> async.vectorSearch(vector, options));
+    }
+
+    /** Returns the nearest neighbors of a document's vector, without that document. */
+    public List<Hit<T>> vectorSearchLike(String key, VectorSearchOptions options) {
+        return Futures.await(() -> async.vectorSearchLike(key, options));
+    }
+
+    /** Returns the best matches of a text query. It needs a text index. */
+    public List<Hit<T>> textSearch(String text, TextSearchOptions options) {
+        return Futures.await(() -> async.textSearch(text, options));
+    }
+
+    /** Fuses the rankings of a text search and a vector search. */
+    public List<Hit<T>> hybridSearch(String text, float[] vector, HybridSearchOptions options) {
+        return Futures.await(() -> async.hybridSearch(text, vector, options));
+    }
+
+    /** Creates an index, waits for its build, and returns its description. */
+    public Document createIndex(Sort keys) {
+        return Futures.await(() -> async.createIndex(keys));
+    }
+
+    /**
+     * Creates an index and returns its description. The wait for the build is not limited by the
+     * timeout as long as the node responds; cancelling ends the wait, not the build.
+     */
+    public Document createIndex(Sort keys, CreateIndexOptions options) {
+        return Futures.await(() -> async.createIndex(keys, options));
+    }
+
+    /** Drops an index. */
+    public void dropIndex(String indexName) {
+        Futures.await(() -> async.dropIndex(indexName));
+    }
+
+    /** Returns the indexes with their options, state and statistics. */
+    public List<Document> listIndexes() {
+        return Futures.await(() -> async.listIndexes());
+    }
+
+    /** Drops the collection with its documents and indexes. */
+    public void drop() {
+        Futures.await(() -> async.drop());
+    }
+
+    /** Opens a change stream, which includes every change committed after this call completes. */
+    public ChangeStream<T> watch() {
+        return new ChangeStream<>(Futures.await(() -> async.watch()));
+    }
+
+    /** Opens a change stream, for example at the resume token of an earlier one. */
+    public ChangeStream<T> watch(SubscribeChangesOptions options) {
+        return new ChangeStream<>(Futures.await(() -> async.watch(options)));
+    }
+}

@@ -1,0 +1,88 @@
+package io.nexadb;
+
+import io.nexadb.errors.NexaException;
+import io.nexadb.options.ReadPreference;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** What is known about one address. Guarded by the {@link Topology}, except for volatile fields. */
+final class Node {
+    final Address address;
+    /**
+     * Whether the connection string names it. Other nodes are forgotten if they stay unreachable.
+     */
+    final boolean isSeed;
+    final long addedAt = Scheduler.now();
+    /** The shared connections, up to {@code poolSize}. They all lead to the same process. */
+    final List<Connection> connections = new CopyOnWriteArrayList<>();
+    /** The latest greeting; null before the first. */
+    volatile ServerInfo info;
+    /** Whether the role in {@link #info} is believed to be current. */
+    boolean isConfirmed;
+    boolean isConnecting;
+    double roundTripMillis;
+    int failures;
+    long checkedAt;
+    long retryAt;
+    NexaException lastError;
+
+    Node(Address address, boolean isSeed) {
+        this.address = address;
+        this.isSeed = isSeed;
+    }
+
+    /** Returns the least loaded connection, or null. */
+    Connection connection() {
+        Connection best = null;
+        for (Connection each : connections) {
+            if (!each.isRetired() && (best == null || each.load() < best.load())) {
+                best = each;
+            }
+        }
+        return best;
+    }
+
+    boolean isReady() {
+        return isConfirmed && connection() != null;
+    }
+
+    boolean leads() {
+        return isReady() && info.leads();
+    }
+
+    void backOff(NexaException error) {
+        isConfirmed = false;
+        lastError = error;
+        retryAt = Scheduler.now() + Retry.requestedPause(error) + Retry.backoff(++failures, 40, 500);
+    }
+
+    @Override
+    public String toString() {
+        return address + ": " + (isReady() ? info.role() : lastError == null ? "connecting" : lastError.getMessage());
+    }
+
+    /** Returns the ready leader with the newest epoch, or null. */
+    static Node leader(Collection<Node> nodes) {
+        return nodes.stream().filter(Node::leads).max(Comparator.comparingLong(node -> node.info.epoch())).orElse(null);
+    }
+
+    /** Returns a ready node for a read preference, or null. */
+    static Node choose(Collection<Node> nodes, ReadPreference preference, int thresholdMillis) {
+        Node leader = leader(nodes);
+        if (preference == ReadPreference.PRIMARY || preference == ReadPreference.PRIMARY_PREFERRED && leader != null) {
+            return leader;
+        }
+        List<Node> eligible = nodes.stream().filter(Node::isReady)
+                .filter(node -> preference == ReadPreference.NEAREST || !node.info.leads() || node.info.isStandalone())
+                .toList();
+        if (eligible.isEmpty()) {
+            return preference == ReadPreference.SECONDARY_PREFERRED ? leader : null;
+        }
+        double limit = eligible.stream().mapToDouble(node -> node.roundTripMillis).min().orElse(0) + thresholdMillis;
+        List<Node> near = eligible.stream().filter(node -> node.roundTripMillis <= limit).toList();
+        return near.get(ThreadLocalRandom.current().nextInt(near.size()));
+    }
+}

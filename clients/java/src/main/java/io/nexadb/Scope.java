@@ -1,0 +1,57 @@
+package io.nexadb;
+
+import io.nexadb.errors.ServerException;
+import io.nexadb.errors.ValidationException;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+
+/**
+ * What the operations of a handle run in: a client, a database, settings and possibly a transaction.
+ *
+ * @param transaction the attempt of a transaction, or null
+ */
+record Scope(Session session, String database, Settings settings, Transaction.Attempt transaction) {
+    Scope withDatabase(String name) {
+        return new Scope(session, Arguments.name("database", name), settings, transaction);
+    }
+
+    Scope withTimeout(long millis) {
+        return new Scope(session, database, settings.withTimeout(millis), transaction);
+    }
+
+    /** Changes a setting that a transaction has only as a whole. */
+    Scope with(String what, Object value, UnaryOperator<Settings> change) {
+        Arguments.present(what, value);
+        if (transaction != null) {
+            throw new ValidationException("the " + what + " cannot be set inside a transaction");
+        }
+        return new Scope(session, database, change.apply(settings), null);
+    }
+
+    void requireNoTransaction(String what) {
+        if (transaction != null) {
+            throw new ServerException("UNSUPPORTED", what + " cannot be part of a transaction", Map.of());
+        }
+    }
+
+    <R> CompletableFuture<R> run(RequestType type, Supplier<Document> fields, Function<Frame, R> decode) {
+        return Futures.map(start(type, fields, Call.Sender.SINGLE), decode);
+    }
+
+    /** Builds and starts a request. An invalid argument fails the future, like any other error. */
+    <R> CompletableFuture<R> start(RequestType type, Supplier<Document> fields, Call.Sender<R> sender) {
+        Supplier<Call<R>> call = () -> {
+            Document all = fields.get();
+            // Where the field is required, or absent means all databases, it has no default.
+            if (type.access != RequestType.Access.NONE && !database.equals(session.database)
+                    && !type.required.contains("database")) {
+                all.putIfAbsent("database", database);
+            }
+            return new Call<>(session, settings, new Request(type, all), sender);
+        };
+        return Futures.call(() -> transaction == null ? call.get().start() : transaction.run(type, call));
+    }
+}

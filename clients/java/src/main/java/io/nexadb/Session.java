@@ -1,0 +1,66 @@
+package io.nexadb;
+
+import java.nio.ByteBuffer;
+import java.security.SecureRandom;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+
+/** The state that all operations of a client share: positions, operation ids and backpressure. */
+final class Session {
+    private static final long WRITE_PAUSE_MILLIS_MAX = 250;
+
+    final ClientOptions options;
+    final Topology topology;
+    final Settings defaults;
+    final String database;
+    final int maxQueue;
+    final AtomicInteger inFlight = new AtomicInteger();
+    /** The source of transaction numbers and operation ids. */
+    final AtomicLong counter = new AtomicLong();
+    /** The latest position in any response, which reads must observe. */
+    volatile Position observed;
+    /**
+     * The latest position of a write. Reads fall back to it if {@link #observed} is rolled back.
+     */
+    volatile Position written;
+    /** How long each write waits, while the node asks for slower writes. */
+    volatile long writePauseMillis;
+
+    private final byte[] clientId = new byte[16];
+    private long pauseChangedAt;
+
+    Session(ClientOptions options) {
+        options.validate();
+        this.options = options;
+        this.defaults = Settings.of(options);
+        this.database = Objects.toString(options.database, "default");
+        this.maxQueue = options.number(Setting.MAX_QUEUE);
+        new SecureRandom().nextBytes(clientId);
+        this.topology = new Topology(options);
+    }
+
+    byte[] newOpId() {
+        return ByteBuffer.allocate(24).put(clientId).putLong(counter.incrementAndGet()).array();
+    }
+
+    /** Records the token of a response, and whether it asks for slower writes. */
+    synchronized void record(Frame response, boolean isWrite) {
+        if (response.position() != null) {
+            observed = response.position().max(observed);
+            written = isWrite ? response.position().max(written) : written;
+        }
+        boolean isSlowed = (response.flags() & Frame.SLOW_DOWN) != 0;
+        long pause = writePauseMillis;
+        if (isWrite && (isSlowed || pause > 0) && Scheduler.now() - pauseChangedAt >= pause) {
+            writePauseMillis = isSlowed ? Math.min(WRITE_PAUSE_MILLIS_MAX, Math.max(1, pause * 2)) : pause / 2;
+            pauseChangedAt = Scheduler.now();
+        }
+    }
+
+    /** Forgets a position that was lost in a failover, so that at most one read reports it. */
+    synchronized void forget(Position lost) {
+        written = lost.equals(written) ? null : written;
+        observed = lost.equals(observed) ? written : observed;
+    }
+}

@@ -1,0 +1,144 @@
+package io.nexadb;
+
+import io.nexadb.errors.CancelledException;
+import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.ConnectionException;
+import io.nexadb.errors.NexaException;
+import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.ProtocolException;
+import io.nexadb.errors.QueueFullException;
+import io.nexadb.errors.ServerSelectionException;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Feeds a change stream from a connection of its own, and resubscribes after the last event received
+ * whenever that connection or its node fails. While the consumer lags, the socket is not read; the
+ * node keeps only a position in its log.
+ */
+final class Subscription<T> {
+    private static final int UNREAD_EVENTS_MAX = 64;
+    /** Heartbeats advance the token of an idle stream, so that the log still reaches back to it. */
+    private static final int HEARTBEAT_MILLIS = 5000;
+    private static final Set<String> RESUMABLE = Set.of("SUBSCRIPTION_LOST", "OVERLOADED", "STALE_READ");
+
+    /** Completes when the first subscription is confirmed. */
+    final CompletableFuture<Subscription<T>> opened = new CompletableFuture<>();
+    final Mailbox<ChangeEvent<T>> events = new Mailbox<>(event -> this.consumedToken = event.resumeToken());
+    /** The position up to which the consumer has seen everything. */
+    volatile byte[] consumedToken;
+
+    private final Scope scope;
+    private final Document fields;
+    private final Function<Object, T> convert;
+    private volatile byte[] receivedToken;
+    private volatile Connection connection;
+    private volatile boolean isClosed;
+    private volatile int failures;
+
+    Subscription(Scope scope, Document fields, Function<Object, T> convert) {
+        scope.requireNoTransaction("a change stream");
+        this.scope = scope;
+        this.fields = fields.append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
+        this.convert = convert;
+        Scheduler.limit(opened, Scheduler.deadline(scope.settings().timeoutMillis()),
+                () -> opened.completeExceptionally(new NexaTimeoutException("SUBSCRIBE_CHANGES timed out")));
+        opened.whenComplete((ignored, error) -> {
+            if (error != null) {
+                close();
+            }
+        });
+    }
+
+    /** A PING selects the node, because it finds the successor of a leader that has frozen. */
+    void subscribe() {
+        if (isClosed) {
+            return;
+        }
+        Call<Frame> ping = new Call<>(
+                scope.session(), scope.settings(), new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
+        CompletableFuture<Connection> connected = Futures.compose(ping.start(),
+                pong -> scope.session().topology.connect(ping.connection.node, made -> connection = made).ready);
+        Futures.compose(connected, this::listen).whenComplete((ignored, error) -> resume(error));
+    }
+
+    /** Returns a future that only ever fails. */
+    private CompletableFuture<Void> listen(Connection own) {
+        if (isClosed) {
+            throw new ClosedException("the change stream is closed");
+        }
+        Document request = receivedToken == null ? fields : new Document(fields).append("resume_after", receivedToken);
+        byte[] frame = new Request(RequestType.SUBSCRIBE_CHANGES, request).frame(own.info, Map.of(), 0);
+        return own.send(new Exchange<Void>(frame, 1) {
+            @Override
+            void accept(Frame response) {
+                if (response.type() != ResponseType.SUCCESS && response.type() != ResponseType.CHANGE_EVENT) {
+                    reject(response);
+                    return;
+                }
+                try {
+                    own.isPaused = true;
+                    events.awaitRoom(UNREAD_EVENTS_MAX);
+                    own.isPaused = false;
+                    if (!isDone()) {
+                        receive(response.document());
+                    }
+                } catch (NexaException e) {
+                    fail(e);
+                } catch (InterruptedException e) {
+                    fail(new CancelledException("the reader of the change stream was interrupted", e));
+                }
+            }
+        });
+    }
+
+    private void receive(Document event) {
+        byte[] token = Frame.expect(event.get("resume_token"), byte[].class);
+        failures = 0;
+        if (event.get("operationType") instanceof String operation && !operation.equals("heartbeat")) {
+            Document namespace = Frame.expect(event.get("ns"), Document.class);
+            Object document = event.get("fullDocument");
+            events.put(new ChangeEvent<>(
+                    operation, namespace.get("db", String.class), namespace.get("coll", String.class),
+                    event.get("documentKey") instanceof Document key ? key.id() : null,
+                    document == null ? null : convert.apply(document), token, event));
+        } else if (events.size() == 0) {
+            consumedToken = token;
+        }
+        receivedToken = token;
+        opened.complete(this);
+    }
+
+    private void resume(Throwable cause) {
+        NexaException error = cause instanceof NexaException known
+                ? known : new ProtocolException("the change stream failed: " + cause, cause);
+        Connection old = connection;
+        disconnect();
+        boolean isTransient = error instanceof ConnectionException || error instanceof NexaTimeoutException
+                || error instanceof QueueFullException || error instanceof ServerSelectionException && opened.isDone()
+                || RESUMABLE.contains(error.code()) || Retry.isRedirect(error, false);
+        if (isTransient) {
+            // The old reader may still be delivering an event, which moves the token.
+            long pause = Retry.backoff(++failures, 20, 2000);
+            (old == null ? Futures.done(null) : old.drained).thenRun(() -> Scheduler.after(pause, this::subscribe));
+        } else {
+            events.fail(error, false);
+            opened.completeExceptionally(error);
+        }
+    }
+
+    private void disconnect() {
+        Connection own = connection;
+        if (own != null) {
+            own.close(new ClosedException("the change stream is closed"));
+        }
+    }
+
+    void close() {
+        isClosed = true;
+        events.fail(new ClosedException("the change stream is closed"), true);
+        disconnect();
+    }
+}

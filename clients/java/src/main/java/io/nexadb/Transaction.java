@@ -1,0 +1,271 @@
+package io.nexadb;
+
+import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.ConnectionException;
+import io.nexadb.errors.NexaException;
+import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.TransactionAbortedException;
+import io.nexadb.errors.TransactionLostException;
+import io.nexadb.errors.UnknownOutcomeException;
+import io.nexadb.errors.ValidationException;
+import io.nexadb.options.ReadConcern;
+import io.nexadb.options.ReadPreference;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/**
+ * Runs a function in a transaction until it commits. Each {@link Attempt} has its own number,
+ * connection and {@code op_id}; its statements are never retried on their own.
+ */
+final class Transaction {
+    private static final long ATTEMPT_MILLIS_MIN = 20;
+
+    private final Scope scope;
+    private final Session session;
+    private final boolean isReadOnly;
+    private final long deadline;
+    // The attempts run one after another, which orders the accesses to these fields.
+    private ReadPreference preference;
+    private byte[] retryToken;
+    private int attempts;
+
+    Transaction(Scope scope, boolean isReadOnly) {
+        scope.requireNoTransaction("another transaction");
+        this.scope = scope;
+        this.session = scope.session();
+        this.isReadOnly = isReadOnly;
+        this.deadline = Scheduler.deadline(scope.settings().timeoutMillis());
+        boolean mayUseFollower = isReadOnly && scope.settings().readConcern() != ReadConcern.LINEARIZABLE;
+        this.preference = mayUseFollower ? scope.settings().readPreference() : ReadPreference.PRIMARY;
+    }
+
+    /** Runs the function on the calling thread. */
+    <R> R run(Function<Scope, R> function) {
+        while (true) {
+            Attempt attempt = new Attempt();
+            long pause;
+            try {
+                R result = function.apply(Futures.await(attempt::begin));
+                if (result instanceof CompletionStage<?>) {
+                    throw new ValidationException("a function that returns a future needs AsyncDatabase.transaction");
+                }
+                Futures.await(attempt::commit);
+                return result;
+            } catch (RuntimeException e) {
+                pause = pauseAfter(attempt, e);
+            } finally {
+                attempt.release();
+            }
+            long millis = pause;
+            Futures.await(() -> Scheduler.sleep(millis));
+        }
+    }
+
+    <R> CompletableFuture<R> runAsync(Function<Scope, CompletionStage<R>> function) {
+        CompletableFuture<List<R>> boxed = Futures.repeat(() -> {
+            Attempt attempt = new Attempt();
+            CompletableFuture<R> body = Futures.compose(
+                    attempt.begin(), inner -> function.apply(inner).toCompletableFuture().copy());
+            CompletableFuture<R> committed =
+                    Futures.compose(body, result -> Futures.map(attempt.commit(), ignored -> result));
+            return Futures.handle(committed, (result, error) -> {
+                attempt.release();
+                return error == null ? Futures.done(Optional.of(Collections.singletonList(result)))
+                        : Futures.map(Scheduler.sleep(pauseAfter(attempt, error)), ignored -> Optional.empty());
+            });
+        });
+        return Futures.map(boxed, list -> list.get(0));
+    }
+
+    /**
+     * Returns the pause before the next attempt, or throws. The attempt's own failure decides,
+     * because the function may have replaced it with an exception of its own.
+     */
+    private long pauseAfter(Attempt attempt, Throwable thrown) {
+        if (!(attempt.failure() instanceof NexaException error) || !attempt.isRetryable(error)) {
+            throw Futures.unchecked(thrown);
+        }
+        if (error.details().get("retry") instanceof byte[] token) {
+            retryToken = token;
+        }
+        preference = attempt.opening.preference;
+        long pause = Retry.backoff(++attempts, 1, 50) + Retry.requestedPause(error);
+        if (Scheduler.now() + pause + ATTEMPT_MILLIS_MIN >= deadline) {
+            throw error;
+        }
+        return pause;
+    }
+
+    private Call<Frame> call(RequestType type, Document fields) {
+        Call<Frame> call = new Call<>(session, scope.settings(), new Request(type, fields), Call.Sender.SINGLE);
+        call.deadline = deadline;
+        return call;
+    }
+
+    /** One run of the function. Its first fatal error is kept, even if the function catches it. */
+    final class Attempt {
+        private final long number = session.counter.incrementAndGet();
+        private final Call<Frame> opening;
+        // Guarded by this.
+        private final Set<CursorExchange> cursors = new HashSet<>();
+        private Throwable failure;
+        private int running;
+        private boolean hasWrites;
+        private boolean hasEnded;
+        private boolean isCommitted;
+
+        Attempt() {
+            Document fields = Document.of("txn", number);
+            if (isReadOnly) {
+                // A former leader would otherwise serve a stale snapshot.
+                fields.append("read_only", true).append("require_leader", preference == ReadPreference.PRIMARY);
+            }
+            opening = call(RequestType.BEGIN, retryToken == null ? fields : fields.append("retry", retryToken));
+            opening.retries = false;
+            opening.preference = preference;
+        }
+
+        CompletableFuture<Scope> begin() {
+            return Futures.map(
+                    fatal(opening.start()), ignored -> new Scope(session, scope.database(), scope.settings(), this));
+        }
+
+        private <R> CompletableFuture<R> fatal(CompletableFuture<R> step) {
+            return Futures.handle(step, (value, error) -> {
+                report(error, true);
+                return step;
+            });
+        }
+
+        /** Runs a statement. {@code builder} encodes it, so its errors count as the statement's. */
+        <R> CompletableFuture<R> run(RequestType type, Supplier<Call<R>> builder) {
+            synchronized (this) {
+                if (hasEnded) {
+                    throw new ClosedException("the transaction has ended");
+                }
+                checkHealthy();
+                hasWrites |= type.isWrite();
+                running++;
+            }
+            CompletableFuture<R> statement = Futures.call(() -> {
+                Call<R> call = builder.get();
+                call.transaction = number;
+                call.retries = false;
+                call.connection = opening.connection;
+                call.deadline = Math.min(call.deadline, deadline);
+                return call.start();
+            });
+            return Futures.handle(statement, (value, error) -> {
+                synchronized (this) {
+                    report(error, type.isWrite());
+                    running--;
+                    if (value instanceof CursorExchange cursor) {
+                        cursors.add(cursor);
+                    }
+                }
+                return statement;
+            });
+        }
+
+        /** Records an error if it ends the attempt. A read may fail on its own; a write may not. */
+        synchronized void report(Throwable error, boolean isFatal) {
+            if (failure == null && (isFatal || error instanceof NexaException known && isRetryable(known))) {
+                failure = error;
+            }
+        }
+
+        synchronized Throwable failure() {
+            return failure;
+        }
+
+        boolean isRetryable(NexaException error) {
+            return switch (error.code()) {
+                case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "STALE_READ", "OVERLOADED" -> true;
+                case "TOKEN_LOST" -> opening.followsRead;
+                default -> error instanceof ConnectionException
+                        || opening.connection != null && Retry.isRedirect(error, session.options.hasCredentials());
+            };
+        }
+
+        private void checkHealthy() {
+            if (failure instanceof NexaException error && isRetryable(error)) {
+                throw error;
+            } else if (failure != null) {
+                throw aborted("an earlier statement failed: " + failure);
+            }
+        }
+
+        private NexaException aborted(String reason) {
+            return new TransactionAbortedException(
+                    "TRANSACTION_ABORTED", "the transaction was aborted because " + reason, Map.of());
+        }
+
+        CompletableFuture<Void> commit() {
+            Call<Frame> commit = call(RequestType.COMMIT, Document.of("txn", number));
+            synchronized (this) {
+                hasEnded = true;
+                checkHealthy();
+                if (running > 0) {
+                    throw aborted("its function returned while statements were running");
+                } else if (Scheduler.now() >= deadline) {
+                    throw new NexaTimeoutException("the transaction timed out, and has not committed");
+                }
+                commit.isWrite = hasWrites;
+            }
+            commit.opId = commit.isWrite ? session.newOpId() : null;
+            commit.retries = false;
+            commit.connection = opening.connection;
+            // The token of a follower's snapshot keeps later reads from going back in time.
+            commit.preference = commit.isWrite ? ReadPreference.PRIMARY : opening.preference;
+            CompletableFuture<Frame> sent = commit.start();
+            CompletableFuture<Frame> outcome = Futures.handle(sent,
+                    (frame, error) -> error instanceof NexaException && commit.isInDoubt() ? resolve(commit) : sent);
+            return Futures.map(fatal(outcome), ignored -> {
+                synchronized (this) {
+                    isCommitted = true;
+                }
+                return null;
+            });
+        }
+
+        /** Asks the leader about a COMMIT until it has committed or is TRANSACTION_LOST. */
+        private CompletableFuture<Frame> resolve(Call<Frame> commit) {
+            return Futures.repeat(() -> {
+                Call<Frame> call = call(RequestType.COMMIT, new Document());
+                call.resume(commit);
+                return Futures.handle(call.start(), (frame, error) -> {
+                    if (!(error instanceof NexaException known) || error instanceof TransactionLostException) {
+                        return error == null ? Futures.done(Optional.of(frame)) : Futures.failed(error);
+                    }
+                    long pause = Retry.backoff(++attempts, 10, 250);
+                    if (Scheduler.now() + pause >= deadline || session.topology.isClosed()
+                            || !commit.isRemembered(commit.connection.info)) {
+                        throw known instanceof UnknownOutcomeException ? known : new UnknownOutcomeException(known);
+                    }
+                    return Futures.map(Scheduler.sleep(pause), ignored -> Optional.empty());
+                });
+            });
+        }
+
+        /** Ends the attempt: closes its cursors, and aborts it unless it has committed. */
+        void release() {
+            List<CursorExchange> open;
+            synchronized (this) {
+                hasEnded = true;
+                open = List.copyOf(cursors);
+                if (!isCommitted && opening.connection != null) {
+                    opening.connection.post(RequestType.ABORT, Map.of("txn", number));
+                }
+            }
+            open.forEach(cursor -> cursor.close("the transaction of this cursor has ended"));
+        }
+    }
+}

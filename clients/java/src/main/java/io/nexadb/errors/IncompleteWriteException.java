@@ -1,0 +1,40 @@
+package io.nexadb.errors;
+
+/** An update or delete of many documents failed after it had changed some. Those changes remain. */
+public class IncompleteWriteException extends NexaException {
+    private static final long serialVersionUID = 1L;
+
+    /** The number of documents that matched. */
+    private final long matched;
+    /** The number of documents that changed. */
+    private final long modified;
+    /** The last key processed. */
+    private final String lastKey;
+
+    /** Creates the error from the progress and the error that ended it. */
+    public IncompleteWriteException(long matched, long modified, String lastKey, NexaException cause) {
+        super("the write stopped after " + matched + " documents, at key '" + lastKey + "': " + cause.getMessage(),
+                cause);
+        this.matched = matched;
+        this.modified = modified;
+        this.lastKey = lastKey;
+    }
+
+    /** Returns the number of documents that are known to have matched. */
+    public long matched() {
+        return matched;
+    }
+
+    /** Returns the number of documents that are known to be updated or deleted. */
+    public long modified() {
+        return modified;
+    }
+
+    /**
+     * Returns the last key that is known to be processed, for the option {@code startAfter}. If the
+     * cause is an {@link UnknownOutcomeException}, later documents may have changed too.
+     */
+    public String lastKey() {
+        return lastKey;
+    }
+}

@@ -1,0 +1,2 @@
+/** The optional arguments of requests. */
+package io.nexadb.options;

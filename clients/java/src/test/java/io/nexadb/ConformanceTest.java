@@ -1,0 +1,227 @@
+package io.nexadb;
+
+import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
+
+import io.nexadb.errors.NexaException;
+import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.DeleteByFilterOptions;
+import io.nexadb.options.Metric;
+import io.nexadb.options.Options;
+import io.nexadb.options.QueryOptions;
+import io.nexadb.options.Sort;
+import io.nexadb.options.UpdateByFilterOptions;
+import io.nexadb.options.UpdateOptions;
+import io.nexadb.options.VectorSearchOptions;
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.IntStream;
+import org.junit.AfterClass;
+import org.junit.BeforeClass;
+import org.junit.Test;
+import org.junit.runner.RunWith;
+import org.junit.runners.Parameterized;
+
+/** Runs cases.json through the blocking API, which wraps the asynchronous one. */
+@RunWith(Parameterized.class)
+public class ConformanceTest {
+    private static NexaClient client;
+
+    private final Notation notation = new Notation();
+    private final Document testCase;
+
+    public ConformanceTest(String name, Document testCase) {
+        this.testCase = testCase;
+    }
+
+    @Parameterized.Parameters(name = "{0}")
+    public static List<Object[]> cases() throws IOException {
+        return Support.cases("cases.json", "name");
+    }
+
+    @BeforeClass
+    public static void connect() {
+        client = NexaClient.create(TestNode.shared().uri());
+    }
+
+    @AfterClass
+    public static void close() {
+        client.close();
+    }
+
+    @Test
+    public void conforms() {
+        runSteps(client.database(), testCase);
+    }
+
+    private Object runSteps(NexaDatabase db, Document parent) {
+        for (Document raw : Support.documents(parent.get("steps"))) {
+            Document step = raw.containsKey("steps") ? raw : (Document) notation.expand(raw);
+            if (step.get("error") instanceof Document expected) {
+                NexaException error = assertThrows(raw.toString(), NexaException.class, () -> run(db, step));
+                assertEquals(error.toString(), expected.get("kind"), Support.kind(error));
+                assertEquals(expected.getOrDefault("code", error.code()), error.code());
+                assertTrue(error.toString(),
+                        error.getMessage().contains((String) expected.getOrDefault("mentions", "")));
+                continue;
+            }
+            Object outcome = run(db, step);
+            Object result = outcome instanceof Optional<?> optional ? optional.orElse(null) : outcome;
+            if (step.containsKey("expect") && !Notation.matches(step.get("expect"), result)) {
+                throw new AssertionError(raw + " returned " + result);
+            }
+            if (step.get("save") instanceof String name) {
+                notation.saved.put(name, step.containsKey("path") ? ((Document) result).get(step.get("path")) : result);
+            }
+        }
+        return null;
+    }
+
+    private Object run(NexaDatabase db, Document step) {
+        String op = step.get("op", String.class);
+        if (step.get("key") != null && !(step.get("key") instanceof String)) {
+            // Only the generic call can express a key that is not a string.
+            return db.command(op.equals("get") ? RequestType.READ : RequestType.DELETE,
+                    Map.of("collection", step.get("collection"), "key", step.get("key")));
+        }
+        switch (op) {
+            case "ping":
+                db.ping();
+                return null;
+            case "listCollections":
+                return db.listCollections();
+            case "repeat":
+                IntStream.range(0, step.get("times", int.class)).forEach(i -> runSteps(db, step));
+                return null;
+            case "transaction":
+                return step.containsKey("readOnly")
+                        ? db.readOnlyTransaction(tx -> runSteps(tx, step)) : db.transaction(tx -> runSteps(tx, step));
+            default:
+                NexaDatabase named = step.get("database") instanceof String name ? db.database(name) : db;
+                return run(named.collection(step.get("collection", String.class)), op, step);
+        }
+    }
+
+    private static Object run(NexaCollection<Document> c, String op, Document step) {
+        String key = step.get("key", String.class);
+        Document data = step.get("data", Document.class);
+        Document updates = step.get("updates", Document.class);
+        Document filter = (Document) step.getOrDefault("filters", Filters.all());
+        QueryOptions query = fill(new QueryOptions(), step);
+        UpdateByFilterOptions update = fill(new UpdateByFilterOptions(), step);
+        DeleteByFilterOptions delete = fill(new DeleteByFilterOptions(), step);
+        ReturnDocument version = "after".equals(step.get("return")) ? ReturnDocument.AFTER : ReturnDocument.BEFORE;
+        return switch (op) {
+            case "create" -> c.create(data);
+            case "get" -> c.get(key);
+            case "update" -> c.update(key, updates, fill(new UpdateOptions(), step));
+            case "delete" -> c.delete(key);
+            case "query" -> c.query(filter, query);
+            case "find" -> Support.take(c.find(filter, query), (Long) step.getOrDefault("take", Long.MAX_VALUE));
+            case "count" -> c.count(filter);
+            case "updateOne" -> fields(c.updateOne(filter, updates, update));
+            case "updateMany" -> fields(c.updateMany(filter, updates, update));
+            case "replaceOne" -> fields(c.replaceOne(filter, data, update));
+            case "deleteOne" -> c.deleteOne(filter, delete) ? 1L : 0L;
+            case "deleteMany" -> c.deleteMany(filter);
+            case "findOneAndUpdate" -> c.findOneAndUpdate(filter, updates, version, update);
+            case "findOneAndReplace" -> c.findOneAndReplace(filter, data, version, update);
+            case "findOneAndDelete" -> c.findOneAndDelete(filter, delete);
+            case "distinct" -> c.distinct(step.get("field", String.class), filter);
+            case "pages" -> pages(c, filter, query.limit(step.get("size", long.class)));
+            case "batch" -> fields(batch(c, step));
+            case "bulk" -> bulk(c, step);
+            case "vectorSearch" -> search(c, step).stream().map(Mapper::components).toList();
+            case "dropCollection" -> {
+                c.drop();
+                yield null;
+            }
+            default -> throw new AssertionError(step);
+        };
+    }
+
+    /** Calls each setter that is named like an argument of the step. */
+    private static <O extends Options> O fill(O options, Document step) {
+        for (Method setter : options.getClass().getDeclaredMethods()) {
+            Object value = step.get(setter.getName().equals("filter") ? "filters" : setter.getName());
+            if (value != null && setter.getParameterTypes()[0] != List.class) {
+                try {
+                    setter.invoke(options, switch (setter.getName()) {
+                        case "sort" -> sort(value);
+                        case "metric" -> Metric.valueOf(value.toString().toUpperCase(Locale.ROOT));
+                        default -> value;
+                    });
+                } catch (ReflectiveOperationException e) {
+                    throw new AssertionError(e);
+                }
+            }
+        }
+        return options;
+    }
+
+    private static Sort sort(Object value) {
+        if (value instanceof Document map) {
+            assertEquals(1, map.size());
+            return sort((map.containsValue(-1L) ? "-" : "") + map.keySet().iterator().next());
+        }
+        return value.toString().startsWith("-") ? Sort.desc(value.toString().substring(1)) : Sort.asc((String) value);
+    }
+
+    private static Object fields(Record result) {
+        Document fields = Mapper.components(result);
+        fields.remove("upsertedId", null);
+        byte[] encoded = Encoder.encode(fields, 0);
+        return Decoder.decode(encoded, 0, encoded.length);
+    }
+
+    private static List<Object> pages(NexaCollection<Document> c, Document filter, QueryOptions options) {
+        List<Object> pages = new ArrayList<>();
+        byte[] token = null;
+        do {
+            Page<Document> page = c.page(filter, options, token);
+            if (!page.documents().isEmpty()) {
+                pages.add(page.documents().stream().map(Document::id).toList());
+            }
+            token = page.next();
+        } while (token != null);
+        return pages;
+    }
+
+    private static BatchResult batch(NexaCollection<Document> c, Document step) {
+        BatchWriteOptions options = fill(new BatchWriteOptions(), step);
+        if (step.containsKey("documents")) {
+            return c.insertMany(Support.documents(step.get("documents")), options);
+        }
+        return c.write(Support.documents(step.get("operations")).stream().map(each -> {
+            String key = each.get("key", String.class);
+            Write write = switch (each.get("op", String.class)) {
+                case "create" -> Write.insert(each.get("data"));
+                case "put" -> Write.put(key, each.get("data"));
+                case "update" -> Write.update(key, each.get("updates", Document.class));
+                default -> Write.delete(key);
+            };
+            write = each.get("upsert") instanceof Boolean upsert ? write.upsert(upsert) : write;
+            return each.get("filters") instanceof Document guard ? write.guard(guard) : write;
+        }).toList(), options);
+    }
+
+    private static long bulk(NexaCollection<Document> c, Document step) {
+        try (BulkWriter<Document> writer = c.bulkWriter()) {
+            Support.documents(step.get("documents")).forEach(writer::insert);
+            writer.flush();
+            return writer.acknowledged();
+        }
+    }
+
+    private static List<Hit<Document>> search(NexaCollection<Document> c, Document step) {
+        VectorSearchOptions options = fill(new VectorSearchOptions(), step);
+        return step.get("like") instanceof String key
+                ? c.vectorSearchLike(key, options) : c.vectorSearch((float[]) step.get("vector"), options);
+    }
+}

@@ -1,0 +1,159 @@
+package io.nexadb;
+
+import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertFalse;
+import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
+
+import io.nexadb.errors.CancelledException;
+import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.NexaException;
+import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.QueueFullException;
+import io.nexadb.errors.TransactionAbortedException;
+import io.nexadb.errors.UnknownOutcomeException;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.After;
+import org.junit.Before;
+import org.junit.Rule;
+import org.junit.Test;
+import org.junit.rules.Timeout;
+
+/** Lost and delayed messages at exact points of an operation. */
+public class FaultTest {
+    @Rule
+    public final Timeout timeout = Timeout.seconds(180);
+
+    private FaultyProxy proxy;
+    private NexaClient client;
+    private NexaCollection<Document> c;
+
+    @Before
+    public void connect() throws IOException {
+        proxy = new FaultyProxy();
+        client = NexaClient.create(proxy.uri() + "?maxQueue=2");
+        c = client.database().collection(Support.uniqueName());
+        c.insertMany(Support.numbered(2));
+    }
+
+    @After
+    public void close() throws IOException {
+        client.close();
+        proxy.close();
+    }
+
+    private long counter() {
+        return c.get("k0").orElseThrow().get("n", long.class);
+    }
+
+    /** Returns how often the function ran. */
+    private int incrementInTransaction() {
+        AtomicInteger runs = new AtomicInteger();
+        return client.database().transaction(tx -> {
+            runs.incrementAndGet();
+            tx.collection(c.name()).update("k0", Support.INCREMENT);
+            return runs.get();
+        });
+    }
+
+    @Test
+    public void aWriteWhoseResponseIsLostIsAppliedOnce() {
+        proxy.inject(FaultyProxy.Fault.LOSE_RESPONSE, RequestType.UPDATE);
+        c.update("k0", Support.INCREMENT);
+        assertEquals(2, proxy.count(RequestType.UPDATE));
+        assertEquals(1, counter());
+    }
+
+    @Test
+    public void withoutRetriesItsOutcomeIsUnknown() {
+        try (NexaClient once = NexaClient.create(proxy.uri() + "?retryWrites=false")) {
+            proxy.inject(FaultyProxy.Fault.LOSE_RESPONSE, RequestType.UPDATE);
+            assertFalse(assertThrows(UnknownOutcomeException.class,
+                    () -> once.database().collection(c.name()).update("k0", Support.INCREMENT)).isTimeout());
+        }
+        assertEquals(1, counter());
+    }
+
+    @Test
+    public void aCommitWhoseResponseIsLostIsResolved() {
+        proxy.inject(FaultyProxy.Fault.LOSE_RESPONSE, RequestType.COMMIT);
+        assertEquals(1, incrementInTransaction());
+        assertEquals(1, counter());
+    }
+
+    @Test
+    public void aTransactionIsRunAgainIfARequestIsLost() {
+        for (RequestType lost : List.of(RequestType.UPDATE, RequestType.COMMIT)) {
+            proxy.inject(FaultyProxy.Fault.LOSE_REQUEST, lost);
+            assertEquals(2, incrementInTransaction());
+        }
+        assertEquals(2, counter());
+    }
+
+    @Test
+    public void aTransactionWithARunningStatementIsAborted() {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.UPDATE);
+        assertThrows(TransactionAbortedException.class, () -> client.database().transaction(
+                tx -> tx.collection(c.name()).async().update("k0", Support.INCREMENT).isDone()));
+        proxy.resume();
+        assertEquals(0, counter());
+    }
+
+    @Test
+    public void pipelinesAndCursorsAreRetried() {
+        proxy.inject(FaultyProxy.Fault.LOSE_RESPONSE, RequestType.READ);
+        assertEquals("k1", c.getPipelined(List.of("k0", "k1")).get(1).orElseThrow().id());
+        proxy.inject(FaultyProxy.Fault.LOSE_RESPONSE, RequestType.QUERY);
+        assertEquals(2, c.find(Filters.all()).toList().size());
+    }
+
+    @Test
+    public void aLateResponseReachesNobody() {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.READ);
+        assertThrows(NexaTimeoutException.class, () -> c.withTimeout(Duration.ofMillis(100)).get("k0"));
+        CompletableFuture<Optional<Document>> next = c.async().get("k1");
+        proxy.resume();
+        assertEquals("k1", next.join().orElseThrow().id());
+    }
+
+    @Test
+    public void cancellationFreesTheQueueAndReachesTheNode() throws Exception {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.READ);
+        CompletableFuture<Optional<Document>> first = c.async().get("k0");
+        CompletableFuture<Throwable> interrupted = new CompletableFuture<>();
+        Thread blocked = new Thread(() -> interrupted.complete(assertThrows(NexaException.class, () -> c.get("k0"))));
+        blocked.start();
+        Support.eventually("both reads are sent", () -> proxy.count(RequestType.READ) == 2);
+        assertThrows(QueueFullException.class, () -> c.get("k1"));
+        first.cancel(true);
+        blocked.interrupt();
+        assertTrue(interrupted.get() instanceof CancelledException);
+        Support.eventually("both are cancelled", () -> proxy.count(RequestType.CANCEL) == 2);
+        proxy.resume();
+        assertEquals("k1", c.get("k1").orElseThrow().id());
+    }
+
+    @Test
+    public void aBlockingCallInACallbackFailsInsteadOfHanging() {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.READ);
+        CompletableFuture<Long> nested = c.async().get("k0").thenApply(found -> counter());
+        proxy.resume();
+        assertTrue(Support.failure(nested) instanceof IllegalStateException);
+    }
+
+    @Test
+    public void closingFailsTheCallsInFlight() throws Exception {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.READ);
+        CompletableFuture<?> read = c.async().get("k0");
+        CompletableFuture<?> write = c.async().delete("k0");
+        Support.eventually("the write is sent", () -> proxy.count(RequestType.DELETE) == 1);
+        client.close();
+        assertTrue(Support.failure(read) instanceof ClosedException);
+        assertTrue(Support.failure(write) instanceof UnknownOutcomeException);
+    }
+}

@@ -1,0 +1,103 @@
+package io.nexadb;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.ByteBuffer;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
+
+/** Forwards connections to the shared node, and injects one fault at a chosen type of request. */
+final class FaultyProxy implements AutoCloseable {
+    enum Fault {
+        /** Closes the connection instead of forwarding the request. */
+        LOSE_REQUEST,
+        /** Closes the connection when the node responds. */
+        LOSE_RESPONSE,
+        /** Holds the responses back until {@link #resume}. */
+        DELAY_RESPONSE
+    }
+
+    /** The types of the requests that were forwarded. */
+    final List<Integer> requests = new CopyOnWriteArrayList<>();
+
+    private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+    private final AtomicReference<RequestType> trigger = new AtomicReference<>();
+    private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+    private volatile Fault fault;
+
+    FaultyProxy() throws IOException {
+        int port = TestNode.shared().port;
+        spawn(() -> {
+            while (true) {
+                Socket client = listener.accept();
+                Socket node = new Socket("127.0.0.1", port);
+                client.setTcpNoDelay(true);
+                node.setTcpNoDelay(true);
+                AtomicReference<Fault> active = new AtomicReference<>();
+                spawn(() -> forward(client, node, active, true));
+                spawn(() -> forward(node, client, active, false));
+            }
+        });
+    }
+
+    String uri() {
+        return "nexadb://127.0.0.1:" + listener.getLocalPort();
+    }
+
+    void inject(Fault kind, RequestType type) {
+        fault = kind;
+        trigger.set(type);
+    }
+
+    void resume() {
+        resumed.complete(null);
+    }
+
+    int count(RequestType type) {
+        return Collections.frequency(requests, type.code);
+    }
+
+    private Void forward(Socket from, Socket to, AtomicReference<Fault> active, boolean isRequest) throws IOException {
+        try (from; to) {
+            while (true) {
+                byte[] header = from.getInputStream().readNBytes(Frame.HEADER_BYTES);
+                if (header.length < Frame.HEADER_BYTES) {
+                    return null;
+                }
+                byte[] body = from.getInputStream().readNBytes(ByteBuffer.wrap(header).getInt(8));
+                RequestType armed = trigger.get();
+                if (isRequest && armed != null && armed.code == header[5] && trigger.compareAndSet(armed, null)) {
+                    active.set(fault);
+                }
+                if (active.get() == (isRequest ? Fault.LOSE_REQUEST : Fault.LOSE_RESPONSE)) {
+                    return null;
+                } else if (isRequest) {
+                    requests.add((int) header[5]);
+                } else if (active.get() == Fault.DELAY_RESPONSE) {
+                    resumed.join();
+                }
+                to.getOutputStream().write(header);
+                to.getOutputStream().write(body);
+            }
+        }
+    }
+
+    /** The task ends with an exception when its socket is closed. */
+    private static void spawn(Callable<Void> task) {
+        Thread thread = new Thread(new java.util.concurrent.FutureTask<>(task));
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    @Override
+    public void close() throws IOException {
+        resume();
+        listener.close();
+    }
+}

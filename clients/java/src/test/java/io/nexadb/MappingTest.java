@@ -1,0 +1,115 @@
+package io.nexadb;
+
+import static org.junit.Assert.assertArrayEquals;
+import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertTrue;
+
+import io.nexadb.errors.MappingException;
+import io.nexadb.errors.ProtocolException;
+import io.nexadb.errors.ValidationException;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
+import org.junit.Test;
+
+public class MappingTest {
+    enum Color { RED, GREEN }
+
+    record Part(String name, short count) {
+    }
+
+    record Item(@Field("_id") String id, Color color, List<Part> parts, Map<String, Set<Integer>> sizes,
+            Optional<Double> price, Instant at, BigInteger big, boolean isNew) {
+    }
+
+    record Positive(int n) {
+        Positive {
+            if (n < 0) {
+                throw new IllegalArgumentException("negative");
+            }
+        }
+    }
+
+    private static Object roundTrip(Object value) {
+        byte[] bytes = Encoder.encode(value, 0);
+        return Decoder.decode(bytes, 0, bytes.length);
+    }
+
+    @Test
+    public void recordsRoundTrip() {
+        for (Item item : List.of(
+                new Item("a", Color.GREEN, List.of(new Part("bolt", (short) 3)), Map.of("s", Set.of(1, 2)),
+                        Optional.of(0.1), Instant.ofEpochSecond(5, 7), BigInteger.TWO.pow(63), true),
+                new Item(null, null, null, null, Optional.empty(), null, null, false))) {
+            assertEquals(item, ((Document) roundTrip(item)).as(Item.class));
+        }
+    }
+
+    @Test
+    public void valuesRoundTrip() {
+        for (Object value : List.of(
+                Instant.EPOCH, Instant.ofEpochSecond(3_000_000_000L), Instant.ofEpochSecond(1L << 33, 999_999_999),
+                Instant.ofEpochSecond(-1, 1), Instant.MAX, 1.5f, 1.5, "\uFFFD\uD83D\uDE00",
+                new Extension((byte) 7, new byte[] {1, 2, 3}))) {
+            assertEquals(value, roundTrip(value));
+        }
+        float[] vector = {1, -0.1f};
+        assertArrayEquals(vector, Document.of("v", roundTrip(vector)).get("v", float[].class), 0);
+        assertEquals(Instant.parse("2026-11-22T14:22:46.5Z"),
+                Document.of("t", "2026-11-22T14:22:46.500000").get("t", Instant.class));
+    }
+
+    @Test
+    public void numbersAreConvertedOnlyIfTheyKeepTheirValue() {
+        assertEquals(3, (int) Document.of("n", 3.0).get("n", int.class));
+        assertEquals(0x1p53, Document.of("n", 1L << 53).get("n", double.class), 0);
+        Map<Object, Class<?>> lossy = Map.of(
+                1L << 31, int.class, 2.5, long.class, 0.1, float.class, (1L << 53) + 1, double.class, 0x1p63,
+                        long.class,
+                BigInteger.TWO.pow(63), long.class, Double.NaN, int.class, 128L, byte.class, "1", int.class);
+        lossy.forEach((value, type) ->
+                Support.fails(MappingException.class, "field 'n'", () -> Document.of("n", value).get("n", type)));
+    }
+
+    @Test
+    public void mappingErrorsNameTheDocumentAndTheField() {
+        Document item = Document.of("_id", "a").append("parts", List.of(Document.of("count", 70_000L)));
+        Support.fails(MappingException.class, "document 'a': field 'parts.0.count'", () -> item.as(Item.class));
+        Support.fails(MappingException.class, "'isNew': a null or missing", () -> new Document().as(Item.class));
+        Support.fails(MappingException.class, "'color'", () -> Document.of("color", "BLUE").as(Item.class));
+        Support.fails(MappingException.class, "negative", () -> Document.of("n", -1L).as(Positive.class));
+    }
+
+    @Test
+    public void valuesThatCannotBeStoredExactlyAreRejectedWithTheirPath() {
+        for (Object value : List.of(new BigDecimal("0.1"), BigInteger.TWO.pow(64), "\uD83D", "\uDE00\uD83D",
+                Optional.empty(), new Object(), Map.of(1, 2))) {
+            Support.fails(ValidationException.class, "'a.1'", () -> roundTrip(Map.of("a", List.of(0, value))));
+        }
+        Document cycle = new Document();
+        Support.fails(ValidationException.class, "nested deeper", () -> roundTrip(cycle.append("self", cycle)));
+    }
+
+    @Test
+    public void corruptPayloadsAreOnlyEverProtocolErrors() {
+        Random random = new Random(Long.parseLong(System.getenv().getOrDefault("NEXA_TEST_SEED", "1")));
+        byte[] valid = Encoder.encode(List.of(Map.of("a", "text"), Instant.MAX, 1.5, new byte[3], 1L << 40), 0);
+        int rejected = 0;
+        for (int i = 0; i < 5000; i++) {
+            byte[] bytes = valid.clone();
+            bytes[random.nextInt(bytes.length)] = (byte) random.nextInt();
+            bytes[random.nextInt(bytes.length)] = (byte) random.nextInt();
+            try {
+                Decoder.decode(bytes, 0, bytes.length);
+            } catch (ProtocolException e) {
+                rejected++;
+            }
+        }
+        assertTrue(rejected > 1000);
+    }
+}

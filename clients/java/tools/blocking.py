@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""Generates the methods of NexaDatabase and NexaCollection from their asynchronous counterparts.
+
+With --check it writes nothing, and fails if a file is stale.
+"""
+
+import re
+import sys
+from pathlib import Path
+
+SOURCES = Path(__file__).resolve().parents[1] / "src/main/java/io/nexadb"
+MARKER = "by clients/java/tools/blocking.py. Do not edit.\n"
+METHOD = re.compile(r"^(    /\*\*(?:(?!\*/).)*\*/\n)    public (<\w> )?([^(\n]+) (\w+)\(\s*([^)]*)\) \{", re.M | re.S)
+HAND_WRITTEN = {"sync", "transaction", "readOnlyTransaction"}
+PRIMITIVES = {"Void": "void", "Long": "long", "Boolean": "boolean"}
+WIDTH = 120
+
+
+def blocking(comment: str, generic: str, result: str, name: str, parameters: str) -> str:
+    arguments = ", ".join(re.findall(r"(\w+)(?:,|$)", re.sub(r"<[^<>]*(?:<[^<>]*>)?>", "", parameters)))
+    body = f"async.{name}({arguments})"
+    if future := re.fullmatch(r"CompletableFuture<(.*)>", result):
+        result, body = PRIMITIVES.get(future[1], future[1]), f"Futures.await(() -> {body})"
+    if re.match("Async(Database|Collection)", result):
+        result, body = result.replace("Async", "Nexa"), f"{body}.sync()"
+    elif result.startswith("Async"):
+        result = result.removeprefix("Async")
+        body = f"new {result.split('<')[0]}<>({body})"
+    head = f"    public {generic}{result} {name}("
+    head += f"{parameters}) {{" if len(head + parameters) + 3 <= WIDTH else f"\n            {parameters}) {{"
+    return f"\n{comment}{head}\n        {'' if result == 'void' else 'return '}{body};\n    }}\n"
+
+
+def main() -> int:
+    for kind in ("Database", "Collection"):
+        target = SOURCES / f"Nexa{kind}.java"
+        methods = METHOD.findall((SOURCES / f"Async{kind}.java").read_text(encoding="utf-8"))
+        current = target.read_text(encoding="utf-8")
+        generated = "".join(blocking(*method) for method in methods if method[3] not in HAND_WRITTEN)
+        expected = current[: current.index(MARKER)] + MARKER + generated + "}\n"
+        if "--check" not in sys.argv:
+            target.write_text(expected, encoding="utf-8")
+        elif expected != current:
+            print(f"{target.name} is stale: run clients/java/tools/blocking.py", file=sys.stderr)
+            return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
