@@ -119,7 +119,7 @@ func (c *conn) send(ctx context.Context, deadline time.Time, w *waiter, frames [
 	return nil
 }
 
-// enqueue requires c.mu. A nil waiter means that there is no response, or that it is of no interest.
+// enqueue requires c.mu. A request without a response has no waiter.
 func (c *conn) enqueue(w *waiter, frames []byte) {
 	for c.ticket = c.ticket%ticketMax + 1; c.waiters[c.ticket] != nil; {
 		c.ticket = c.ticket%ticketMax + 1

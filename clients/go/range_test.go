@@ -2,17 +2,14 @@
 
 package nexadb
 
-import (
-	"iter"
-	"testing"
-)
+import "testing"
 
 func TestIteratorsWorkWithRange(t *testing.T) {
 	c := fresh[item](t)
 	stream := try(c.Watch(ctx))(t)
 	defer stream.Close()
 	fill(t, c, 100)
-	var documents iter.Seq2[item, error] = c.Find(ctx, nil, WithSort("n"), WithBatchSize(2)).All()
+	documents := c.Find(ctx, nil, WithSort("n"), WithBatchSize(2)).All()
 	sum := 0
 	for document, err := range documents {
 		if ok(t, err); document.N == 4 {

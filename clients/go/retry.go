@@ -9,7 +9,7 @@ import (
 
 const (
 	redirectsMax = 40
-	// attemptTimeMin is the least time for another attempt, whose timeout would hide the last error.
+	// attemptTimeMin is the least time for a retry, whose timeout would hide the last error.
 	attemptTimeMin = 20 * time.Millisecond
 )
 

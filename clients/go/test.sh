@@ -39,7 +39,8 @@ awk '/^```/ && inside { exit } inside; /^```go$/ { inside = 1 }' README.md >"$bu
 race=()
 if [ "${NEXA_SOAK:-}" = 1 ]; then
     race=(-race)
-    step staticcheck env XDG_CACHE_HOME="$build/cache" staticcheck ./...
+    # Debian names it so. From a cold cache it costs more than all other steps together.
+    step staticcheck env XDG_CACHE_HOME="$build/cache" "$(command -v staticcheck || echo go-staticcheck)" ./...
 fi
 step gofmt is_formatted
 step documentation is_documented

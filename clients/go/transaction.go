@@ -70,7 +70,7 @@ func (c *Client) transact(ctx context.Context, fn func(*Tx) error, beginOpts, co
 	}
 }
 
-// isTransient reports whether another attempt may succeed, and this one has certainly not committed.
+// isTransient reports whether another attempt may succeed, and this one has not committed.
 func (c *Client) isTransient(err error) bool {
 	switch e := asError(err); e.Code {
 	case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "NOT_LEADER", "STALE_READ", "OVERLOADED", "SHUTTING_DOWN":
@@ -155,7 +155,7 @@ func (tx *Tx) adopt(cursor *waiter) {
 	tx.cursors = append(tx.cursors, cursor)
 }
 
-// fail records the error of a statement if it is fatal. A read may fail on its own; a write may not.
+// fail records the error of a statement if it is fatal. A read may fail; a write may not.
 func (tx *Tx) fail(err error, isWrite bool) {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
@@ -193,9 +193,7 @@ func (tx *Tx) run(ctx context.Context, r *request, attempt func(*conn) error) (e
 		return err
 	}
 	defer tx.client.leave()
-	if r.deadline, _ = ctx.Deadline(); r.deadline.IsZero() || !tx.deadline.IsZero() && tx.deadline.Before(r.deadline) {
-		r.deadline = tx.deadline
-	}
+	r.deadline = tx.deadline
 	if err = attempt(tx.conn); err != nil {
 		r.observe(tx.conn, asError(err))
 	}
@@ -220,7 +218,8 @@ func (tx *Tx) commit(ctx context.Context, opts []Option) error {
 	}
 	e := asError(err)
 	r.observe(tx.conn, e)
-	if tx.hasWrites && (r.isInDoubt || errors.Is(e, ErrUnknownOutcome) || e.Code == "STORAGE_FAILED" || e.Code == "TIMEOUT") {
+	isUnknown := errors.Is(e, ErrUnknownOutcome) || e.Code == "STORAGE_FAILED" || e.Code == "TIMEOUT"
+	if tx.hasWrites && (r.isInDoubt || isUnknown) {
 		return tx.resolve(ctx, r, opts, err)
 	}
 	return err

@@ -92,7 +92,7 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 		r.set("resume_after", s.token)
 	}
 	return r.run(ctx, func(shared *conn) error {
-		// A connection to a frozen leader would take ConnectTimeout to fail. A PING finds it sooner.
+		// Dialing a frozen leader would take ConnectTimeout to fail. A PING detects it sooner.
 		ping := r.client.request(CommandPing).with(nil)
 		ping.deadline = r.deadline
 		if _, err := ping.roundTrip(ctx, shared); err != nil {
@@ -157,7 +157,8 @@ func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 			break
 		}
 		s.failures++
-		if err := pause(ctx, time.Time{}, backoff(s.failures, 20*time.Millisecond, 2*time.Second), nil); err != nil {
+		delay := backoff(s.failures, 20*time.Millisecond, 2*time.Second)
+		if err := pause(ctx, time.Time{}, delay, nil); err != nil {
 			return Change[T]{}, err
 		}
 	}
