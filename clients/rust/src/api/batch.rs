@@ -1,0 +1,175 @@
+//! Several writes in one request.
+
+use std::borrow::Borrow;
+
+use serde::{Deserialize, Serialize};
+
+use super::call::{Call, Reply};
+use crate::model::BatchError;
+use crate::request::BatchWrite;
+use crate::wire::codec::{self, REQUEST_DEPTH_MAX};
+use crate::wire::fields::Fields;
+use crate::{Collection, Document, Error, RequestType, Result};
+
+/// One write of a [batch](Collection::batch) or a [`BulkWriter`](crate::BulkWriter).
+#[derive(Clone)]
+#[must_use = "an operation does nothing until it is passed to a batch"]
+pub struct Operation {
+    fields: Fields,
+    is_insert: bool,
+}
+
+impl Operation {
+    fn new(action: &str, key: Option<&str>) -> Self {
+        // An operation is enclosed by the request and its array `operations`.
+        let mut fields = Fields::nested(2);
+        fields.set("op", action);
+        fields.set_some("key", key);
+        Self { fields, is_insert: key.is_none() }
+    }
+
+    fn with<V: Serialize + ?Sized>(mut self, name: &'static str, value: &V) -> Self {
+        if self.is_insert && name != "collection" {
+            self.fields.fail(Error::invalid(format_args!("an insert takes no {name}")));
+        }
+        self.fields.set(name, value);
+        self
+    }
+
+    fn with_data(mut self, document: &impl Serialize) -> Self {
+        self.fields.set_document("data", document);
+        self
+    }
+
+    /// The encoded size, without the names of the fields.
+    pub(super) fn size(&self) -> usize {
+        self.fields.iter().map(|(_, value)| value.len()).sum()
+    }
+
+    /// Inserts a document.
+    pub fn insert(document: &impl Serialize) -> Self {
+        Self::new("create", None).with_data(document)
+    }
+
+    /// Inserts or replaces the document with this key.
+    pub fn put(key: &str, document: &impl Serialize) -> Self {
+        Self::new("put", Some(key)).with_data(document)
+    }
+
+    /// Sets fields or applies update operators. A missing document is a conflict.
+    pub fn update(key: &str, updates: Document) -> Self {
+        Self::new("update", Some(key)).with("updates", &updates)
+    }
+
+    /// Deletes a document. A missing document is a conflict.
+    pub fn delete(key: &str) -> Self {
+        Self::new("delete", Some(key))
+    }
+
+    /// Writes to another collection of the same database.
+    pub fn collection(self, name: &str) -> Self {
+        self.with("collection", name)
+    }
+
+    /// Whether a missing document is inserted. Default: true for a put, false for an update.
+    pub fn upsert(self, upsert: bool) -> Self {
+        self.with("upsert", &upsert)
+    }
+
+    /// The `_rev` that the document must have; otherwise the operation is a conflict.
+    pub fn if_match(self, revision: u64) -> Self {
+        self.with("if_match", &revision)
+    }
+
+    /// A filter that the document must match; otherwise the operation is a conflict.
+    pub fn guard(self, filter: Document) -> Self {
+        self.with("filters", &filter)
+    }
+}
+
+/// Encoded operations.
+#[derive(Default)]
+pub(super) struct Operations {
+    pub bytes: Vec<u8>,
+    pub count: usize,
+    has_guards: bool,
+}
+
+impl Operations {
+    pub fn push(&mut self, operation: &Operation) -> Result<()> {
+        operation.fields.check()?;
+        operation.fields.write(&mut self.bytes);
+        self.count += 1;
+        self.has_guards |= operation.fields.has("filters");
+        Ok(())
+    }
+
+    pub fn add_to<R>(&self, mut call: Call<R>) -> BatchWrite<R> {
+        call.command.fields.set_array("operations", self.count, &self.bytes);
+        call.command.feature = self.has_guards.then_some("guard");
+        BatchWrite(call)
+    }
+}
+
+/// The result of a batch.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct BatchResult {
+    /// The keys of the documents that were written, in order.
+    pub ids: Vec<Option<String>>,
+    /// The number of writes that were applied.
+    pub count: u64,
+    /// The items that failed. Only a batch with `atomic(false)` has any.
+    #[serde(default)]
+    pub errors: Vec<BatchError>,
+}
+
+impl<T> Collection<T> {
+    /// Applies up to 100,000 operations, atomically by default.
+    pub fn batch(
+        &self,
+        operations: impl IntoIterator<Item = Operation>,
+    ) -> BatchWrite<BatchResult> {
+        let (mut call, mut encoded) =
+            (self.call(RequestType::BatchWrite, Reply::value), Operations::default());
+        if let Err(error) =
+            operations.into_iter().try_for_each(|operation| encoded.push(&operation))
+        {
+            call.command
+                .fields
+                .fail(Error::invalid(format_args!("operation {}: {error}", encoded.count)));
+        }
+        encoded.add_to(call)
+    }
+}
+
+impl<T: Serialize> Collection<T> {
+    /// Inserts up to 100,000 documents, atomically by default.
+    pub fn insert_many(
+        &self,
+        documents: impl IntoIterator<Item = impl Borrow<T>>,
+    ) -> BatchWrite<BatchResult> {
+        let mut call = self.call(RequestType::BatchWrite, Reply::value);
+        let (mut bytes, mut count) = (Vec::new(), 0);
+        for document in documents {
+            // A document is enclosed by the request and its array `documents`.
+            if let Err(why) =
+                codec::encode_document(&mut bytes, document.borrow(), REQUEST_DEPTH_MAX - 2)
+            {
+                call.command
+                    .fields
+                    .fail(Error::invalid(format_args!("invalid document {count}: {why}")));
+                break;
+            }
+            count += 1;
+        }
+        call.command.fields.set_array("documents", count, &bytes);
+        BatchWrite(call)
+    }
+
+    /// Inserts or replaces the document with this key. For a conditional replacement, pass
+    /// [`Operation::put`] to [`batch`](Self::batch).
+    pub fn put(&self, key: &str, document: &T) -> BatchWrite<BatchResult> {
+        self.batch([Operation::put(key, document)])
+    }
+}

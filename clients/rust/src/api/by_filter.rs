@@ -1,0 +1,166 @@
+//! Writes by filter. A node may stop a change of many documents early, at a shutdown or a change
+//! of leadership; the client then continues after the last key, with a new `op_id`.
+
+use serde::de::DeserializeOwned;
+use serde::Serialize;
+
+use super::call::{Call, Decoder, Reply};
+use super::scope::Scope;
+use crate::exec::command::{Command, Response};
+use crate::net::time::{timed_out, Deadline};
+use crate::request::{DeleteByFilter, UpdateByFilter};
+use crate::{doc, Collection, Document, Error, ErrorKind, RequestType, Result};
+
+/// The result of an update or replacement by filter.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UpdateResult {
+    /// The number of documents that matched.
+    pub matched: u64,
+    /// The number of documents that changed.
+    pub modified: u64,
+    /// The key of the document that an upsert inserted.
+    pub upserted_id: Option<String>,
+}
+
+impl UpdateResult {
+    /// Adds the counts of a response or an error. A deleted document counts as modified.
+    fn add(&mut self, step: &Document) {
+        let modified = step["modified"].as_u64().or(step["deleted"].as_u64()).unwrap_or(0);
+        self.modified = self.modified.saturating_add(modified);
+        self.matched = self.matched.saturating_add(step["matched"].as_u64().unwrap_or(modified));
+        self.upserted_id = step["upserted_id"].as_str().map(String::from);
+    }
+
+    fn of(reply: Reply) -> Result<Self> {
+        let mut total = Self::default();
+        for frame in &reply.response.frames {
+            total.add(&frame.decode()?);
+        }
+        Ok(total)
+    }
+}
+
+fn deleted(reply: Reply) -> Result<u64> {
+    UpdateResult::of(reply).map(|total| total.modified)
+}
+
+fn many<R>(mut call: Call<R>) -> Call<R> {
+    call.command.is_resumable = true;
+    call.with("many", &true)
+}
+
+impl<T> Collection<T> {
+    fn by_filter<R>(&self, kind: RequestType, filter: Document, decode: Decoder<R>) -> Call<R> {
+        self.call(kind, decode).with("filters", &filter)
+    }
+
+    /// Updates the first document that matches a filter.
+    pub fn update_one(&self, filter: Document, updates: Document) -> UpdateByFilter<UpdateResult> {
+        let call = self.by_filter(RequestType::UpdateByFilter, filter, UpdateResult::of);
+        UpdateByFilter(call.with("updates", &updates))
+    }
+
+    /// Updates all documents that match a filter. Outside a transaction this is not atomic, and can
+    /// end with [`IncompleteWrite`](ErrorKind::IncompleteWrite).
+    pub fn update_many(&self, filter: Document, updates: Document) -> UpdateByFilter<UpdateResult> {
+        UpdateByFilter(many(self.update_one(filter, updates).0))
+    }
+
+    /// Replaces the first document that matches a filter. It keeps its key.
+    pub fn replace_one(&self, filter: Document, document: &T) -> UpdateByFilter<UpdateResult>
+    where
+        T: Serialize,
+    {
+        let call = self.by_filter(RequestType::UpdateByFilter, filter, UpdateResult::of);
+        UpdateByFilter(call.with_document("data", document))
+    }
+
+    /// Deletes the first document that matches a filter, and returns 1 or 0.
+    pub fn delete_one(&self, filter: Document) -> DeleteByFilter<u64> {
+        DeleteByFilter(self.by_filter(RequestType::DeleteByFilter, filter, deleted))
+    }
+
+    /// Deletes all documents that match a filter, and returns their number. Outside a transaction
+    /// this is not atomic, and can end with [`IncompleteWrite`](ErrorKind::IncompleteWrite).
+    pub fn delete_many(&self, filter: Document) -> DeleteByFilter<u64> {
+        DeleteByFilter(many(self.delete_one(filter).0))
+    }
+}
+
+fn returning<R, T: DeserializeOwned>(call: Call<R>) -> Call<Option<T>> {
+    call.with("return", "before").decoding(|reply| reply.field("document"))
+}
+
+impl<T: DeserializeOwned> Collection<T> {
+    /// Atomically updates the first match, and returns it as it was before.
+    pub fn find_one_and_update(
+        &self,
+        filter: Document,
+        updates: Document,
+    ) -> UpdateByFilter<Option<T>> {
+        UpdateByFilter(returning(self.update_one(filter, updates).0))
+    }
+
+    /// Atomically replaces the first match, and returns it as it was before.
+    pub fn find_one_and_replace(&self, filter: Document, document: &T) -> UpdateByFilter<Option<T>>
+    where
+        T: Serialize,
+    {
+        UpdateByFilter(returning(self.replace_one(filter, document).0))
+    }
+
+    /// Atomically deletes the first match, and returns it.
+    pub fn find_one_and_delete(&self, filter: Document) -> DeleteByFilter<Option<T>> {
+        DeleteByFilter(returning(self.delete_one(filter).0))
+    }
+}
+
+impl<T> UpdateByFilter<Option<T>> {
+    /// Returns the document as it is after the change.
+    pub fn return_after(self) -> Self {
+        Self(self.0.with("return", "after"))
+    }
+}
+
+/// Sends `command` until the node reports that it is done. Returns the response of each step.
+pub(super) async fn execute_many(
+    scope: &Scope,
+    command: &mut Command,
+    deadline: Deadline,
+) -> Result<Response> {
+    let (mut frames, mut total, mut next) = (Vec::new(), UpdateResult::default(), None);
+    let error = loop {
+        let result = scope.execute(command, deadline).await;
+        let step = match result.and_then(|it| Ok((it.frames[0].decode::<Document>()?, it.frames))) {
+            Ok((step, more)) => {
+                frames.extend(more);
+                step
+            }
+            Err(error) => break error,
+        };
+        if step["done"].as_bool() == Some(true) {
+            return Ok(Response { frames, chunks: None });
+        }
+        total.add(&step);
+        let Some(key) = step["next"].as_str() else {
+            break Error::protocol("a response lacks next");
+        };
+        command.fields.set("start_after", key);
+        next = Some(key.to_owned());
+        if !deadline.allows(command.response_margin()) {
+            break timed_out();
+        }
+    };
+    if let Some(attempt) = &scope.attempt {
+        return Err(attempt.fail(error, true));
+    }
+    if let Some(key) = error.details()["next"].as_str() {
+        total.add(error.details());
+        next = Some(key.to_owned());
+    }
+    let Some(next) = next.filter(|_| total.matched > 0) else { return Err(error) };
+    let context = format!("the write stopped after {} documents, at key {next:?}", total.matched);
+    let details = doc! {"matched": total.matched, "modified": total.modified, "next": next};
+    Err(error.wrap(ErrorKind::IncompleteWrite, &context, details))
+}

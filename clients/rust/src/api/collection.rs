@@ -1,0 +1,120 @@
+//! A collection, and its requests by key. The other files of this folder add theirs.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use serde::Serialize;
+
+use super::call::{Call, Decoder, Reply};
+use super::scope::Scope;
+use crate::request::{Create, CreateCollection, Delete, DropCollection, MultiRead, Read, Update};
+use crate::wire::types::response;
+use crate::{Document, RequestType, Watch};
+
+/// A collection whose documents are read and written as `T`. The handle is cheap to clone.
+///
+/// A field named `_id` holds the key; if it is missing or `None`, the node generates one. A field
+/// named `_rev` receives the revision of a read with `rev(true)`, and is never stored.
+///
+/// Filters and updates are [`Document`]s and never structs, whose `None` fields Serde may skip.
+/// `doc! {}` matches every document.
+pub struct Collection<T = Document> {
+    pub(super) scope: Scope,
+    name: Arc<str>,
+    document: PhantomData<fn() -> T>,
+}
+
+impl<T> Collection<T> {
+    pub(super) fn new(scope: Scope, name: &str) -> Self {
+        Self { scope, name: name.into(), document: PhantomData }
+    }
+
+    pub(super) fn call<R>(&self, kind: RequestType, decode: Decoder<R>) -> Call<R> {
+        self.scope.call(kind, decode).with("collection", self.name())
+    }
+
+    /// Returns the name of the collection.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the same collection with another document type, for example that of a projection.
+    pub fn with_type<U>(&self) -> Collection<U> {
+        Collection { scope: self.scope.clone(), name: self.name.clone(), document: PhantomData }
+    }
+
+    /// Creates the collection. The first write does so too.
+    pub fn create(&self) -> CreateCollection<()> {
+        CreateCollection(self.call(RequestType::CreateCollection, Reply::ignore))
+    }
+
+    /// Drops the collection with its documents.
+    pub fn drop(&self) -> DropCollection<()> {
+        DropCollection(self.call(RequestType::DropCollection, Reply::ignore))
+    }
+
+    /// Deletes a document, and returns whether it existed.
+    pub fn delete(&self, key: &str) -> Delete<bool> {
+        let existed = |reply: Reply| match reply.response.frames[0].kind {
+            response::NOT_FOUND => Ok(false),
+            _ => reply.ignore().map(|()| true),
+        };
+        Delete(self.call(RequestType::Delete, existed).with("key", key))
+    }
+}
+
+impl<T: Serialize> Collection<T> {
+    /// Inserts a document and returns its key. An existing key is a
+    /// [`DuplicateKey`](crate::ErrorKind::DuplicateKey) error.
+    pub fn insert(&self, document: &T) -> Create<String> {
+        let call = self.call(RequestType::Create, Reply::value);
+        Create(call.with_document("data", document).with("return", "id"))
+    }
+}
+
+impl<T: DeserializeOwned> Collection<T> {
+    /// Like [`insert`](Self::insert), but returns the document as it was stored.
+    pub fn insert_and_get(&self, document: &impl Serialize) -> Create<T> {
+        Create(self.call(RequestType::Create, Reply::value).with_document("data", document))
+    }
+
+    /// Returns the document with this key.
+    pub fn get(&self, key: &str) -> Read<Option<T>> {
+        Read(self.call(RequestType::Read, Reply::optional).with("key", key))
+    }
+
+    /// Returns the documents with these keys, in order, from one snapshot.
+    pub fn get_many(&self, keys: &[impl AsRef<str>]) -> MultiRead<Vec<Option<T>>> {
+        let keys = Vec::from_iter(keys.iter().map(AsRef::as_ref));
+        MultiRead(self.call(RequestType::MultiRead, Reply::value).with("keys", &keys))
+    }
+
+    /// Sets fields or applies update operators. Returns the new document, or `None` if there is no
+    /// document with this key.
+    pub fn update(&self, key: &str, updates: Document) -> Update<Option<T>> {
+        Update(
+            self.call(RequestType::Update, Reply::optional)
+                .with("key", key)
+                .with("updates", &updates),
+        )
+    }
+
+    /// Prepares a stream of the changes in this collection.
+    pub fn watch(&self) -> Watch<T> {
+        Watch::new(&self.scope, Some(self.name()))
+    }
+}
+
+impl<T> Clone for Collection<T> {
+    fn clone(&self) -> Self {
+        self.with_type()
+    }
+}
+
+impl<T> fmt::Debug for Collection<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Collection").field(&self.name).finish()
+    }
+}

@@ -1,0 +1,42 @@
+//! Indexes.
+
+use super::call::Reply;
+use crate::model::{Index, IndexState};
+use crate::request::{CreateIndex, DropIndex, ListIndexes};
+use crate::{Collection, Document, Error, ErrorKind, RequestType, Result};
+
+impl<T> Collection<T> {
+    /// Creates an index on paths with 1 (ascending) or -1 (descending), and waits until it is
+    /// built. After a timeout the build continues, and the same request waits for it again.
+    pub fn create_index(&self, keys: Document) -> CreateIndex<Index> {
+        CreateIndex(self.call(RequestType::CreateIndex, built).with("keys", &keys))
+    }
+
+    /// Drops an index.
+    pub fn drop_index(&self, name: &str) -> DropIndex<()> {
+        DropIndex(self.call(RequestType::DropIndex, Reply::ignore).with("name", name))
+    }
+
+    /// Lists the indexes with their states and statistics.
+    pub fn list_indexes(&self) -> ListIndexes<Vec<Index>> {
+        ListIndexes(self.call(RequestType::ListIndexes, |reply| reply.field("indexes")))
+    }
+}
+
+impl CreateIndex<Index> {
+    /// Returns as soon as the build has started.
+    pub fn in_background(self) -> Self {
+        Self(self.0.with("wait", &false).decoding(Reply::value))
+    }
+}
+
+fn built(reply: Reply) -> Result<Index> {
+    let index: Index = reply.value()?;
+    let (kind, state) = match index.state {
+        IndexState::Ready => return Ok(index),
+        IndexState::Building => (ErrorKind::Timeout, "is still being built"),
+        IndexState::Failed => (ErrorKind::Server, "could not be built"),
+    };
+    let reason = index.error.map(|reason| format!(": {reason}")).unwrap_or_default();
+    Err(Error::new(kind, format_args!("the index {} {state}{reason}", index.name)))
+}

@@ -1,0 +1,15 @@
+//! The public handles and builders.
+
+pub mod batch;
+pub mod bulk;
+pub mod by_filter;
+pub mod call;
+pub mod client;
+pub mod collection;
+pub mod cursor;
+mod indexes;
+pub mod pipeline;
+mod query;
+mod scope;
+pub mod transaction;
+pub mod watch;

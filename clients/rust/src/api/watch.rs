@@ -1,0 +1,336 @@
+//! Change streams. Each has its own socket, which is read only when the program asks for an event,
+//! so a slow reader buffers nothing and delays no other request.
+
+use std::fmt;
+use std::future::{poll_fn, IntoFuture};
+use std::marker::PhantomData;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{ready, Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_core::Stream;
+use serde::de::DeserializeOwned;
+use serde::Deserialize;
+
+use super::call::BoxFuture;
+use super::scope::Scope;
+use crate::exec::command::Command;
+use crate::exec::executor::Executor;
+use crate::model::ChangeType;
+use crate::net::socket::Socket;
+use crate::net::time::{backoff, Deadline};
+use crate::wire::fields::Fields;
+use crate::wire::{codec, scan, types::response};
+use crate::{Binary, Document, Error, ErrorKind, Position, ReadPreference, RequestType, Result};
+
+const HEARTBEAT_MS: u64 = 1000;
+/// After three missed heartbeats the stream looks for another node.
+const SILENCE_MAX: Duration = Duration::from_millis(3 * HEARTBEAT_MS);
+
+/// What a [`ChangeEvent`] reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum OperationType {
+    /// A document was inserted.
+    Insert,
+    /// A document was updated or replaced.
+    Update,
+    /// A document was deleted.
+    Delete,
+    /// A collection was dropped. Its documents have no events of their own.
+    DropCollection,
+    /// A database was dropped.
+    DropDatabase,
+}
+
+/// A committed write.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ChangeEvent<T> {
+    /// The kind of write.
+    pub operation: OperationType,
+    /// The database.
+    pub database: String,
+    /// The collection, unless a database was dropped.
+    pub collection: Option<String>,
+    /// The key of the document, unless this is a drop.
+    pub key: Option<String>,
+    /// The document after an insert or update, unless the event would exceed `max_frame`.
+    pub document: Option<T>,
+    /// What an update changed, unless it replaced the document.
+    pub update: Option<UpdateDescription>,
+    /// The time of the write, in Unix seconds.
+    pub timestamp: f64,
+    /// The position of the write.
+    pub position: Position,
+    /// Resumes a stream after this event, on any node.
+    pub resume_token: Binary,
+}
+
+/// The top-level fields that an update changed.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct UpdateDescription {
+    /// The changed fields with their new values.
+    pub updated_fields: Document,
+    /// The names of the removed fields.
+    pub removed_fields: Vec<String>,
+    /// `{field, newSize}` of each array that only lost trailing elements.
+    pub truncated_arrays: Vec<Document>,
+}
+
+/// Decodes the value at a path of a validated map. A missing one decodes as null.
+fn at<V: DeserializeOwned>(map: &[u8], path: &[&str]) -> Result<V> {
+    codec::decode(path.iter().try_fold(map, |map, name| scan::field(map, name)).unwrap_or(&[0xC0]))
+}
+
+impl<T: DeserializeOwned> ChangeEvent<T> {
+    fn decode(event: &[u8]) -> Result<Self> {
+        Ok(Self {
+            operation: at(event, &["operationType"])?,
+            database: at(event, &["ns", "db"])?,
+            collection: at(event, &["ns", "coll"])?,
+            key: at(event, &["documentKey", "_id"])?,
+            document: at(event, &["fullDocument"])?,
+            update: at(event, &["updateDescription"])?,
+            timestamp: at(event, &["timestamp"])?,
+            position: Position { epoch: at(event, &["epoch"])?, lsn: at(event, &["lsn"])? },
+            resume_token: at(event, &["resume_token"])?,
+        })
+    }
+}
+
+/// The options of a change stream. Await it to subscribe; every later write is then an event.
+#[must_use = "a change stream is not opened until it is awaited"]
+pub struct Watch<T> {
+    subscription: Subscription,
+    document: PhantomData<fn() -> T>,
+}
+
+impl<T> Watch<T> {
+    pub(super) fn new(scope: &Scope, collection: Option<&str>) -> Self {
+        let mut fields = Fields::default();
+        fields.set_some("database", scope.database.as_deref());
+        fields.set_some("collection", collection);
+        fields.set("heartbeat_ms", &HEARTBEAT_MS);
+        if scope.attempt.is_some() {
+            fields.fail(Error::with_code(
+                "UNSUPPORTED",
+                "a change stream cannot be part of a transaction",
+            ));
+        }
+        let (executor, preference) =
+            (scope.executor.clone(), scope.executor.options().read_preference);
+        let subscription =
+            Subscription { executor, fields, preference, socket: None, token: None, after: None };
+        Self { subscription, document: PhantomData }
+    }
+
+    /// Reports only these kinds of writes, and drops.
+    pub fn operations(mut self, operations: &[ChangeType]) -> Self {
+        self.subscription.fields.set("operations", operations);
+        self
+    }
+
+    /// Starts after the event with this resume token.
+    pub fn resume_after(mut self, token: Binary) -> Self {
+        self.subscription.token = Some(token);
+        self
+    }
+
+    /// Starts after the write at this position, unless there is a resume token.
+    pub fn after(mut self, position: Position) -> Self {
+        self.subscription.after = Some(position);
+        self
+    }
+
+    /// Whether documents include the field `vector`.
+    pub fn include_vector(mut self, include: bool) -> Self {
+        self.subscription.fields.set("include_vector", &include);
+        self
+    }
+
+    /// The nodes that may serve the stream. Default: the client's.
+    pub fn read_preference(mut self, preference: ReadPreference) -> Self {
+        self.subscription.preference = preference;
+        self
+    }
+}
+
+impl<T: 'static> IntoFuture for Watch<T> {
+    type Output = Result<ChangeStream<T>>;
+    type IntoFuture = BoxFuture<Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let mut subscription = self.subscription;
+        Box::pin(async move {
+            let token = subscription.open().await?;
+            Ok(ChangeStream {
+                step: Some(Box::pin(subscription.step())),
+                token,
+                document: PhantomData,
+            })
+        })
+    }
+}
+
+struct Subscription {
+    executor: Arc<Executor>,
+    fields: Fields,
+    preference: ReadPreference,
+    socket: Option<Socket>,
+    token: Option<Binary>,
+    after: Option<Position>,
+}
+
+/// Whether another connection or another node can continue the stream.
+fn is_resumable(error: &Error) -> bool {
+    use ErrorKind::*;
+    matches!(
+        error.kind(),
+        Connection | Timeout | ServerSelection | Overloaded | NotLeader | QueueFull
+    ) || matches!(error.code(), Some("SUBSCRIPTION_LOST" | "SHUTTING_DOWN" | "STALE_READ"))
+}
+
+impl Subscription {
+    /// Subscribes for the first time, within the client's time limit.
+    async fn open(&mut self) -> Result<Binary> {
+        self.fields.check()?;
+        let (deadline, mut failures) = (Deadline::after(self.executor.options().timeout), 0);
+        loop {
+            failures += 1;
+            let pause = backoff(failures, 20, 2000);
+            match self.subscribe(deadline).await {
+                Err(error)
+                    if is_resumable(&error)
+                        && error.kind() != ErrorKind::ServerSelection
+                        && deadline.allows(pause) =>
+                {
+                    tokio::time::sleep(pause).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn subscribe(&mut self, deadline: Deadline) -> Result<Binary> {
+        // Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
+        let mut ping = Command::new(RequestType::Ping, Duration::ZERO);
+        ping.preference = Some(self.preference);
+        self.executor.execute(&ping, deadline).await?;
+        let cluster = &self.executor.cluster;
+        let route = cluster.select(self.preference, deadline).await?;
+        let mut fields = self.fields.clone();
+        match &self.token {
+            Some(token) => fields.set("resume_after", token),
+            None => fields.set_some("after", self.after.map(|after| [after.epoch, after.lsn])),
+        }
+        let (socket, frame) = deadline
+            .limit(async {
+                let mut socket = cluster.connector.connect(&route.address).await?;
+                socket.send(RequestType::SubscribeChanges, Some(1), &fields).await?;
+                socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
+            })
+            .await?;
+        let token = resume_token(frame.body()?)?;
+        (self.socket, self.token) = (Some(socket), Some(token.clone()));
+        Ok(token)
+    }
+
+    /// Returns the next event, or `None` if only the token has changed.
+    async fn receive(&mut self) -> Result<Option<Bytes>> {
+        let Some(socket) = &mut self.socket else {
+            return self
+                .subscribe(Deadline::after(self.executor.options().timeout))
+                .await
+                .map(|_| None);
+        };
+        let frame = socket.receive(SILENCE_MAX).await?;
+        if frame.kind != response::CHANGE_EVENT {
+            return Err(frame.error().unwrap_or_else(|| frame.unexpected()));
+        }
+        let event = codec::validated(&frame.payload)?;
+        self.token = Some(resume_token(event)?);
+        let is_heartbeat = at::<String>(event, &["operationType"])? == "heartbeat";
+        Ok((!is_heartbeat).then_some(frame.payload))
+    }
+
+    /// Like `receive`, and resumes after failures for as long as the client is open.
+    async fn step(mut self) -> Step {
+        let (cluster, mut failures) = (self.executor.cluster.clone(), 0_u32);
+        loop {
+            let result = tokio::select! {
+                biased;
+                () = cluster.closed() => Err(Error::closed()),
+                result = self.receive() => result,
+            };
+            match result {
+                Err(error) if is_resumable(&error) => {
+                    log::debug!("resuming a change stream: {error}")
+                }
+                result => return result.map(|event| (self, event)),
+            }
+            (self.socket, failures) = (None, failures.saturating_add(1));
+            tokio::time::sleep(backoff(failures, 20, 2000)).await;
+        }
+    }
+}
+
+type Step = Result<(Subscription, Option<Bytes>)>;
+
+fn resume_token(map: &[u8]) -> Result<Binary> {
+    at(map, &["resume_token"]).map_err(|_| Error::protocol("a change stream has no resume token"))
+}
+
+/// A [`Stream`] of committed writes, in commit order. Dropping it closes its connection.
+///
+/// If its node fails, the stream continues on another without losing or repeating an event. A
+/// document that does not fit `T` yields an error and the stream continues. Any other error ends
+/// it, for example the code `HISTORY_LOST` if the log no longer reaches back to its position.
+#[must_use = "streams do nothing unless polled"]
+pub struct ChangeStream<T> {
+    step: Option<BoxFuture<Step>>,
+    token: Binary,
+    document: PhantomData<fn() -> T>,
+}
+
+impl<T: DeserializeOwned> ChangeStream<T> {
+    /// Returns the next event; `None` only after an error has ended the stream. This is cancel safe.
+    pub async fn try_next(&mut self) -> Result<Option<ChangeEvent<T>>> {
+        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await.transpose()
+    }
+
+    /// Returns the token that resumes after all events returned so far. It also advances while the
+    /// stream is polled without events.
+    pub fn resume_token(&self) -> &Binary {
+        &self.token
+    }
+}
+
+impl<T: DeserializeOwned> Stream for ChangeStream<T> {
+    type Item = Result<ChangeEvent<T>>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        while let Some(step) = &mut self.step {
+            let result = ready!(step.as_mut().poll(cx));
+            self.step = None;
+            let (subscription, event) = result?;
+            self.token = subscription.token.clone().unwrap_or_default();
+            self.step = Some(Box::pin(subscription.step()));
+            if let Some(event) = event {
+                return Poll::Ready(Some(ChangeEvent::decode(&event)));
+            }
+        }
+        Poll::Ready(None)
+    }
+}
+
+impl<T> fmt::Debug for ChangeStream<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ChangeStream").field("resume_token", &self.token).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,201 @@
+//! The retry loop, and the exchange of one attempt, which transactions share.
+
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::sleep;
+
+use super::command::{Command, Envelope, Mode, OpId, Response, Submitted};
+use super::retry::{is_deposed, Context, Failure, Retry, SentAt};
+use super::session::Session;
+use crate::net::cluster::{Cluster, Route};
+use crate::net::socket::lost;
+use crate::net::time::Deadline;
+use crate::wire::frame::Frame;
+use crate::wire::table::Access;
+use crate::wire::types::response;
+use crate::{lock, Error, ErrorKind, Options, Position, ReadPreference, Result};
+
+/// The state that all handles of a client share. Dropping it closes the connections.
+pub struct Executor {
+    pub cluster: Arc<Cluster>,
+    pub session: Mutex<Session>,
+    queue: Semaphore,
+    client_id: [u8; 16],
+    counter: AtomicU64,
+}
+
+impl Drop for Executor {
+    fn drop(&mut self) {
+        self.cluster.close();
+    }
+}
+
+impl Executor {
+    pub fn new(options: Options) -> Result<Self> {
+        options.validate()?;
+        options.warnings().iter().for_each(|warning| log::warn!("{warning}"));
+        let mut client_id = [0; 16];
+        getrandom::getrandom(&mut client_id).map_err(Error::configuration)?;
+        let queue = Semaphore::new(options.max_queue.min(Semaphore::MAX_PERMITS));
+        let (cluster, session) = (Cluster::start(options)?, Mutex::default());
+        Ok(Self { cluster, session, queue, client_id, counter: AtomicU64::new(1) })
+    }
+
+    pub fn options(&self) -> &Options {
+        &self.cluster.options
+    }
+
+    /// A number that this client has not used before.
+    pub fn next_number(&self) -> u64 {
+        self.counter.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub fn next_op_id(&self) -> OpId {
+        let mut op_id = [0; 24];
+        op_id[..16].copy_from_slice(&self.client_id);
+        op_id[16..].copy_from_slice(&self.next_number().to_be_bytes());
+        op_id
+    }
+
+    pub fn admit(&self) -> Result<SemaphorePermit<'_>> {
+        self.queue.try_acquire().map_err(|_| {
+            let message = format!("{} operations are waiting (maxQueue)", self.options().max_queue);
+            Error::new(ErrorKind::QueueFull, message)
+        })
+    }
+
+    /// The position that a read on this route must observe.
+    pub fn after(&self, route: &Route) -> Option<Position> {
+        route.is_clustered.then(|| lock(&self.session).seen).flatten()
+    }
+
+    /// Waits while nodes ask for slower writes.
+    pub async fn pace(&self, deadline: Deadline) {
+        let pause = lock(&self.session).write_pause;
+        if !pause.is_zero() && deadline.allows(pause) {
+            sleep(pause).await;
+        }
+    }
+
+    pub async fn execute(&self, command: &Command, deadline: Deadline) -> Result<Response> {
+        command.fields.check()?;
+        let has_op_id =
+            command.is_write() && self.options().retry_writes && command.kind.takes("op_id");
+        self.resume(command, deadline, has_op_id.then(|| self.next_op_id()), None).await
+    }
+
+    /// Runs a command, which may have been sent with this `op_id` before.
+    pub async fn resume(
+        &self,
+        command: &Command,
+        deadline: Deadline,
+        op_id: Option<OpId>,
+        in_doubt_since: Option<SentAt>,
+    ) -> Result<Response> {
+        let mut retry = Retry::new(command.is_write(), in_doubt_since);
+        let result = self.attempts(command, deadline, op_id, &mut retry).await;
+        result.map_err(|error| retry.conclude(error))
+    }
+
+    async fn attempts(
+        &self,
+        command: &Command,
+        deadline: Deadline,
+        op_id: Option<OpId>,
+        retry: &mut Retry,
+    ) -> Result<Response> {
+        let (_permit, options) = (self.admit()?, self.options());
+        let preference = command.preference.unwrap_or(options.read_preference);
+        let wants_position = retry.is_write || preference != ReadPreference::Primary;
+        loop {
+            if retry.is_write {
+                self.pace(deadline).await;
+            }
+            let preference = if retry.is_write || retry.needs_leader {
+                ReadPreference::Primary
+            } else {
+                preference
+            };
+            let route = self.cluster.select(preference, deadline).await?;
+            let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
+            if retry.in_doubt_since.is_some_and(|since| !since.is_within(window)) {
+                return Err(lost("the node would not recognize a retry"));
+            }
+            let after =
+                (command.kind.access() == Access::Read).then(|| self.after(&route)).flatten();
+            let sent_at = retry.is_write.then(SentAt::now);
+            let envelope = Envelope { deadline, op_id, after, wants_position };
+            let failure = match self.exchange(&route, command, envelope).await {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure,
+            };
+            let (is_clustered, is_deduplicated) = (route.is_clustered, window.is_some());
+            let context = Context { options, is_clustered, is_deduplicated, sent_at };
+            match retry.pause_after(&failure, &context) {
+                Some(pause) if deadline.allows(pause) => sleep(pause).await,
+                _ => return Err(failure.into_error()),
+            }
+        }
+    }
+
+    /// Sends a command once, and records what the response says about the session and the node.
+    pub async fn exchange(
+        &self,
+        route: &Route,
+        command: &Command,
+        envelope: Envelope,
+    ) -> Result<Response, Failure> {
+        let submitted = command.submit(&route.connection, envelope).map_err(Failure::NotSent)?;
+        let response = envelope
+            .deadline
+            .limit(receive(submitted, &command.mode))
+            .await
+            .map_err(Failure::Lost)?;
+        if envelope.wants_position {
+            // A COMMIT without an `op_id` has written nothing.
+            let is_write =
+                command.is_write() && (envelope.op_id.is_some() || !command.fields.has("txn"));
+            let mut session = lock(&self.session);
+            response.frames.iter().for_each(|frame| session.observe(frame, is_write));
+        }
+        match response.frames.iter().find_map(Frame::error) {
+            Some(error) => Err(self.refused(route, error, envelope.after)),
+            None => Ok(response),
+        }
+    }
+
+    /// Handles the error response to a request that carried the position `after`.
+    pub fn refused(&self, route: &Route, error: Error, after: Option<Position>) -> Failure {
+        match error.code() {
+            _ if error.kind() == ErrorKind::Protocol => return Failure::Lost(error),
+            Some("TOKEN_LOST") if !lock(&self.session).forget(after) => {
+                return Failure::ReadPositionLost(error)
+            }
+            Some("UNAUTHENTICATED") => route.connection.close(lost(&error)),
+            Some("STALE_READ" | "CORRUPTION") => self.cluster.probe_soon(),
+            Some("NOT_LEADER" | "SHUTTING_DOWN") => self.cluster.suspect(&route.address, &error),
+            _ if is_deposed(&error) => self.cluster.suspect(&route.address, &error),
+            _ => {}
+        }
+        Failure::Refused(error)
+    }
+}
+
+async fn receive(submitted: Submitted, mode: &Mode) -> Result<Response> {
+    let mut chunks = match submitted {
+        Submitted::Frames(pending) => return Ok(Response { frames: pending.await?, chunks: None }),
+        Submitted::Chunks(chunks) => chunks,
+    };
+    let mut frames = Vec::new();
+    loop {
+        let frame = poll_fn(|cx| chunks.poll_next(cx)).await?;
+        let is_last = frame.kind != response::STREAM_CHUNK;
+        frames.push(frame);
+        if is_last || matches!(mode, Mode::Stream) {
+            return Ok(Response { frames, chunks: (!is_last).then_some(chunks) });
+        }
+    }
+}

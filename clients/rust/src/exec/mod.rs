@@ -1,0 +1,7 @@
+//! Runs commands: selects a node, sends, and retries.
+
+pub mod attempt;
+pub mod command;
+pub mod executor;
+mod retry;
+mod session;

@@ -1,0 +1,285 @@
+//! Keeps the topology current and selects nodes ("Failover" in `clients/conformance/README.md`).
+//!
+//! Each node has a monitor task that connects and polls STATUS: rarely while all is well, and every
+//! 100 ms while an operation waits for a node. One more task watches for silent connections.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout, Instant};
+
+use super::connection::Connection;
+use super::socket::{lost, Connector};
+use super::time::{backoff, Deadline};
+pub use super::topology::Route;
+use super::topology::{Node, Status, Topology};
+use crate::wire::fields::Fields;
+use crate::{lock, Address, Error, ErrorKind, Options, ReadPreference, RequestType, Result};
+
+const PROBE_INTERVAL_MIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// If the only known member fails before the client has heard of a second, it finds no leader.
+const POLL_INTERVAL_ALONE: Duration = Duration::from_millis(500);
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(250);
+/// Ticks of silence after which the other nodes are asked for the leader, a replaced leader is
+/// disconnected, and any node is disconnected.
+const SUSPECT_TICKS: u32 = 8;
+const REPLACED_TICKS: u32 = 12;
+const LOST_TICKS: u32 = 40;
+/// Bounds what a faulty member list can make the client connect to.
+const NODES_MAX: usize = 256;
+
+pub struct Cluster {
+    pub options: Options,
+    pub connector: Connector,
+    runtime: Handle,
+    topology: Mutex<Topology>,
+    changed: Notify,
+}
+
+impl Cluster {
+    pub fn start(options: Options) -> Result<Arc<Self>> {
+        let runtime = Handle::try_current().map_err(Error::configuration)?;
+        let (connector, (topology, changed)) = (Connector::new(&options)?, Default::default());
+        let cluster = Arc::new(Self { options, connector, runtime, topology, changed });
+        for address in &cluster.options.hosts {
+            cluster.discover(&mut lock(&cluster.topology), address);
+        }
+        cluster.runtime.spawn(cluster.clone().watch_silence());
+        Ok(cluster)
+    }
+
+    pub fn close(&self) {
+        let mut topology = lock(&self.topology);
+        topology.is_closed = true;
+        for node in topology.nodes.drain(..) {
+            node.monitor.abort();
+            node.connections.iter().for_each(|connection| connection.close(Error::closed()));
+        }
+        self.changed.notify_waiters();
+    }
+
+    pub fn is_closed(&self) -> bool {
+        lock(&self.topology).is_closed
+    }
+
+    /// Completes when the client is closed.
+    pub async fn closed(&self) {
+        loop {
+            let changed = self.changed.notified();
+            if self.is_closed() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    pub async fn select(&self, preference: ReadPreference, deadline: Deadline) -> Result<Route> {
+        if let Some(route) = lock(&self.topology).choose(preference, self.options.local_threshold) {
+            return Ok(route);
+        }
+        let (started, limit) =
+            (Instant::now(), Deadline::after(self.options.server_selection_timeout));
+        loop {
+            let changed = self.changed.notified();
+            {
+                let topology = lock(&self.topology);
+                if let Some(route) = topology.choose(preference, self.options.local_threshold) {
+                    return Ok(route);
+                } else if topology.is_closed {
+                    return Err(Error::closed());
+                } else if let Some(error) = topology.refused_login(started) {
+                    return Err(error);
+                } else if limit.min(deadline).has_passed() {
+                    let kind = if limit.has_passed() {
+                        ErrorKind::ServerSelection
+                    } else {
+                        ErrorKind::Timeout
+                    };
+                    let (waited, nodes) = (started.elapsed(), topology.describe());
+                    let message = format!("no {preference:?} node after {waited:.1?}: {nodes}");
+                    return Err(Error::new(kind, message));
+                }
+                topology.nodes.iter().for_each(|node| node.wake.notify_one());
+            }
+            let remaining = limit.min(deadline).remaining().unwrap_or(Duration::MAX);
+            let _ = timeout(remaining.min(PROBE_INTERVAL_MIN), changed).await;
+        }
+    }
+
+    /// Stops using a node until its next probe, because `error` says that its role has changed.
+    pub fn suspect(self: &Arc<Self>, address: &Address, error: &Error) {
+        let mut topology = lock(&self.topology);
+        if let Some(node) = topology.node(address) {
+            node.status = Err(error.clone());
+        }
+        if let Some(leader) = error.details()["leader"].as_str().and_then(|text| text.parse().ok())
+        {
+            self.discover(&mut topology, &leader);
+        }
+        drop(topology);
+        self.probe_soon();
+    }
+
+    pub fn probe_soon(&self) {
+        lock(&self.topology).nodes.iter().for_each(|node| node.wake.notify_one());
+    }
+
+    fn discover(self: &Arc<Self>, topology: &mut Topology, address: &Address) {
+        if topology.is_closed
+            || topology.nodes.len() >= NODES_MAX
+            || topology.node(address).is_some()
+        {
+            return;
+        }
+        let (address, wake) = (Arc::new(address.clone()), Arc::new(Notify::new()));
+        topology.nodes.push(Node {
+            monitor: self.runtime.spawn(self.clone().monitor(address.clone(), wake.clone())),
+            address,
+            connections: Vec::new(),
+            status: Err(Error::new(ErrorKind::Connection, "no response yet")),
+            round_trip: Duration::ZERO,
+            added_at: Instant::now(),
+            probed_at: None,
+            wake,
+        });
+    }
+
+    async fn monitor(self: Arc<Self>, address: Arc<Address>, wake: Arc<Notify>) {
+        let mut failures = 0;
+        loop {
+            let result = self.probe(&address).await;
+            failures = if result.is_ok() { 0 } else { failures + 1 };
+            let interval = match &result {
+                Ok((status, _)) if status.peers.len() > 1 => POLL_INTERVAL,
+                Ok(_) => POLL_INTERVAL_ALONE,
+                // Nodes count failed logins, so only an operation repeats one.
+                Err(error) if error.kind() == ErrorKind::Authentication => Duration::MAX,
+                Err(_) => RECONNECT_INTERVAL,
+            };
+            if !self.record(&address, result, failures) {
+                return;
+            }
+            if failures == 0 {
+                self.fill_pool(&address).await;
+            }
+            sleep(PROBE_INTERVAL_MIN.max(backoff(failures, 40, 500))).await;
+            let _ = timeout(interval - PROBE_INTERVAL_MIN, wake.notified()).await;
+        }
+    }
+
+    /// Returns the node's status and the round-trip time.
+    async fn probe(&self, address: &Address) -> Result<(Status, Duration)> {
+        if let Some(connection) = self.open_connections(address).first() {
+            match self.status(connection).await {
+                // The first user was created after this login, or the node has restarted.
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        ErrorKind::Authentication | ErrorKind::Connection
+                    ) =>
+                {
+                    connection.close(lost(error));
+                }
+                result => return result,
+            }
+        }
+        let connection = Connection::spawn(self.connector.connect(address).await?);
+        self.adopt(address, &connection);
+        self.status(&connection).await
+    }
+
+    async fn status(&self, connection: &Arc<Connection>) -> Result<(Status, Duration)> {
+        let (started, deadline) = (Instant::now(), Deadline::after(self.options.connect_timeout));
+        let frames =
+            deadline.limit(connection.request(RequestType::Status, &Fields::default())?).await?;
+        Ok((Status::new(&frames[0].decode()?, &connection.greeting.fields), started.elapsed()))
+    }
+
+    async fn fill_pool(&self, address: &Address) {
+        let open = self.open_connections(address);
+        let Some(first) = open.first() else { return };
+        for _ in open.len()..self.options.pool_size {
+            let Ok(socket) = self.connector.connect(address).await else { return };
+            // Behind a load balancer, another connection may lead to another node.
+            if socket.greeting.fields["node_id"] != first.greeting.fields["node_id"] {
+                return;
+            }
+            self.adopt(address, &Connection::spawn(socket));
+        }
+    }
+
+    fn open_connections(&self, address: &Address) -> Vec<Arc<Connection>> {
+        let mut topology = lock(&self.topology);
+        let Some(node) = topology.node(address) else { return Vec::new() };
+        node.connections.retain(|connection| connection.load().is_some());
+        if node.connections.is_empty() && node.status.is_ok() {
+            node.status = Err(lost("reconnecting"));
+        }
+        node.connections.clone()
+    }
+
+    fn adopt(&self, address: &Address, connection: &Arc<Connection>) {
+        match lock(&self.topology).node(address) {
+            Some(node) => node.connections.push(connection.clone()),
+            None => connection.close(Error::closed()),
+        }
+    }
+
+    /// Stores the result of a probe. Returns `false` if the node is no longer of interest.
+    fn record(
+        self: &Arc<Self>,
+        address: &Address,
+        result: Result<(Status, Duration)>,
+        failures: u32,
+    ) -> bool {
+        let mut topology = lock(&self.topology);
+        match &result {
+            Ok((status, _)) => {
+                status.peers.iter().for_each(|peer| self.discover(&mut topology, peer))
+            }
+            Err(error) if failures == 1 => log::debug!("cannot use {address}: {error}"),
+            Err(_) => {}
+        }
+        let is_gone =
+            failures > 3 && !self.options.hosts.contains(address) && !topology.is_member(address);
+        let Some(node) = topology.node(address) else { return false };
+        if is_gone {
+            node.connections.iter().for_each(|connection| connection.close(lost("not a member")));
+            topology.nodes.retain(|node| *node.address != *address);
+            return false;
+        }
+        node.probed_at = Some(Instant::now());
+        node.status = result.map(|(status, sample)| {
+            let average = if node.round_trip.is_zero() { sample } else { node.round_trip };
+            node.round_trip = (average * 4 + sample) / 5;
+            status
+        });
+        self.changed.notify_waiters();
+        true
+    }
+
+    async fn watch_silence(self: Arc<Self>) {
+        while timeout(TICK, self.closed()).await.is_err() {
+            let topology = lock(&self.topology);
+            let newest_epoch = topology.leader().and_then(Node::leading_epoch);
+            for node in &topology.nodes {
+                let is_replaced =
+                    node.leading_epoch().is_some_and(|epoch| Some(epoch) < newest_epoch);
+                for connection in &node.connections {
+                    let ticks = connection.tick();
+                    if connection.load().is_none() {
+                        node.wake.notify_one();
+                    } else if ticks >= if is_replaced { REPLACED_TICKS } else { LOST_TICKS } {
+                        connection.close(lost("the node does not respond"));
+                    } else if ticks >= SUSPECT_TICKS && node.leading_epoch().is_some() {
+                        topology.nodes.iter().for_each(|node| node.wake.notify_one());
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Connections, and the nodes that they lead to.
+
+pub mod cluster;
+pub mod connection;
+pub mod socket;
+pub mod time;
+#[cfg(feature = "tls")]
+mod tls;
+mod topology;

@@ -1,0 +1,166 @@
+//! What is known about the nodes, and the choice of one for a request. Does no I/O.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::connection::Connection;
+use super::time::random;
+use crate::{Address, Document, Error, ErrorKind, ReadPreference};
+
+/// How long a read waits for the first contact with a node that it might prefer.
+const FIRST_CONTACT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Role {
+    /// A node without a cluster.
+    Single,
+    Leader,
+    Follower,
+}
+
+/// What a node reports about itself and its cluster.
+pub struct Status {
+    pub role: Role,
+    pub epoch: u64,
+    /// The members, and the leader if it is not one of them.
+    pub peers: Vec<Address>,
+}
+
+impl Status {
+    /// Reads a STATUS response. The greeting supplies what it lacks.
+    pub fn new(status: &Document, greeting: &Document) -> Self {
+        let role = match status["role_in_cluster"].as_str().or(greeting["role_in_cluster"].as_str())
+        {
+            Some("single") | None => Role::Single,
+            Some("leader") => Role::Leader,
+            Some(_) => Role::Follower,
+        };
+        let replication = &status["replication"];
+        let members = replication["members"].as_array().unwrap_or_default();
+        let leader = (role == Role::Follower).then(|| &replication["leader"]);
+        let peers = members.iter().map(|member| &member["address"]).chain(leader);
+        Self {
+            role,
+            epoch: replication["epoch"].as_u64().or(greeting["epoch"].as_u64()).unwrap_or(0),
+            peers: peers.filter_map(|address| address.as_str()?.parse().ok()).collect(),
+        }
+    }
+}
+
+pub struct Node {
+    pub address: Arc<Address>,
+    pub connections: Vec<Arc<Connection>>,
+    /// The result of the last probe. A node is used only while this is `Ok`.
+    pub status: Result<Status, Error>,
+    pub round_trip: Duration,
+    pub added_at: Instant,
+    pub probed_at: Option<Instant>,
+    /// Asks the node's monitor for a probe.
+    pub wake: Arc<Notify>,
+    pub monitor: JoinHandle<()>,
+}
+
+impl Node {
+    pub fn role(&self) -> Option<Role> {
+        self.status.as_ref().ok().map(|status| status.role)
+    }
+
+    /// The node's epoch, if it last reported that it leads.
+    pub fn leading_epoch(&self) -> Option<u64> {
+        let status = self.status.as_ref().ok()?;
+        (status.role != Role::Follower).then_some(status.epoch)
+    }
+
+    /// The open connection with the fewest waiters, and their number.
+    fn best_connection(&self) -> Option<(usize, &Arc<Connection>)> {
+        let open = self.connections.iter().filter_map(|each| Some((each.load()?, each)));
+        open.min_by_key(|(load, _)| *load)
+    }
+
+    fn route(&self) -> Option<Route> {
+        let is_clustered = self.role()? != Role::Single;
+        let connection = self.best_connection()?.1.clone();
+        Some(Route { address: self.address.clone(), connection, is_clustered })
+    }
+}
+
+/// The node and connection for an attempt.
+pub struct Route {
+    pub address: Arc<Address>,
+    pub connection: Arc<Connection>,
+    pub is_clustered: bool,
+}
+
+#[derive(Default)]
+pub struct Topology {
+    pub nodes: Vec<Node>,
+    pub is_closed: bool,
+}
+
+impl Topology {
+    pub fn node(&mut self, address: &Address) -> Option<&mut Node> {
+        self.nodes.iter_mut().find(|node| *node.address == *address)
+    }
+
+    /// The node that leads in the newest epoch.
+    pub fn leader(&self) -> Option<&Node> {
+        let leading = self.nodes.iter().filter(|node| node.leading_epoch().is_some());
+        // Of several addresses for one node, the configured one comes first and wins.
+        leading.rev().max_by_key(|node| node.leading_epoch())
+    }
+
+    pub fn choose(&self, preference: ReadPreference, threshold: Duration) -> Option<Route> {
+        let leader = || self.leader()?.route();
+        let any = || self.nearest(threshold, |_| true);
+        let follower = || self.nearest(threshold, |role| role != Role::Leader);
+        let is_new =
+            |node: &Node| node.probed_at.is_none() && node.added_at.elapsed() < FIRST_CONTACT;
+        let is_settled = || !self.nodes.iter().any(is_new);
+        match preference {
+            ReadPreference::Primary => leader(),
+            ReadPreference::PrimaryPreferred => leader().or_else(|| is_settled().then(any)?),
+            ReadPreference::Secondary => follower(),
+            ReadPreference::SecondaryPreferred => {
+                follower().or_else(|| is_settled().then(leader)?)
+            }
+            ReadPreference::Nearest => any(),
+        }
+    }
+
+    /// The less loaded of two random nodes within `threshold` of the fastest.
+    fn nearest(&self, threshold: Duration, is_eligible: fn(Role) -> bool) -> Option<Route> {
+        let eligible = self.nodes.iter().filter(|node| node.role().is_some_and(is_eligible));
+        let mut near =
+            Vec::from_iter(eligible.filter_map(|node| Some((node.best_connection()?.0, node))));
+        let limit = near.iter().map(|(_, node)| node.round_trip).min()?.saturating_add(threshold);
+        near.retain(|(_, node)| node.round_trip <= limit);
+        let pair = [random(), random()].map(|number| near[number as usize % near.len()]);
+        pair.iter().min_by_key(|(load, _)| *load)?.1.route()
+    }
+
+    /// The error of a login that was refused after `since`.
+    pub fn refused_login(&self, since: Instant) -> Option<Error> {
+        let recent = self.nodes.iter().filter(|node| node.probed_at >= Some(since));
+        let mut errors = recent.filter_map(|node| node.status.as_ref().err());
+        errors.find(|error| error.kind() == ErrorKind::Authentication).cloned()
+    }
+
+    pub fn is_member(&self, address: &Address) -> bool {
+        let mut statuses =
+            self.nodes.iter().filter_map(|node| node.status.as_ref().ok()).peekable();
+        statuses.peek().is_none() || statuses.any(|status| status.peers.contains(address))
+    }
+
+    /// Every node with its role or its last error.
+    pub fn describe(&self) -> String {
+        let nodes = self.nodes.iter().map(|node| match &node.status {
+            Ok(status) => format!("{}: {:?}", node.address, status.role),
+            Err(error) => format!("{}: {error}", node.address),
+        });
+        Vec::from_iter(nodes).join("; ")
+    }
+}

@@ -1,0 +1,133 @@
+//! Serde to and from MessagePack. Structs are maps, and types with two forms, such as UUIDs and IP
+//! addresses, take the readable one, so that filters and other clients can use them.
+//!
+//! Tracking the path of an error is slow, so it is done in a second pass, only after a failure.
+
+use rmp_serde::{Deserializer, Serializer};
+use serde::de::DeserializeOwned;
+use serde::Serialize;
+use serde_path_to_error::{Path, Segment};
+
+use super::scan::{self, Head};
+use crate::{Error, ErrorKind, Result, Value};
+
+/// The nesting that a node accepts in a request.
+pub const REQUEST_DEPTH_MAX: usize = 100;
+/// A row of an aggregation has up to 128 levels, and its response a few more.
+const RESPONSE_DEPTH_MAX: usize = 136;
+
+/// Converts anything serializable to a [`Value`], for example to use a struct in an update.
+pub fn to_value<T: Serialize + ?Sized>(value: &T) -> Result<Value> {
+    let mut bytes = Vec::new();
+    encode(&mut bytes, value, REQUEST_DEPTH_MAX).map_err(Error::invalid)?;
+    decode(&bytes)
+}
+
+/// Converts a [`Value`] to a type, as if it had been read from a node.
+pub fn from_value<T: DeserializeOwned>(value: &Value) -> Result<T> {
+    let mut bytes = Vec::new();
+    encode(&mut bytes, value, RESPONSE_DEPTH_MAX).map_err(Error::invalid)?;
+    decode(&bytes)
+}
+
+/// Appends a value that cannot fail to encode, such as a number or a string.
+pub fn put<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
+    rmp_serde::encode::write(out, value).expect("scalars are encodable");
+}
+
+/// Appends the header of a map.
+pub fn put_map(out: &mut Vec<u8>, count: usize) {
+    rmp::encode::write_map_len(out, count as u32).expect("a Vec accepts every write");
+}
+
+/// Appends the header of an array.
+pub fn put_array(out: &mut Vec<u8>, count: usize) {
+    rmp::encode::write_array_len(out, count as u32).expect("a Vec accepts every write");
+}
+
+/// Appends a value of the program, and checks that a node can parse it. A payload that it cannot
+/// parse would abort all transactions on the connection.
+pub fn encode<T>(out: &mut Vec<u8>, value: &T, depth_max: usize) -> Result<(), String>
+where
+    T: Serialize + ?Sized,
+{
+    let start = out.len();
+    let mut serializer = Serializer::new(&mut *out).with_struct_map().with_human_readable();
+    if let Err(error) = value.serialize(&mut serializer) {
+        return Err(match serde_path_to_error::serialize(value, &mut serializer) {
+            Err(located) => format!("{error} at {}", located.path()),
+            Ok(()) => error.to_string(),
+        });
+    }
+    scan::validate(&out[start..], depth_max, true).map_err(|flaw| flaw.to_string())
+}
+
+/// Like [`encode`], for a document to store. Omits a null `_id`, so that the node generates the
+/// key, and a null or numeric `_rev`, which once stored would hide the real revision.
+pub fn encode_document<T>(out: &mut Vec<u8>, document: &T, depth_max: usize) -> Result<(), String>
+where
+    T: Serialize + ?Sized,
+{
+    let start = out.len();
+    encode(out, document, depth_max)?;
+    omit_server_fields(out, start)
+}
+
+fn omit_server_fields(out: &mut Vec<u8>, start: usize) -> Result<(), String> {
+    let Some(Head::Map(_)) = scan::head(&mut &out[start..]) else {
+        return Err("a document must be a struct or a map".into());
+    };
+    fn is_stored((key, mut value): &(&[u8], &[u8])) -> bool {
+        let head = scan::head(&mut value);
+        !matches!(
+            (*key, head),
+            (b"_id" | b"_rev", Some(Head::Nil)) | (b"_rev", Some(Head::Unsigned))
+        )
+    }
+    if !scan::entries(&out[start..]).all(|entry| is_stored(&entry)) {
+        let original = out.split_off(start);
+        put_map(out, scan::entries(&original).filter(is_stored).count());
+        for (key, value) in scan::entries(&original).filter(is_stored) {
+            put(out, &String::from_utf8_lossy(key));
+            out.extend_from_slice(value);
+        }
+    }
+    Ok(())
+}
+
+/// Checks the payload of a response and returns it.
+pub fn validated(payload: &[u8]) -> Result<&[u8]> {
+    let result = scan::validate(payload, RESPONSE_DEPTH_MAX, false);
+    result.map(|()| payload).map_err(|flaw| Error::protocol(format_args!("a response has {flaw}")))
+}
+
+/// Decodes a validated value. An error names the field and the document that contains it.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    let deserializer = || Deserializer::from_read_ref(bytes).with_human_readable();
+    T::deserialize(&mut deserializer()).or_else(|_| {
+        serde_path_to_error::deserialize(&mut deserializer())
+            .map_err(|error| mismatch(bytes, error.path(), error.inner()))
+    })
+}
+
+fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {
+    let mut segments = path.iter();
+    let key = loop {
+        if let Some(Head::Str(key)) =
+            scan::field(bytes, "_id").and_then(|mut id| scan::head(&mut id))
+        {
+            break Some(String::from_utf8_lossy(key));
+        }
+        let inner = match segments.next() {
+            Some(Segment::Map { key }) => scan::field(bytes, key),
+            Some(Segment::Seq { index }) => scan::head(&mut bytes)
+                .and_then(|_| std::iter::from_fn(|| scan::next(&mut bytes)).nth(*index)),
+            _ => None,
+        };
+        let Some(inner) = inner else { break None };
+        bytes = inner;
+    };
+    let what = key.map_or("the response".into(), |key| format!("document {key:?}"));
+    let place = if path.iter().next().is_none() { String::new() } else { format!(" at {path}") };
+    Error::new(ErrorKind::Decode, format_args!("cannot decode {what}{place}: {error}"))
+}

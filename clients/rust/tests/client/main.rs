@@ -1,0 +1,14 @@
+//! The tests of the client, in one program to compile and link once. They need the node's binary in
+//! `NEXADB_BIN` or `.build/release/nexadb`, `python3` and `openssl`.
+
+mod access;
+mod cases;
+mod cluster;
+mod documents;
+mod faults;
+mod hostile;
+mod streams;
+mod support;
+mod tour;
+mod transactions;
+mod uris;

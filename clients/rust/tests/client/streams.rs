@@ -1,0 +1,57 @@
+//! Cursors and change streams.
+
+use nexadb::model::ChangeType;
+use nexadb::{doc, Document, ErrorKind, OperationType};
+
+use crate::support::{collection, fails};
+
+#[tokio::test]
+async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
+    let c = collection::<Document>();
+    c.insert_many((0..100).map(|n| doc! {"n": n})).await.unwrap();
+    let mut unread = c.find(doc! {}).batch_size(2).await.unwrap();
+    // A connection may have 16 open streams.
+    for _ in 0..40 {
+        let mut cursor = c.find(doc! {}).batch_size(2).await.unwrap();
+        assert!(cursor.try_next().await.unwrap().is_some());
+    }
+    assert_eq!(c.delete_many(doc! {}).await.unwrap(), 100);
+    // The cursor alone keeps the client open.
+    drop(c);
+    for n in 0..100 {
+        assert_eq!(unread.try_next().await.unwrap().unwrap()["n"], n.into());
+    }
+    assert_eq!(unread.try_next().await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_change_stream_resumes_after_a_token() {
+    let c = collection::<Document>();
+    let mut changes = c.watch().await.unwrap();
+    let start = changes.resume_token().clone();
+    c.insert(&doc! {"_id": "a", "n": 1}).await.unwrap();
+    c.update("a", doc! {"$inc": {"n": 1}}).await.unwrap();
+    c.delete("a").await.unwrap();
+    c.drop().await.unwrap();
+    let first = changes.try_next().await.unwrap().unwrap();
+    assert_eq!((first.operation, first.key.as_deref()), (OperationType::Insert, Some("a")));
+    assert_eq!(*changes.resume_token(), first.resume_token);
+
+    let mut rest = c.watch().resume_after(first.resume_token).await.unwrap();
+    let update = rest.try_next().await.unwrap().unwrap();
+    assert_eq!(update.update.unwrap().updated_fields["n"], 2.into());
+    assert_eq!(update.document.unwrap()["n"], 2.into());
+    for operation in [OperationType::Delete, OperationType::DropCollection] {
+        assert_eq!(rest.try_next().await.unwrap().unwrap().operation, operation);
+    }
+    let mut later = c.watch().after(first.position).await.unwrap();
+    assert_eq!(later.try_next().await.unwrap().unwrap().operation, OperationType::Update);
+    let mut deletes =
+        c.watch().resume_after(start).operations(&[ChangeType::Delete]).await.unwrap();
+    assert_eq!(deletes.try_next().await.unwrap().unwrap().operation, OperationType::Delete);
+    fails(
+        c.watch().resume_after(nexadb::Binary(vec![1])).await,
+        ErrorKind::Validation,
+        "resume_after",
+    );
+}
