@@ -157,6 +157,8 @@ def test_a_column_named_id_is_an_ordinary_column(items):
     table = pa.table({"id": [5, 5, None]})
     items.insert_frame(table, omit_nulls=True)
     assert items.find().to_arrow().select(["id"]) == table
+    items.put_frame(pa.table({"k": ["a"], "id": [6]}), key="k")
+    assert items.get("a")["id"] == 6
 
 
 def test_insert_stops_at_an_existing_key_and_put_replaces(items):

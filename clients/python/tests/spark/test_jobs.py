@@ -27,7 +27,8 @@ soak_only = pytest.mark.skipif(not IS_SOAK, reason="runs with NEXA_SOAK=1")
 pytestmark = [pytest.mark.timeout(3600 if IS_SOAK else 600), pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
 #: Short jobs spend most of their time starting JVMs, which these flags make cheaper.
-JVM_FLAGS = "-XX:+UseSerialGC -XX:-UsePerfData" + ("" if IS_SOAK else " -XX:TieredStopAtLevel=1 -XX:-BytecodeVerificationRemote")
+_QUICK_START = " -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
+JVM_FLAGS = "-XX:+UseSerialGC -XX:-UsePerfData" + ("" if IS_SOAK else _QUICK_START)
 
 
 @pytest.fixture(scope="module")
@@ -94,7 +95,7 @@ def write_through_faults(spark, cluster, frame, gate, gate_rows, **options):
         job = pool.submit(writer.save, "copy")
         try:
             cluster.wait(lambda: job.done() or len(list(gate.iterdir())) >= 2, "two paused tasks", within=500, every=0.2)
-            assert not job.done(), job.exception()
+            assert not job.done(), str(job.exception())
             executors = {executor_of(int(each.name), spark) for each in gate.iterdir()}
             assert len(executors) == 2
             assert db.count("copy") > 0

@@ -10,7 +10,7 @@ from driver import read, reader, source, struct
 from pyspark.sql import datasource as ds
 from pyspark.sql import types as T
 
-from nexadb import ConfigurationError, NexaClient, SchemaError, ServerSelectionError, ValidationError
+from nexadb import ConfigurationError, NexaClient, NotFoundError, SchemaError, ServerSelectionError, ValidationError
 from nexadb.spark import retry
 from nexadb.spark.filters import translate
 from nexadb.spark.reader import Reader
@@ -35,7 +35,10 @@ def test_ranges_cover_every_document_once_in_bounded_batches(items, target):
     assert [n for batch in batches for n in batch["n"].to_pylist()] == list(range(-1, 5001))
 
 
-def test_a_missing_collection_is_empty_but_has_no_schema(target):
+def test_a_missing_collection_is_an_error_and_an_empty_one_has_no_schema(items, target):
+    with pytest.raises(NotFoundError, match=items.name):
+        read(NUMBERS, **target)
+    items.delete(items.insert_one({})["_id"])
     assert len(read(NUMBERS, **target)) == 0
     with pytest.raises(ConfigurationError, match="no matching document"):
         read(**target)

@@ -116,11 +116,12 @@ class AsyncCollection(AsyncText[T]):
 
         async with self.bulk_writer() as writer:
             for rows in keyed_slices(frame, column, vectors, omit_nulls):
-                for key, document in rows:
+                for key, fields in rows:
+                    document = cast(T, {"_id": key, **fields})
                     if replaces:
-                        await writer.put(key, cast(T, document))
+                        await writer.put(key, document)
                     else:
-                        await writer.insert(cast(T, {"_id": key, **document}))
+                        await writer.insert(document)
         return writer.acknowledged
 
     # Reading

@@ -170,12 +170,20 @@ def _check_type(values: list[Any], expected: type, kind: Any, place: _Place) -> 
 
 
 def _column(values: list[Any], parents: list[Any] | None, field: Any, place: _Place, checks_fields: bool) -> Any:
-    """The array of a field. A value may be null in spite of its field if its parent is null."""
-    if not field.nullable:
-        for index, each in enumerate(values):
-            if each is None and (parents is None or parents[index] is not None):
-                raise place.error(index, "is null or missing, but is not nullable in the schema")
-    return _array(values, field.type, place, checks_fields)
+    """The array of a field. Even if it is not nullable, it has no value where its parent is null."""
+    array = _array(values, field.type, place, checks_fields)
+    if field.nullable or not array.null_count:
+        return array
+    for index, each in enumerate(values):
+        if each is None and (parents is None or parents[index] is not None):
+            raise place.error(index, "is null or missing, but is not nullable in the schema")
+    return _padded(array, [None if each is None else index for index, each in enumerate(values)], field)
+
+
+def _padded(array: Any, slots: list[int | None], field: Any) -> Any:
+    """Takes the values at `slots`. None is a slot below a null parent, which gets an empty value."""
+    empty = pa.array([None], pa.struct([field])).field(0)
+    return pa.concat_arrays([array, empty]).take(pa.array([len(array) if each is None else each for each in slots], pa.int64()))
 
 
 def _array(values: list[Any], kind: Any, place: _Place, checks_fields: bool) -> Any:
@@ -214,7 +222,7 @@ def _lists(values: list[Any], kind: Any, place: _Place, checks_fields: bool) -> 
     if None in values:
         # A null occupies as many elements as any other list.
         slots = [None if each is None else start + n for each, start in zip(values, offsets, strict=False) for n in range(kind.list_size)]
-        child = child.take(pa.array(slots, pa.int64()))
+        child = _padded(child, slots, kind.value_field)
     return _nested(values, kind, None, [child])
 
 

@@ -51,7 +51,7 @@ def _with_index(frame: Any) -> Any:
         if name is not None:
             values = frame.index.get_level_values(level)
             # `set_index(name, drop=False)` leaves the same values in a column.
-            if not (list(frame.columns).count(name) == 1 and values.equals(type(values)(frame[name]))):
+            if not (list(frame.columns).count(name) == 1 and values.equals(require("pandas", "pandas").Index(frame[name]))):
                 named.append(level)
         elif len(frame) and frame.index.get_level_values(level).dtype.kind not in "iu":
             raise invalid("the index has no name: name it with rename_axis, or drop it with reset_index(drop=True)", "frame")

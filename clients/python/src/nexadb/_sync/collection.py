@@ -115,11 +115,12 @@ class Collection(Text[T]):
 
         with self.bulk_writer() as writer:
             for rows in keyed_slices(frame, column, vectors, omit_nulls):
-                for key, document in rows:
+                for key, fields in rows:
+                    document = cast(T, {"_id": key, **fields})
                     if replaces:
-                        writer.put(key, cast(T, document))
+                        writer.put(key, document)
                     else:
-                        writer.insert(cast(T, {"_id": key, **document}))
+                        writer.insert(document)
         return writer.acknowledged
 
     # Reading

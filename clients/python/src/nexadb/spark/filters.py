@@ -63,12 +63,16 @@ def _condition(given: Any, schema: Any) -> Document | None:
         condition = {path: {_RANGES[operator]: values[0]}}
         # Spark orders NaN above every number. On the node it is in no range.
         return {"$or": [condition, {path: math.nan}]} if literal_type is float and operator.startswith("Greater") else condition
-    if operator == "StringStartsWith" and values[0]:
-        prefix = values[0]
-        # The next code point may be a surrogate, or not exist.
-        has_successor = prefix[-1] not in "\ud7ff\U0010ffff"
-        return {path: {"$gte": prefix, **({"$lt": prefix[:-1] + chr(ord(prefix[-1]) + 1)} if has_successor else {})}}
-    return None
+    return {path: _prefix_range(values[0])} if operator == "StringStartsWith" else None
+
+
+def _prefix_range(prefix: str) -> Document:
+    stem = prefix.rstrip("\U0010ffff")
+    if not stem:
+        return {"$gte": prefix}
+    # UTF-8 has no surrogates.
+    successor = "\ue000" if stem[-1] == "\ud7ff" else chr(ord(stem[-1]) + 1)
+    return {"$gte": prefix, "$lt": stem[:-1] + successor}
 
 
 def _literal_type(attribute: Sequence[str], schema: Any) -> type | None:

@@ -75,10 +75,10 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
 
     def partitions(self) -> list[KeyRange]:
         with self._options.target.client() as client:
-            name, count = self._options.target.collection, self._options.partitions
-            if count is None:
-                disk_bytes = client._map(requests.collection_stats({"scan": False}), collection=name)["disk_bytes"]
-                count = min(int(disk_bytes) // _PARTITION_DISK_BYTES + 1, PARTITIONS_MAX)
+            name = self._options.target.collection
+            # This also fails for a misspelled collection, which a query would find empty.
+            disk_bytes = client._map(requests.collection_stats({"scan": False}), collection=name)["disk_bytes"]
+            count = self._options.partitions or min(int(disk_bytes) // _PARTITION_DISK_BYTES + 1, PARTITIONS_MAX)
             return _ranges(client.collection(name), count, _members(client))
 
     def read(self, partition: KeyRange) -> Iterator[Any]:

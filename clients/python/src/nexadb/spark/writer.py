@@ -93,7 +93,11 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
             for rows in self._layout.arrow_rows(record_batch):
                 for key, document in rows:
                     data = encode_portably(document)
-                    if full := batcher.add(_PUT + encode(key or keys.next(data)) + _DATA + data, 0):
+                    key = key or keys.next(data)
+                    if "id" in document:
+                        # Without `_id`, the node takes `id` for the key.
+                        data = encode_portably({"_id": key, **document})
+                    if full := batcher.add(_PUT + encode(key) + _DATA + data, 0):
                         yield full
         if len(batcher):
             yield batcher.close()
