@@ -420,8 +420,8 @@ public final class AsyncCollection<T> {
         return scope.run(request, fields, frame -> Frame.list(frame.value(), value -> {
             Document hit = Frame.expect(value, Document.class);
             return new Hit<>(Frame.expect(hit.remove("id"), String.class),
-                    Frame.expect(hit.remove("score"), Number.class).doubleValue(), convert(hit.remove("document")),
-                            hit);
+                    Frame.expect(hit.remove("score"), Number.class).doubleValue(),
+                    convert(hit.remove("document")), hit);
         }));
     }
 

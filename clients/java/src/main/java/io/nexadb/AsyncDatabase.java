@@ -113,8 +113,8 @@ public final class AsyncDatabase {
 
     /**
      * Sends any request, with the usual routing and retries. The fields are those of the request
-     * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the decoded
-     * response, usually a {@link Document}, or null for NOT_FOUND.
+     * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the
+     * decoded response, usually a {@link Document}, or null for NOT_FOUND.
      */
     public CompletableFuture<Object> command(RequestType type, Map<String, ?> fields) {
         if (type == null || RESERVED.contains(type)) {

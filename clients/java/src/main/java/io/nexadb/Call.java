@@ -86,8 +86,8 @@ final class Call<R> extends CompletableFuture<R> {
             session.inFlight.decrementAndGet();
             return Futures.failed(new QueueFullException(session.maxQueue + " operations are in flight (maxQueue)"));
         }
-        Future<?> timer = deadline >= Scheduler.NEVER ? null
-                : Scheduler.after(deadline - Scheduler.now(), this::expire);
+        Future<?> timer = deadline >= Scheduler.NEVER
+                ? null : Scheduler.after(deadline - Scheduler.now(), this::expire);
         CompletableFuture<R> result = Futures.handle(this, (value, error) -> {
             session.inFlight.decrementAndGet();
             if (timer != null) {

@@ -21,8 +21,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * A collection whose operations block. Immutable and thread-safe; the requests of concurrent threads
- * are pipelined on shared connections.
+ * A collection whose operations block. Immutable and thread-safe; the requests of concurrent
+ * threads are pipelined on shared connections.
  *
  * @param <T> the type of the documents: {@link Document} or a record
  */

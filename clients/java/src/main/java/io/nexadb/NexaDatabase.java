@@ -29,9 +29,9 @@ public final class NexaDatabase {
      * Runs a function in a serializable transaction, commits, and returns the function's result.
      * Only operations on the function's argument belong to the transaction.
      *
-     * <p>After a conflict or a failover the function is run again until the timeout, so it must have
-     * no other side effects. An exception aborts the transaction. So does a write that fails, even if
-     * the function catches the error.
+     * <p>After a conflict or a failover the function is run again until the timeout, so it must
+     * have no other side effects. An exception aborts the transaction. So does a write that fails,
+     * even if the function catches the error.
      */
     public <R> R transaction(Function<NexaDatabase, R> function) {
         return new Transaction(async.scope, false).run(inner -> function.apply(new AsyncDatabase(inner).sync()));
@@ -118,8 +118,8 @@ public final class NexaDatabase {
 
     /**
      * Sends any request, with the usual routing and retries. The fields are those of the request
-     * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the decoded
-     * response, usually a {@link Document}, or null for NOT_FOUND.
+     * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the
+     * decoded response, usually a {@link Document}, or null for NOT_FOUND.
      */
     public Object command(RequestType type, Map<String, ?> fields) {
         return Futures.await(() -> async.command(type, fields));

@@ -17,8 +17,9 @@ final class Retry {
     static final long NO = -1;
 
     private static final int REDIRECTS_MAX = 40;
-    private static final Set<String> NOT_EXECUTED =
-            Set.of("NOT_LEADER", "SHUTTING_DOWN", "UNAUTHENTICATED", "OVERLOADED", "STALE_READ", "READ_ONLY");
+    private static final Set<String> NOT_EXECUTED = Set.of(
+            "NOT_LEADER", "SHUTTING_DOWN", "UNAUTHENTICATED", "FORBIDDEN", "OVERLOADED", "STALE_READ", "READ_ONLY",
+            "UNSUPPORTED", "UNKNOWN_TYPE");
 
     /**
      * The history of an operation.

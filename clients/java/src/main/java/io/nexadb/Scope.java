@@ -9,7 +9,7 @@ import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 
 /**
- * What the operations of a handle run in: a client, a database, settings and possibly a transaction.
+ * The context of a handle: its client, database, settings and transaction.
  *
  * @param transaction the attempt of a transaction, or null
  */

@@ -14,9 +14,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /**
- * Feeds a change stream from a connection of its own, and resubscribes after the last event received
- * whenever that connection or its node fails. While the consumer lags, the socket is not read; the
- * node keeps only a position in its log.
+ * Feeds a change stream from a connection of its own, and resubscribes after the last event
+ * received whenever that connection or its node fails. While the consumer lags, the socket is not
+ * read; the node keeps only a position in its log.
  */
 final class Subscription<T> {
     private static final int UNREAD_EVENTS_MAX = 64;

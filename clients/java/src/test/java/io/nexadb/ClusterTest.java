@@ -172,10 +172,9 @@ public class ClusterTest {
         AtomicBoolean isDone = new AtomicBoolean();
         ExecutorService threads = Executors.newCachedThreadPool();
         try (ChangeStream<Document> stream = c.watch()) {
-            List<CompletableFuture<Void>> writers =
-                    increments.stream().map(increment -> CompletableFuture.runAsync(() -> {
+            List<CompletableFuture<Void>> writers = increments.stream().map(once -> CompletableFuture.runAsync(() -> {
                 while (!isDone.get()) {
-                    increment.run();
+                    once.run();
                     acknowledged.incrementAndGet();
                 }
             }, threads)).toList();

@@ -12,12 +12,16 @@ import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.QueueFullException;
 import io.nexadb.errors.TransactionAbortedException;
 import io.nexadb.errors.UnknownOutcomeException;
+import io.nexadb.options.ReadConcern;
+import io.nexadb.options.ReadPreference;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import java.util.stream.Stream;
 import org.junit.After;
 import org.junit.Before;
 import org.junit.Rule;
@@ -102,6 +106,28 @@ public class FaultTest {
                 tx -> tx.collection(c.name()).async().update("k0", Support.INCREMENT).isDone()));
         proxy.resume();
         assertEquals(0, counter());
+    }
+
+    @Test
+    public void aReadOnlyTransactionRequiresTheLeaderUnlessFollowersMayServeIt() {
+        NexaDatabase nearest = client.database().withReadPreference(ReadPreference.NEAREST);
+        Function<NexaDatabase, Object> requiresLeader =
+                db -> db.readOnlyTransaction(tx -> proxy.last(RequestType.BEGIN).get("require_leader"));
+        assertEquals(true, requiresLeader.apply(client.database()));
+        assertEquals(false, requiresLeader.apply(nearest));
+        assertEquals(true, requiresLeader.apply(nearest.withReadConcern(ReadConcern.LINEARIZABLE)));
+    }
+
+    @Test
+    public void settingsAreSentExactlyWhenTheyAreGiven() {
+        assertFalse(proxy.last(RequestType.BATCH_WRITE).containsKey("w"));
+        String trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+        try (NexaClient strict = NexaClient.create(proxy.uri() + "?w=1&wtimeoutMS=60000&durability=disk")) {
+            strict.database().withTraceparent(trace).collection(c.name()).delete("k0");
+        }
+        Document sent = proxy.last(RequestType.DELETE);
+        assertEquals(List.of(1L, 60_000L, "disk", trace),
+                Stream.of("w", "wtimeout_ms", "durability", "traceparent").map(sent::get).toList());
     }
 
     @Test

@@ -5,10 +5,11 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
-import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 
@@ -23,9 +24,8 @@ final class FaultyProxy implements AutoCloseable {
         DELAY_RESPONSE
     }
 
-    /** The types of the requests that were forwarded. */
-    final List<Integer> requests = new CopyOnWriteArrayList<>();
-
+    /** The forwarded requests by type, each without its header. */
+    private final Map<Integer, List<byte[]>> requests = new ConcurrentHashMap<>();
     private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
     private final AtomicReference<RequestType> trigger = new AtomicReference<>();
     private final CompletableFuture<Void> resumed = new CompletableFuture<>();
@@ -60,7 +60,12 @@ final class FaultyProxy implements AutoCloseable {
     }
 
     int count(RequestType type) {
-        return Collections.frequency(requests, type.code);
+        return requests.getOrDefault(type.code, List.of()).size();
+    }
+
+    Document last(RequestType type) {
+        byte[] body = requests.get(type.code).get(count(type) - 1);
+        return (Document) Decoder.decode(body, Integer.BYTES, body.length - Integer.BYTES);
     }
 
     private Void forward(Socket from, Socket to, AtomicReference<Fault> active, boolean isRequest) throws IOException {
@@ -78,7 +83,7 @@ final class FaultyProxy implements AutoCloseable {
                 if (active.get() == (isRequest ? Fault.LOSE_REQUEST : Fault.LOSE_RESPONSE)) {
                     return null;
                 } else if (isRequest) {
-                    requests.add((int) header[5]);
+                    requests.computeIfAbsent((int) header[5], type -> new CopyOnWriteArrayList<>()).add(body);
                 } else if (active.get() == Fault.DELAY_RESPONSE) {
                     resumed.join();
                 }

@@ -87,7 +87,7 @@ public class HostileTest {
             return;
         }
         if (step.containsKey("answered")) {
-            // The id of a request is not visible here, but the one sent to a stranger is above 1,000,000.
+            // Request ids are not visible here, but a stranger's is above 1,000,000.
             assertTrue(result.toString(), ((Document) result).get("answers", long.class) < 1_000_000);
         } else if (step.containsKey("take")) {
             assertEquals(step.get("take", int.class), result);

@@ -69,9 +69,9 @@ public class MappingTest {
         assertEquals(3, (int) Document.of("n", 3.0).get("n", int.class));
         assertEquals(0x1p53, Document.of("n", 1L << 53).get("n", double.class), 0);
         Map<Object, Class<?>> lossy = Map.of(
-                1L << 31, int.class, 2.5, long.class, 0.1, float.class, (1L << 53) + 1, double.class, 0x1p63,
-                        long.class,
-                BigInteger.TWO.pow(63), long.class, Double.NaN, int.class, 128L, byte.class, "1", int.class);
+                1L << 31, int.class, 2.5, long.class, 0.1, float.class, (1L << 53) + 1, double.class,
+                0x1p63, long.class, BigInteger.TWO.pow(63), long.class, Double.NaN, int.class,
+                128L, byte.class, "1", int.class);
         lossy.forEach((value, type) ->
                 Support.fails(MappingException.class, "field 'n'", () -> Document.of("n", value).get("n", type)));
     }

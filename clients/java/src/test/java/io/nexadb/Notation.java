@@ -84,7 +84,7 @@ final class Notation {
 
     private static boolean includes(Document expected, Document actual) {
         return expected.keySet().stream().allMatch(name -> Map.of("$absent", true).equals(expected.get(name))
-                ? !actual.containsKey(name) : actual.containsKey(name)
-                        && matches(expected.get(name), actual.get(name)));
+                ? !actual.containsKey(name)
+                : actual.containsKey(name) && matches(expected.get(name), actual.get(name)));
     }
 }

@@ -26,8 +26,7 @@ public class SecurityTest {
         node = new TestNode();
         for (String name : List.of("own", "other")) {
             Support.run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
-                    "-nodes",
-                    "-keyout", file(name + ".key"), "-out", file(name + ".pem"), "-subj", "/CN=" + name,
+                    "-nodes", "-keyout", file(name + ".key"), "-out", file(name + ".pem"), "-subj", "/CN=" + name,
                     "-addext", "subjectAltName=IP:127.0.0.1", "-days", "2");
         }
         Files.writeString(file("password"), "s3cret/word\n").toFile().setReadable(false, false);
