@@ -197,7 +197,7 @@ package final class ReplicationState: Sendable {
     }
 
     /// On a node that does not lead.
-    private var notLeader: DocumentError {
+    package var notLeader: DocumentError {
         let (address, epoch) = lock.withLock { leader }
         return DocumentError(
             .notLeader,

@@ -21,6 +21,7 @@ extension Executor {
         case .query: return try query(&call, session, output)
         case .count: return try count(&call, session, output)
         case .distinct: return try distinct(&call, session, output)
+        case .splitPoints: return try splitPoints(&call, payload, session, output)
         case .aggregate: return try aggregate(&call, session)
         case .explain: return try explain(&call, payload, session)
         case .vectorSearch: return try vectorSearch(&call, payload, session, output)

@@ -5,6 +5,7 @@ import NexaWire
 /// otherwise allow writes.
 package struct BeginOptions {
     package private(set) var isReadOnly: Bool = false
+    package private(set) var requiresLeader: Bool = false
     package private(set) var retry: RetryToken = RetryToken()
 
     package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer) throws(DocumentError) {
@@ -14,9 +15,14 @@ package struct BeginOptions {
         try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
             var reader: MessagePackReader = MessagePackReader(value)
             if reader.readNilIfPresent() { return }
+            func flag(_ name: String) throws(DocumentError) -> Bool {
+                guard let flag = try? reader.readBool() else { throw bad(name, "'\(name)' must be true or false") }
+                return flag
+            }
             if name.elementsEqual("read_only".utf8) {
-                guard let flag = try? reader.readBool() else { throw bad("read_only", "'read_only' must be true or false") }
-                isReadOnly = flag
+                isReadOnly = try flag("read_only")
+            } else if name.elementsEqual("require_leader".utf8) {
+                requiresLeader = try flag("require_leader")
             } else if name.elementsEqual("retry".utf8) {
                 guard let token = (try? reader.readBinBytes()).flatMap(RetryToken.init(decoding:)) else {
                     throw bad("retry", "'retry' must be the token of a TRANSACTION_CONFLICT")

@@ -304,6 +304,7 @@ class Requests:
             (3, "CREATE_INDEX", False, self.index), (1.5, "DROP_INDEX", False, lambda: {"name": self.hint()}), (0.3, "LIST_INDEXES", True, dict),
             (0.2, "CREATE_COLLECTION", False, lambda: self.optional(0.8, dimensions=self.count)), (0.05, "DROP_COLLECTION", False, dict),
             (0.2, "COLLECTION_STATS", False, dict), (0.1, "BUILD_HNSW_INDEX", False, dict), (0.05, "GET_DATABASE_STATS", False, dict),
+            (0.3, "SPLIT_POINTS", False, lambda: {"count": self.count()}),
             (0.1, "LIST_COLLECTIONS", False, dict), (0.1, "DROP_DATABASE", False, lambda: {"database": "other"}),
         ]
         _, name, may_be_large, make = self.rng.choices(kinds, [kind[0] for kind in kinds])[0]

@@ -43,6 +43,25 @@ import Testing
         }
     }
 
+    @Test func aReadOnlyTransactionLeavesAFormerLeader() async throws {
+        try await Self.withCluster { leader, follower in
+            // With `w=1` COMMIT needs no quorum.
+            let client = try NexaClient(
+                "nexadb://127.0.0.1:\(leader.port),127.0.0.1:\(follower.port)/?w=1&serverSelectionTimeoutMS=20000")
+            defer { client.close() }
+            try await client.create("c", ["_id": "a"])
+            try #require(try await NodeProcess.tool("switchover", "127.0.0.1:\(leader.port)", "--to", "n2") == 0)
+            var runCount = 0
+            try await client.transaction(TransactionOptions(isReadOnly: true)) { transaction in
+                _ = try await transaction.collection("c").get("a")
+                runCount += 1
+                if runCount == 1 { leader.kill() }
+                _ = try await transaction.collection("c").get("a")
+            }
+            #expect(runCount == 1, "its snapshot was on the former leader")
+        }
+    }
+
     /// Leadership is handed over while writes go on: all are acknowledged, none is there twice.
     @Test func writesFollowTheLeader() async throws {
         try await Self.withCluster { leader, follower in

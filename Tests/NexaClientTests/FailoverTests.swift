@@ -46,6 +46,40 @@ import Testing
         }
     }
 
+    @Test func aCounterIsExactThroughFiveFailovers() async throws {
+        try await Self.withNodes(memberCount: 3) { nodes in
+            let hosts = nodes.map { "127.0.0.1:\($0.port)" }.joined(separator: ",")
+            let client = try NexaClient("nexadb://\(hosts)/?timeoutMS=60000&serverSelectionTimeoutMS=60000")
+            let all = try NexaClient("nexadb://\(hosts)/?w=3&timeoutMS=60000&serverSelectionTimeoutMS=60000")
+            defer { for each in [client, all] { each.close() } }
+            let isOver = Flag()
+            let count = try await withThrowingTaskGroup(of: Int.self) { group in
+                for _ in 0..<4 {
+                    group.addTask {
+                        var count = 0
+                        while !isOver.isSet {
+                            try await client.collection("c").update("n", ["$inc": ["n": 1]], upsert: true)
+                            count += 1
+                            try await Task.sleep(for: .milliseconds(2))
+                        }
+                        return count
+                    }
+                }
+                for _ in 0..<5 {
+                    try await all.create("all", ["n": 1])
+                    let port = all.topology.choose(.write)?.host.port
+                    let leader = try #require(nodes.first { $0.port == port })
+                    leader.kill()
+                    try await client.create("elected", ["n": 1])
+                    try leader.start()
+                }
+                isOver.set()
+                return try await group.reduce(0, +)
+            }
+            #expect(try await client.get("c", "n")?["n"]?.intValue == count)
+        }
+    }
+
     @Test func anIdleClientLearnsMembersThatAreAddedLater() async throws {
         try await Self.withNodes(memberCount: 1) { nodes in
             let first = "127.0.0.1:\(nodes[0].port)"

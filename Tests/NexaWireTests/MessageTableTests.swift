@@ -58,6 +58,7 @@ struct MessageTableTests {
         3B BEGIN read loop txn timeout_ms after wait_ms max_staleness_ms
         3C COMMIT login loop changes txn @writing op_id
         3D ABORT login loop txn
+        3E SPLIT_POINTS read pool @reading collection
         40 LIST_DATABASES read loop @reading
         41 CREATE_DATABASE write pool changes @writing op_id name
         42 DROP_DATABASE admin pool changes @writing op_id name

@@ -161,6 +161,8 @@ def test_followers_serve_read_only_transactions_and_a_switchover_loses_the_other
             return list(leader.link.ask(wire.COMMIT, transaction.fields, flags=wire.TOKEN).position)
 
         assert follower.ask(wire.BEGIN, txn=99).code == "NOT_LEADER"
+        assert follower.ask(wire.BEGIN, txn=99, read_only=True, require_leader=True).code == "NOT_LEADER"
+        assert leader.begin(read_only=True, require_leader=True).committed() == 0
         early = follower.begin(read_only=True, after=transfer(1), wait_ms=30_000)
         assert early.get("accounts", "a")["n"] == -1
         late = follower.begin(read_only=True, after=transfer(10), wait_ms=30_000)

@@ -283,12 +283,14 @@ extension Request {
 
     /// Begins a transaction on this connection, which needs the feature `transactions`.
     static func begin(
-        txn: Int, readOnly: Bool? = nil, retry: [UInt8]? = nil, timeoutMilliseconds: Int? = nil,
-        after: DocumentValue? = nil, waitMilliseconds: Int? = nil, maxStalenessMilliseconds: Int? = nil
+        txn: Int, readOnly: Bool? = nil, requireLeader: Bool? = nil, retry: [UInt8]? = nil,
+        timeoutMilliseconds: Int? = nil, after: DocumentValue? = nil, waitMilliseconds: Int? = nil,
+        maxStalenessMilliseconds: Int? = nil
     ) -> Request {
         var request = Request(.begin)
         request.add("txn", scalar: txn)
         request.add("read_only", scalar: readOnly)
+        request.add("require_leader", scalar: requireLeader)
         request.add("retry", scalar: retry)
         request.add("timeout_ms", scalar: timeoutMilliseconds)
         request.add("after", after)
@@ -354,6 +356,14 @@ extension Request {
     static func collectionStats(database: String? = nil, collection: String, scan: Bool? = nil) -> Request {
         var request = Request(.collectionStats, database: database, collection: collection)
         request.add("scan", scalar: scan)
+        return request
+    }
+
+    /// Returns keys that divide a collection into ranges of similar size, for a parallel scan with
+    /// filters on `_id`.
+    static func splitPoints(database: String? = nil, collection: String, count: Int) -> Request {
+        var request = Request(.splitPoints, database: database, collection: collection)
+        request.add("count", scalar: count)
         return request
     }
 

@@ -121,7 +121,8 @@ final class TransactionScope: Sendable {
         if client.configuration.readsOwnWrites { client.position.require(in: &attempt, on: chosen) }
         let staleness = plan.isReadOnly ? client.configuration.staleness : nil
         let begin = Request.begin(
-            txn: number, readOnly: plan.isReadOnly.trueOrNil, retry: plan.retryToken,
+            txn: number, readOnly: plan.isReadOnly.trueOrNil, requireLeader: (plan.need == .read(.primary)).trueOrNil,
+            retry: plan.retryToken,
             maxStalenessMilliseconds: staleness.map { Int($0.milliseconds) })
         // Under the lock, so that the statements of other tasks follow BEGIN.
         let pinned: Result<Connection, NexaError> = state.withLockedValue { state in

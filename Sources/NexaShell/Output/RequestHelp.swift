@@ -590,6 +590,8 @@ enum RequestHelp {
                 The number of a transaction, which the client chooses.
             read_only?: bool
                 The transaction cannot write, never conflicts, and may run on a follower.
+            require_leader?: bool
+                A follower returns NOT_LEADER even if the transaction is read-only.
             retry?: bytes
                 The retry token of the conflict that ended the previous attempt.
             timeout_ms?: uint
@@ -700,6 +702,21 @@ enum RequestHelp {
                 The collection.
             scan?: bool
                 false reads no document and omits documents_count and storage_bytes.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
+            """#
+        case "SPLIT_POINTS":
+            #"""
+            SPLIT_POINTS {"collection": "users", "count": 4}
+                Returns keys that divide a collection into ranges of similar size, for a
+                parallel scan with filters on _id. It estimates from the table indexes and
+                does not scan. Ranges can differ by a factor of three, and by more while
+                deleted documents await compaction or if a range is smaller than a table
+                block.
+            collection: string
+                The collection.
+            count: uint
+                The number of ranges, from 1 to 4096.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#

@@ -51,6 +51,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case begin = 0x3B
     case commit = 0x3C
     case abort = 0x3D
+    case splitPoints = 0x3E
     case listDatabases = 0x40
     case createDatabase = 0x41
     case dropDatabase = 0x42

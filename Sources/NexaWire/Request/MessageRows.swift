@@ -132,6 +132,11 @@ extension MessageType {
                 .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
                 .timeoutMilliseconds, .name, .getDatabaseStats
             ])
+        case .splitPoints:
+            MessageRow("SPLIT_POINTS", .read, .pool, fields: [
+                .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .timeoutMilliseconds
+            ])
         case .createIndex:
             MessageRow("CREATE_INDEX", .write, .pool, isWrite: true, fields: [
                 .collection, .keys, .name, .unique, .sparse, .filters, .expireAfter, .vector, .wait, .opID, .database,

@@ -18,7 +18,7 @@ extension ShellSession {
     /// Requests that only describe the node or its catalog. They run outside an open transaction.
     private static let descriptive: Set<MessageType> = [
         .ping, .status, .listDatabases, .listCollections, .listIndexes, .listUsers, .collectionStats, .getDatabaseStats,
-        .listOperations, .killOperation, .slowQueries, .collectionLoad,
+        .listOperations, .killOperation, .slowQueries, .collectionLoad, .splitPoints,
     ]
 
     var prompt: String {

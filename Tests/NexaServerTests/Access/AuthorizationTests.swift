@@ -14,7 +14,7 @@ import Testing
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
-        .textSearch, .hybridSearch, .begin,
+        .textSearch, .hybridSearch, .begin, .splitPoints,
     ]
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,

@@ -10,7 +10,7 @@ import Testing
         (.vectorSearch, ["collection": "c", "vector": [1.0, 2.0]]), (.queryToon, ["collection": "c"]),
         (.exportToon, ["collection": "c"]), (.collectionStats, ["collection": "c"]), (.getDatabaseStats, [:]),
         (.getVectors, [:]), (.buildHNSWIndex, ["collection": "c"]), (.listCollections, [:]), (.listDatabases, [:]),
-        (.textSearch, ["collection": "c", "text": "a"]),
+        (.textSearch, ["collection": "c", "text": "a"]), (.splitPoints, ["collection": "c", "count": 2]),
         (.hybridSearch, ["collection": "c", "text": "a", "vector": [1.0, 2.0]]),
     ]
 

@@ -6,7 +6,19 @@ import json
 import re
 from pathlib import Path
 
-from .emit import console, docs, javascript_client, openapi, python_client, shell_help, swift_client, swift_wire
+from .emit import (
+    console,
+    docs,
+    go_client,
+    java_client,
+    javascript_client,
+    openapi,
+    python_client,
+    rust_client,
+    shell_help,
+    swift_client,
+    swift_wire,
+)
 from .load import load
 from .model import Table, TableError
 
@@ -38,8 +50,9 @@ def contents(root: Path) -> dict[str, str]:
     table = load(root / TABLE)
     document = openapi_document(root, table)
     files = openapi.files(document) | console.files(root)
-    for emit in (swift_wire.files, swift_client.files, python_client.files, javascript_client.files, shell_help.files, docs.files):
-        files |= emit(table)
+    clients = (swift_client, python_client, javascript_client, go_client, java_client, rust_client)
+    for emitter in (swift_wire, *clients, shell_help, docs):
+        files |= emitter.files(table)
     for (path, name), body in docs.blocks(table, document).items():
         files[path] = with_block(path, files.get(path) or (root / path).read_text(encoding="utf-8"), name, body)
     return files

@@ -111,9 +111,10 @@ class Attempt {
     if (!connection.features.has('transactions')) {
       throw new errors.ServerError(`The node ${connection.address} is too old for transactions`, { code: 'UNSUPPORTED' });
     }
-    const { dispatcher: { session, required, settings }, readOnly, retry, deadline } = this.#shared;
+    const { dispatcher: { session, required, settings }, readOnly, readPreference, retry, deadline } = this.#shared;
     const fields = { txn: this.number };
     if (readOnly) fields.read_only = true;
+    if (readOnly && readPreference === 'primary') fields.require_leader = true;
     if (retry !== undefined) fields.retry = retry;
     if (deadline !== Infinity) fields.timeout_ms = Math.max(1, Math.ceil(deadline - performance.now()));
     if (readOnly && settings.maxStalenessSeconds > 0) fields.max_staleness_ms = settings.maxStalenessSeconds * 1000;

@@ -41,6 +41,35 @@ async function eventually(attempt) {
 const tool = (...command) => eventually(() => promisify(execFile)(binary, command, { env: environment(), timeout: 30_000 }));
 
 describe('a client with default options', () => {
+  it('keeps a counter exact through five failovers', async () => {
+    const cluster = await threeNodes();
+    const db = client(cluster.nodes[0], { hosts: cluster.hosts, serverSelectionTimeoutMS: 60_000, timeoutMS: 60_000 });
+    let count = 0;
+    let isOver = false;
+    const writers = Promise.all(Array.from({ length: 4 }, async () => {
+      while (!isOver) {
+        await db.update('c', 'n', { $inc: { n: 1 } }, { upsert: true });
+        count += 1;
+        await sleep(2);
+      }
+    }));
+    writers.catch(() => {});
+    try {
+      for (let failover = 0; failover < 5; failover++) {
+        const leader = await cluster.settle();
+        await leader.stop('SIGKILL');
+        // More than the responses that can still be on their way.
+        const wanted = count + 10;
+        await Promise.race([writers, eventually(() => assert.ok(count >= wanted))]);
+        await leader.start();
+      }
+    } finally {
+      isOver = true;
+    }
+    await writers;
+    assert.equal((await db.get('c', 'n')).n, count);
+  });
+
   it('learns members that are added while it is idle', async () => {
     const ports = await freePorts(3);
     const first = `127.0.0.1:${ports[0]}`;

@@ -174,6 +174,24 @@ describe('a transaction', () => {
     assert.equal(relay.all('BEGIN').length, 1);
   });
 
+  it('runs a read-only transaction on the new leader after a switchover', async () => {
+    const cluster = new Cluster();
+    closing({ stop: () => cluster.remove() });
+    await cluster.start();
+    const db = new NexaClient({ hosts: cluster.hosts });
+    closing({ stop: () => db.disconnect({ graceMS: 0 }) });
+    await db.transaction((tx) => tx.get('c', 'n'), { readOnly: true });
+    const old = await cluster.settle();
+    await cluster.switchover();
+    let runs = 0;
+    await db.transaction(async (tx) => {
+      await tx.get('c', 'n');
+      if (++runs === 1) await old.stop('SIGKILL');
+      await tx.get('c', 'n');
+    }, { readOnly: true });
+    assert.equal(runs, 1, 'its snapshot was on the former leader');
+  });
+
   it('keeps a counter exact when the leader is killed', async () => {
     const cluster = new Cluster();
     closing({ stop: () => cluster.remove() });

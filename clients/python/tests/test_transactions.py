@@ -8,6 +8,7 @@ from contextlib import suppress
 
 import pytest
 from faces import FLAVOURS, client
+from rig.node import tool
 from scripted_node import Scripted
 
 import nexadb
@@ -304,6 +305,31 @@ def test_a_counter_stays_exact_when_the_leader_is_killed(make_cluster, name):
 
     with ThreadPoolExecutor() as pool:
         assert sorted(count for counts in pool.map(work, FLAVOURS) for count in counts) == list(range(1, 31))
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_read_only_transaction_leaves_a_former_leader(make_cluster, name, flavour):
+    cluster = make_cluster(3)
+    old = cluster.wait_leader()
+    followers = [each for each in cluster.nodes if each is not old]
+    cluster.wait_followers(*followers)
+    runs = []
+
+    async def main(db):
+        await db.transaction(lambda tx: tx.get(name, "n"), read_only=True)
+        cluster.wait(lambda: not tool("switchover", old.address, "--to", followers[0].name).returncode, "switchover")
+
+        async def read(tx):
+            await tx.get(name, "n")
+            runs.append(None)
+            if len(runs) == 1:
+                old.kill()
+            await tx.get(name, "n")
+
+        await db.transaction(read, read_only=True)
+        assert len(runs) == 1, "its snapshot was on the former leader"
+
+    run(flavour, None, main, hosts=tuple(("127.0.0.1", each.port) for each in cluster.nodes))
 
 
 def test_the_client_for_threads_refuses_an_async_function(node, name):

@@ -37,6 +37,8 @@ extension Executor {
         if !options.isReadOnly, replicationState.isClosed { try admitter.admitWrite(&call) }
         // Read before the snapshot: if it changes in between, the commit fails.
         let leadership: UInt64? = node.replication != nil && replicationState.leads ? replicationState.leadership : nil
+        // COMMIT confirms a leadership by read index, but a follower's snapshot may be stale.
+        if options.requiresLeader, node.replication != nil, leadership == nil { throw replicationState.notLeader }
         let visible: LSN = try readPosition(&call)
         let (id, manager): (UInt64, TransactionManager) = (node.running.takeID(), node.transactions)
         let now: UInt64 = MonotonicClock.nanoseconds()

@@ -205,6 +205,7 @@ class ExplainBuilder extends Builder {
 class BeginBuilder extends Builder {
   txn(value) { this.writer.value('txn', value); return this; }
   readOnly(value) { this.writer.value('read_only', value); return this; }
+  requireLeader(value) { this.writer.value('require_leader', value); return this; }
   retry(value) { this.writer.value('retry', value); return this; }
   timeoutMs(value) { this.writer.value('timeout_ms', value); return this; }
   after(value) { this.writer.value('after', value); return this; }
@@ -235,6 +236,11 @@ class CreateCollectionBuilder extends Builder {
 /** Returns the size of a collection. */
 class CollectionStatsBuilder extends Builder {
   scan(value) { this.writer.value('scan', value); return this; }
+}
+
+/** Returns keys that divide a collection into ranges of similar size, for a parallel scan with filters on `_id`. */
+class SplitPointsBuilder extends Builder {
+  count(value) { this.writer.value('count', value); return this; }
 }
 
 /** Creates an index and waits for its build. */
@@ -364,6 +370,7 @@ const BUILDERS = {
   [Type.CREATE_COLLECTION]: CreateCollectionBuilder,
   [Type.DROP_COLLECTION]: Builder,
   [Type.COLLECTION_STATS]: CollectionStatsBuilder,
+  [Type.SPLIT_POINTS]: SplitPointsBuilder,
   [Type.CREATE_INDEX]: CreateIndexBuilder,
   [Type.DROP_INDEX]: DropIndexBuilder,
   [Type.LIST_INDEXES]: Builder,

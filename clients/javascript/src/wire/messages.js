@@ -47,6 +47,7 @@ const Type = Object.freeze({
   BEGIN: 0x3b,
   COMMIT: 0x3c,
   ABORT: 0x3d,
+  SPLIT_POINTS: 0x3e,
   LIST_DATABASES: 0x40,
   CREATE_DATABASE: 0x41,
   DROP_DATABASE: 0x42,

@@ -50,6 +50,7 @@ class Request(IntEnum):
     BEGIN = 0x3B
     COMMIT = 0x3C
     ABORT = 0x3D
+    SPLIT_POINTS = 0x3E
     LIST_DATABASES = 0x40
     CREATE_DATABASE = 0x41
     DROP_DATABASE = 0x42
@@ -74,7 +75,8 @@ RESPONSES = frozenset({
 READS = frozenset({
     Request.READ, Request.QUERY, Request.VECTOR_SEARCH, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS,
     Request.LIST_INDEXES, Request.COUNT, Request.AGGREGATE, Request.EXPLAIN, Request.MULTI_READ, Request.DISTINCT,
-    Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.LIST_DATABASES, Request.GET_DATABASE_STATS
+    Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.SPLIT_POINTS, Request.LIST_DATABASES,
+    Request.GET_DATABASE_STATS
 })
 #: Writes that take an `op_id`.
 WRITES = frozenset({

@@ -238,6 +238,7 @@ if TYPE_CHECKING:
     BeginOptions = TypedDict("BeginOptions", {
         "txn": Required[int],
         "read_only": bool | None,
+        "require_leader": bool | None,
         "retry": bytes | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,
@@ -304,6 +305,14 @@ if TYPE_CHECKING:
 
     CollectionStatsOptions = TypedDict("CollectionStatsOptions", {
         "scan": bool | None,
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
+    }, total=False)
+
+    SplitPointsOptions = TypedDict("SplitPointsOptions", {
+        "count": Required[int],
         "after": Sequence[int] | None,
         "wait_ms": int | None,
         "max_staleness_ms": int | None,
@@ -587,6 +596,11 @@ def drop_collection(options: DropCollectionOptions | None = None) -> Message:
 def collection_stats(options: CollectionStatsOptions | None = None) -> Message:
     """Returns the size of a collection."""
     return Request.COLLECTION_STATS, (), options, ()
+
+
+def split_points(options: SplitPointsOptions) -> Message:
+    """Returns keys that divide a collection into ranges of similar size, for a parallel scan with filters on `_id`."""
+    return Request.SPLIT_POINTS, (), options, ()
 
 
 def create_index(options: CreateIndexOptions) -> Message:

@@ -162,6 +162,7 @@ class Attempt:
         fields = {
             "txn": self.number,
             "read_only": state.read_only,
+            "require_leader": state.read_only and state.route.preference == "primary",
             "retry": state.retry_token,
             "timeout_ms": state.remaining_ms(),
             "after": after and list(after),
