@@ -9,6 +9,7 @@ runner's own closing lines; a stage that closes without having run a test counts
 import os
 import pathlib
 import re
+import resource
 import signal
 import subprocess
 import sys
@@ -100,10 +101,15 @@ class Stage:
             # By a shell, which says so in the log when the command cannot be run.
             self.process = subprocess.Popen(["sh", "-c", 'exec "$@"', "sh", *command], stdout=log, stderr=subprocess.STDOUT,
                                             stdin=subprocess.DEVNULL, cwd=ROOT, start_new_session=True)
+        self.cpu_seconds = 0.0
 
     def is_over(self):
         """Also ends it when its time is up."""
-        if self.process.poll() is None and time.monotonic() - self.started > STAGE_SECONDS:
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        if self.process.poll() is not None:
+            after = resource.getrusage(resource.RUSAGE_CHILDREN)
+            self.cpu_seconds += after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+        elif time.monotonic() - self.started > STAGE_SECONDS:
             self.end()
             with open(self.path, "a") as log:
                 log.write(f"\nended after {STAGE_SECONDS:.0f} s without coming to its end\n")
@@ -131,13 +137,13 @@ class Stage:
             if self.process.returncode != 0:
                 lines = text.splitlines()
                 print("\n".join([line for line in lines if "error:" in line][:40] + lines[-20:]), flush=True)
-            return self.name, 0, int(self.process.returncode != 0), 0, time.monotonic() - self.started, []
+            return self.name, 0, int(self.process.returncode != 0), 0, time.monotonic() - self.started, [], self.cpu_seconds
         passed, failed, skipped = counts(text)
         if failed == 0 and (self.process.returncode != 0 or passed == 0):
             failed = 1
         if failed or is_verbose:
             self.show_last_lines()
-        return self.name, passed, failed, skipped, time.monotonic() - self.started, failures(text)
+        return self.name, passed, failed, skipped, time.monotonic() - self.started, failures(text), self.cpu_seconds
 
 
 def run(lanes, is_verbose):
@@ -186,8 +192,8 @@ def main(only=None):
         if any(name == "build" and failed for name, _, failed, *_ in rows):
             break
     print(f"\nSummary of {only}" if only else "\nSummary")
-    for name, passed, failed, skipped, seconds, _ in rows:
-        print(f"{name:<20} {passed:>6} passed {failed:>4} failed {skipped:>4} skipped {seconds:>6.0f} s")
+    for name, passed, failed, skipped, seconds, _, cpu_seconds in rows:
+        print(f"{name:<20} {passed:>6} passed {failed:>4} failed {skipped:>4} skipped {seconds:>6.0f} s {cpu_seconds:>6.0f} s of CPU")
     print(f"{'elapsed':<20} {time.monotonic() - started:>45.0f} s")
     passed, failed, skipped = (sum(row[i] for row in rows) for i in (1, 2, 3))
     if failed:
