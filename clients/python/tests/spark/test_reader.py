@@ -220,12 +220,16 @@ def test_a_task_reads_from_a_follower_and_resumes_when_nodes_die(make_cluster, m
     url = f"nexadb://{cluster[0].address}"
     with NexaClient(url) as db:
         load(db.collection("c"), 2000)
-        planned, _ = reader(NUMBERS, url=url, collection="c", batchSize=50)
-        (everything,) = planned.partitions()
+    planned, _ = reader(NUMBERS, url=url, collection="c", batchSize=50)
+    (everything,) = planned.partitions()
+
+    def start_on_a_follower():
+        """A task falls back to the leader if the followers take more than a second to respond."""
         batches = planned.read(everything)
         numbers = next(batches)["n"].to_pylist()
-        (serving,) = [node for node in cluster.nodes if node.metric("nexadb_streams ")]
-    assert serving is not cluster[0]
+        return next(((node, batches, numbers) for node in cluster.nodes[1:] if node.metric("nexadb_streams ")), None)
+
+    serving, batches, numbers = cluster.wait(start_on_a_follower, "a stream on a follower")
     serving.kill()
     assert numbers + [n for batch in batches for n in batch["n"].to_pylist()] == list(range(2000))
 
