@@ -18,7 +18,7 @@ macro_rules! doc {
 #[macro_export]
 macro_rules! __value {
     (@object [$($done:expr,)*]) => {
-        <$crate::Document as ::std::convert::From<::std::vec::Vec<_>>>::from(::std::vec![$($done),*])
+        $crate::Document::from(::std::vec![$($done),*])
     };
     (@object [$($done:expr,)*] $name:tt : $value:tt $(, $($rest:tt)*)?) => {
         $crate::__value!(@object [

@@ -33,7 +33,8 @@ pub struct Options {
     pub local_threshold: Duration,
     /// `timeoutMS=30000`: the time limit of an operation with all its retries; zero for none.
     pub timeout: Duration,
-    /// `serverSelectionTimeoutMS=10000`: how long an operation waits for a suitable node.
+    /// `serverSelectionTimeoutMS=10000`: how long an operation waits for a suitable node; zero for
+    /// its whole time limit.
     pub server_selection_timeout: Duration,
     /// `connectTimeoutMS=10000`: the time limit of connecting and logging in; zero for none.
     pub connect_timeout: Duration,

@@ -14,9 +14,10 @@ use crate::{BatchResult, Collection, Error, ErrorKind, Operation, RequestType, R
 
 /// Collects operations and sends them in batches that are not atomic.
 ///
-/// A batch is sent when it is full, so end with [`flush`](Self::flush): dropping the writer discards
-/// what is unsent. If a whole batch fails, the writer stops and every later call returns that error;
-/// a new writer can resume at [`acknowledged`](Self::acknowledged). All methods are cancel safe.
+/// A batch is sent when it is full, so end with [`flush`](Self::flush): dropping the writer
+/// discards what is unsent. If a whole batch fails, the writer stops and every later call returns
+/// that error; a new writer can resume at [`acknowledged`](Self::acknowledged). A cancelled `write`
+/// adds nothing, and a cancelled `flush` can be repeated.
 pub struct BulkWriter<T> {
     collection: Collection<T>,
     is_ordered: bool,

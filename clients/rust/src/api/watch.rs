@@ -125,8 +125,15 @@ impl<T> Watch<T> {
         }
         let (executor, preference) =
             (scope.executor.clone(), scope.executor.options().read_preference);
-        let subscription =
-            Subscription { executor, fields, preference, socket: None, token: None, after: None };
+        let subscription = Subscription {
+            executor,
+            fields,
+            preference,
+            socket: None,
+            token: None,
+            after: None,
+            failures: 0,
+        };
         Self { subscription, document: PhantomData }
     }
 
@@ -185,6 +192,8 @@ struct Subscription {
     socket: Option<Socket>,
     token: Option<Binary>,
     after: Option<Position>,
+    /// The failures since the last event or heartbeat.
+    failures: u32,
 }
 
 /// Whether another connection or another node can continue the stream.
@@ -254,14 +263,14 @@ impl Subscription {
             return Err(frame.error().unwrap_or_else(|| frame.unexpected()));
         }
         let event = codec::validated(&frame.payload)?;
-        self.token = Some(resume_token(event)?);
+        (self.token, self.failures) = (Some(resume_token(event)?), 0);
         let is_heartbeat = at::<String>(event, &["operationType"])? == "heartbeat";
         Ok((!is_heartbeat).then_some(frame.payload))
     }
 
     /// Like `receive`, and resumes after failures for as long as the client is open.
     async fn step(mut self) -> Step {
-        let (cluster, mut failures) = (self.executor.cluster.clone(), 0_u32);
+        let cluster = self.executor.cluster.clone();
         loop {
             let result = tokio::select! {
                 biased;
@@ -274,8 +283,8 @@ impl Subscription {
                 }
                 result => return result.map(|event| (self, event)),
             }
-            (self.socket, failures) = (None, failures.saturating_add(1));
-            tokio::time::sleep(backoff(failures, 20, 2000)).await;
+            (self.socket, self.failures) = (None, self.failures.saturating_add(1));
+            tokio::time::sleep(backoff(self.failures, 20, 2000)).await;
         }
     }
 }
@@ -299,7 +308,8 @@ pub struct ChangeStream<T> {
 }
 
 impl<T: DeserializeOwned> ChangeStream<T> {
-    /// Returns the next event; `None` only after an error has ended the stream. This is cancel safe.
+    /// Returns the next event; `None` only after an error has ended the stream. This is cancel
+    /// safe.
     pub async fn try_next(&mut self) -> Result<Option<ChangeEvent<T>>> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await.transpose()
     }

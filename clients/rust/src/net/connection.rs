@@ -272,7 +272,7 @@ impl Connection {
         loop {
             self.has_output.notified().await;
             if self.load() > Some(1) {
-                // Other callers are likely to be runnable; their requests can share the system call.
+                // Other callers are probably runnable; their requests can share the system call.
                 tokio::task::yield_now().await;
             }
             std::mem::swap(&mut output, &mut lock(&self.state).output);

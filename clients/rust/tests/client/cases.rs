@@ -119,8 +119,8 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
     let (filter, updates, data) =
         (map(&step["filters"]), map(&step["updates"]), &map(&step["data"]));
     let query = || {
-        options!(c.find(map(&step["filters"])), step, "sort" => sort, "limit" => limit, "skip" => skip,
-            "projection" => projection, "batchSize" => batch_size)
+        options!(c.find(map(&step["filters"])), step, "sort" => sort, "limit" => limit,
+            "skip" => skip, "projection" => projection, "batchSize" => batch_size)
     };
     Ok(match op {
         // The typed methods take only strings as keys, so other keys need the generic call.
@@ -214,10 +214,9 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
                 Some(key) => c.vector_search_like(key),
                 None => c.vector_search(&from_value::<Vector>(&step["vector"])?.0),
             };
-            let found =
-                options!(request, step, "limit" => limit, "skip" => skip, "filters" => filter,
-                "metric" => metric, "exact" => exact)
-                .await?;
+            let found = options!(request, step, "limit" => limit, "skip" => skip,
+                "filters" => filter, "metric" => metric, "exact" => exact)
+            .await?;
             Vec::from_iter(
                 found
                     .into_iter()

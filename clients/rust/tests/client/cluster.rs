@@ -4,10 +4,10 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 
-use nexadb::{doc, Client, Collection, Document, ReadPreference, Value};
+use nexadb::{doc, Client, Collection, Document, ErrorKind, Position, ReadPreference, Value};
 use tokio::sync::Mutex;
 
-use crate::support::{binary, client_of, eventually, free_ports, unique, Node};
+use crate::support::{binary, client_of, eventually, fails, free_ports, unique, Node};
 use crate::transactions::{increment, run};
 
 static NODES: LazyLock<Mutex<[Node; 3]>> = LazyLock::new(|| {
@@ -100,6 +100,7 @@ async fn counters_and_a_change_stream_are_exact_through_five_failovers() {
     let client = client(&nodes, "");
     let c: Collection = client.collection(&unique("c"));
     c.put("counter", &doc! {"n": 0}).await.unwrap();
+    let first_epoch = client.position().unwrap().epoch;
     let mut changes = c.watch().await.unwrap();
     let (done, is_over) =
         (Arc::new([0, 0, 0].map(AtomicU64::new)), Arc::new(AtomicBool::new(false)));
@@ -149,4 +150,11 @@ async fn counters_and_a_change_stream_are_exact_through_five_failovers() {
         let event = changes.try_next().await.unwrap().unwrap();
         assert_eq!(event.document.unwrap()["n"].as_u64(), Some(n));
     }
+
+    // A write that a failover discarded is reported by one read, and by no later one.
+    let stranded = self::client(&nodes, "");
+    stranded.advance_to(Position { epoch: first_epoch, lsn: 1 << 40 });
+    let c: Collection = stranded.collection(c.name());
+    fails(c.get("counter").await, ErrorKind::StaleRead, "TOKEN_LOST");
+    assert!(c.get("counter").await.unwrap().is_some());
 }

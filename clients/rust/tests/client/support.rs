@@ -113,7 +113,7 @@ impl Drop for Node {
 
 /// The node that tests with their own collections share.
 pub static NODE: LazyLock<Node> = LazyLock::new(|| {
-    let mut node = Node::new(0, &[]);
+    let mut node = Node::new(0, &["--max-transactions", "64"]);
     node.start();
     node
 });

@@ -120,10 +120,11 @@ async fn a_dropped_transaction_is_aborted_on_the_node() {
             std::future::pending().await
         })
     };
-    // More than a connection may have open.
+    let once = || client.transaction().max_attempts(1);
+    // More than the node allows to be open.
     for _ in 0..100 {
         tokio::select! {
-            result = run(client.transaction().max_attempts(1), c.name(), &stall) => panic!("{result:?}"),
+            result = run(once(), c.name(), &stall) => panic!("{result:?}"),
             () = has_written.notified() => {}
         }
     }
