@@ -56,9 +56,15 @@ func (c *Collection[T]) Insert(ctx context.Context, document T, opts ...Option) 
 	return result[string](ctx, c.request(CommandCreate).set("data", document).set("return", "id").with(opts))
 }
 
-// Create is Insert, but returns the document as it was stored. That lacks "_rev"; Get has it.
+// Create is Insert, but returns the document as it was stored.
 func (c *Collection[T]) Create(ctx context.Context, document T, opts ...Option) (T, error) {
-	return resultDocument[T](ctx, c.request(CommandCreate).set("data", document).with(opts))
+	r := c.request(CommandCreate).set("data", document)
+	revision, opts := partition(opts, "rev")
+	if revision != nil || find(c.defaults, "rev") != nil {
+		// The node honors it, although the request table does not list it.
+		r.add("rev", true)
+	}
+	return resultDocument[T](ctx, r.with(opts))
 }
 
 // Get returns the document with a key, or ErrNotFound.

@@ -1,6 +1,7 @@
 package nexadb
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,7 +35,7 @@ func TestServerFieldsAreReadAndNeverWritten(t *testing.T) {
 	c := fresh[note](t)
 	created := try(c.Create(ctx, note{Text: "one", Rev: 999}))(t)
 	first := try(c.Get(ctx, created.ID))(t)
-	if first.Rev == 0 || time.Since(first.Created).Abs() > time.Hour {
+	if first != created || first.Rev == 0 || time.Since(first.Created).Abs() > time.Hour {
 		t.Fatalf("the server's fields are missing: %+v", first)
 	}
 	first.Text = "two"
@@ -61,6 +62,7 @@ func TestMistakesAreRefusedBeforeSending(t *testing.T) {
 		`no field "limit"`:   errOf(c.Get(ctx, "k0", WithLimit(1))),
 		"updates must be":    errOf(c.Update(ctx, "k0", none)),
 		"use nexadb.Sort":    Aggregate[M](ctx, c, []M{{"$sort": M{"a": 1, "b": 1}}}).Err(),
+		"a map has no order": errOf(c.Update(ctx, "k0", M{"$push": M{"a": M{"$sort": M{"a": 1, "b": 1}}}})),
 		"given twice":        errOf(c.FindAll(ctx, nil, WithSort("n", "-n"))),
 		"zero Op":            errOf(c.Batch(ctx, []Op{{}})),
 		"read preference":    errOf(c.Get(ctx, "k0", WithReadPreference("closest"))),
@@ -247,6 +249,23 @@ func TestAnUnreadCursorBlocksNothingAndIsCollected(t *testing.T) {
 		tickets, conns := ticketsInUse(c.client)
 		return tickets == 0 && conns == 1
 	})
+}
+
+func TestACanceledCursorEndsWithItsChunk(t *testing.T) {
+	c := fresh[item](t)
+	fill(t, c, 100)
+	canceled, cancel := context.WithCancel(ctx)
+	cursor := c.Find(canceled, nil, WithBatchSize(1))
+	equal(t, cursor.Next(), true)
+	eventually(t, "the next chunk", func() bool {
+		cursor.stream.conn.mu.Lock()
+		defer cursor.stream.conn.mu.Unlock()
+		return len(cursor.stream.waiter.frames) > 0
+	})
+	cancel()
+	equal(t, cursor.Next(), false)
+	fails(t, cursor.Err(), ErrCanceled)
+	eventually(t, "the stream to end", isIdle(c.client))
 }
 
 func TestLargeResultsAndCompression(t *testing.T) {

@@ -35,6 +35,11 @@ func (s *stream) next(ctx context.Context) ([]codec.Raw, error) {
 		Stream    uint64      `nexadb:"stream"`
 		Documents []codec.Raw `nexadb:"documents"`
 	}
+	// A slow reader always finds a chunk waiting, and would otherwise never notice.
+	if err := expired(ctx, s.r.deadline); err != nil {
+		s.close()
+		return nil, err
+	}
 	f, err := s.r.await(ctx, s.conn, s.waiter)
 	if err == nil && f.kind == responseStreamStart {
 		if err = decodeResponse(f.payload, &part); err == nil {

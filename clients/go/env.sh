@@ -12,9 +12,9 @@ if ! command -v go >/dev/null || [ ! -d "$libraries/msgpack/v5" ]; then
 fi
 export GOCACHE="$build/cache" GOPATH="$build/path" GOPROXY=off GOTOOLCHAIN=local GOWORK=off
 
-# use_module DIRECTORY: changes to a module, and replaces its go.mod by a copy that names the libraries.
+# use_module DIRECTORY: changes to a module, and replaces its go.mod by $manifest, which names the libraries.
 use_module() {
-    local manifest="$build/$(basename "$(dirname "$1")").mod"
+    manifest="$build/$(basename "$(dirname "$1")").mod"
     mkdir -p "$build"
     cd "$1"
     cp go.mod "$manifest"

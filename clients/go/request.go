@@ -83,7 +83,7 @@ func (r *request) add(name string, value any) *request {
 		}
 		r.body = codec.AppendString(r.body, text)
 		return r
-	case "data", "updates":
+	case "data":
 		mode = codec.Document
 	case "filters", "pipeline":
 		mode = codec.Filter
@@ -94,7 +94,7 @@ func (r *request) add(name string, value any) *request {
 		r.err = newError(ErrValidation, "cannot encode %s", name).because(err)
 	} else if name == "filters" && !codec.IsObject(r.body[start:]) {
 		r.reject("the filter is nil or not an object; M{} matches all documents")
-	} else if mode == codec.Document && !codec.IsObject(r.body[start:]) {
+	} else if (name == "data" || name == "updates") && !codec.IsObject(r.body[start:]) {
 		r.reject("%s must be a struct or a map, and not nil", name)
 	}
 	return r

@@ -163,7 +163,7 @@ func (n *testNode) start(t testing.TB) {
 	ok(t, n.process.Start())
 	eventually(t, "the node to listen; see "+log.Name(), func() bool {
 		match := listening.FindSubmatch(must(os.ReadFile(log.Name())))
-		if match != nil {
+		if match != nil && n.port == "0" {
 			n.port = string(match[1])
 		}
 		return match != nil

@@ -35,12 +35,20 @@ is_documented() {
         END { exit missing }' $(ls ./*.go internal/*/*.go | grep -v _test.go)
 }
 
+# staticcheck cannot use -modfile, so it gets a copy of the module. Debian names it go-staticcheck.
+passes_staticcheck() (
+    rm -rf "$build/copy"
+    cp -r "$client" "$build/copy"
+    cp "$manifest" "$build/copy/go.mod"
+    cd "$build/copy"
+    GOFLAGS=-buildvcs=false XDG_CACHE_HOME="$build" "$(command -v staticcheck || echo go-staticcheck)" ./...
+)
+
 awk '/^```/ && inside { exit } inside; /^```go$/ { inside = 1 }' README.md >"$build/tour.go"
 race=()
 if [ "${NEXA_SOAK:-}" = 1 ]; then
     race=(-race)
-    # Debian names it so. From a cold cache it costs more than all other steps together.
-    step staticcheck env XDG_CACHE_HOME="$build/cache" "$(command -v staticcheck || echo go-staticcheck)" ./...
+    step staticcheck passes_staticcheck
 fi
 step gofmt is_formatted
 step documentation is_documented

@@ -98,9 +98,17 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 		if _, err := ping.roundTrip(ctx, shared); err != nil {
 			return err
 		}
-		c, err := r.client.topology.open(ctx, shared.node)
+		dialing := ctx
+		if !r.deadline.IsZero() {
+			var cancel context.CancelFunc
+			dialing, cancel = context.WithDeadline(ctx, r.deadline)
+			defer cancel()
+		}
+		c, err := r.client.topology.open(dialing, shared.node)
 		if err != nil {
-			if asError(err).Details == nil && err != errClientClosed {
+			if stop := expired(ctx, r.deadline); stop != nil {
+				return stop
+			} else if asError(err).Details == nil && err != errClientClosed {
 				r.isSent, err = true, shared.lost(err)
 			}
 			return err
