@@ -27,8 +27,9 @@ def test_go(source: str, node, repository: Path, tmp_path: Path) -> None:
     # The go command takes no file URL, so Git maps the host to the local repository and may use nothing else.
     environment = os.environ | {
         "GOPATH": str(tmp_path / "path"), "GOCACHE": str(tmp_path / "cache"), "GOFLAGS": "-mod=mod -modcacherw", "GOPROXY": "off",
-        "GOPRIVATE": "git.example.com", "GOTOOLCHAIN": "local", "GIT_ALLOW_PROTOCOL": "file", "GIT_CONFIG_COUNT": "1",
-        "GIT_CONFIG_KEY_0": f"url.file://{repository}.insteadOf", "GIT_CONFIG_VALUE_0": "https://git.example.com/nexadb"}
+        "GOPRIVATE": "git.example.com", "GOTOOLCHAIN": "local", "GIT_ALLOW_PROTOCOL": "file", "GIT_CONFIG_COUNT": "2",
+        "GIT_CONFIG_KEY_0": f"url.file://{repository}.insteadOf", "GIT_CONFIG_VALUE_0": "https://git.example.com/nexadb",
+        "GIT_CONFIG_KEY_1": f"url.file://{repository}.insteadOf", "GIT_CONFIG_VALUE_1": "git://git.example.com/nexadb"}
     app = tmp_path / "app"
     app.mkdir()
 

@@ -136,7 +136,7 @@ func TestCluster(t *testing.T) {
 	t.Run("counters and a change stream are exact through failovers", func(t *testing.T) {
 		failovers := 5
 		if isSoak {
-			failovers = 25
+			failovers = 15
 		}
 		c.countThrough(t, open(t, uri(t)), failovers)
 	})

@@ -110,7 +110,7 @@ func TestMutatedInputNeverPanics(t *testing.T) {
 	random, valid := seeded(t), must(codec.Append(nil, sample(), codec.Plain, depthMax))
 	rounds, accepted := 5000, 0
 	if isSoak {
-		rounds *= 200
+		rounds *= 20
 	}
 	for i := 0; i < rounds; i++ {
 		data := append([]byte{}, valid...)

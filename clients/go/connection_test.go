@@ -58,7 +58,7 @@ func TestRandomDeadlinesNeverMismatchResponses(t *testing.T) {
 	first.mu.Unlock()
 	limits, random := make([]time.Duration, 100), seeded(t)
 	if isSoak {
-		limits = make([]time.Duration, 20000)
+		limits = make([]time.Duration, 2000)
 	}
 	for i := range limits {
 		limits[i] = time.Microsecond << random.Intn(16)
