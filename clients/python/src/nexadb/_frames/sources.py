@@ -96,7 +96,7 @@ def _stored(value: Any, pandas: Any) -> Any:
     if isinstance(value, Decimal):
         return number(value)
     # The codec would round an array of doubles to a float32 vector.
-    if getattr(getattr(value, "dtype", None), "kind", None) in ("f", "O"):
+    if getattr(getattr(value, "dtype", None), "kind", None) in ("f", "i", "u", "O"):
         if value.dtype.itemsize > 8:
             raise ValueError(f"a document cannot hold the numpy type {value.dtype}")
         return _stored(value.tolist(), pandas)
