@@ -4,7 +4,7 @@
 use std::fmt;
 use std::future::{poll_fn, IntoFuture};
 use std::marker::PhantomData;
-use std::pin::Pin;
+use std::pin::{pin, Pin};
 use std::sync::Arc;
 use std::task::{ready, Context, Poll};
 use std::time::Duration;
@@ -238,13 +238,12 @@ impl Subscription {
             Some(token) => fields.set("resume_after", token),
             None => fields.set_some("after", self.after.map(|after| [after.epoch, after.lsn])),
         }
-        let (socket, frame) = deadline
-            .limit(async {
-                let mut socket = cluster.connector.connect(&route.address).await?;
-                socket.send(RequestType::SubscribeChanges, Some(1), &fields).await?;
-                socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
-            })
-            .await?;
+        let subscribing = async {
+            let mut socket = cluster.connector.connect(&route.address).await?;
+            socket.send(RequestType::SubscribeChanges, Some(1), &fields).await?;
+            socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
+        };
+        let (socket, frame) = deadline.limit(pin!(subscribing)).await?;
         let token = resume_token(frame.body()?)?;
         (self.socket, self.token) = (Some(socket), Some(token.clone()));
         Ok(token)

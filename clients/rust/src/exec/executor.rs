@@ -1,6 +1,7 @@
 //! The retry loop, and the exchange of one attempt, which transactions share.
 
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -76,7 +77,7 @@ impl Executor {
     pub async fn pace(&self, deadline: Deadline) {
         let pause = lock(&self.session).write_pause;
         if !pause.is_zero() && deadline.allows(pause) {
-            sleep(pause).await;
+            Box::pin(sleep(pause)).await;
         }
     }
 
@@ -135,7 +136,7 @@ impl Executor {
             let (is_clustered, is_deduplicated) = (route.is_clustered, window.is_some());
             let context = Context { options, is_clustered, is_deduplicated, sent_at };
             match retry.pause_after(&failure, &context) {
-                Some(pause) if deadline.allows(pause) => sleep(pause).await,
+                Some(pause) if deadline.allows(pause) => Box::pin(sleep(pause)).await,
                 _ => return Err(failure.into_error()),
             }
         }
@@ -151,7 +152,7 @@ impl Executor {
         let submitted = command.submit(&route.connection, envelope).map_err(Failure::NotSent)?;
         let response = envelope
             .deadline
-            .limit(receive(submitted, &command.mode))
+            .limit(pin!(receive(submitted, &command.mode)))
             .await
             .map_err(Failure::Lost)?;
         if envelope.wants_position {

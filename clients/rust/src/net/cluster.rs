@@ -3,6 +3,7 @@
 //! Each node has a monitor task that connects and polls STATUS: rarely while all is well, and every
 //! 100 ms while an operation waits for a node. One more task watches for silent connections.
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -81,6 +82,15 @@ impl Cluster {
         if let Some(route) = lock(&self.topology).choose(preference, self.options.local_threshold) {
             return Ok(route);
         }
+        // Boxing the rare paths keeps the future of every request small.
+        Box::pin(self.wait_for_route(preference, deadline)).await
+    }
+
+    async fn wait_for_route(
+        &self,
+        preference: ReadPreference,
+        deadline: Deadline,
+    ) -> Result<Route> {
         let (started, limit) =
             (Instant::now(), Deadline::after(self.options.server_selection_timeout));
         loop {
@@ -194,8 +204,9 @@ impl Cluster {
 
     async fn status(&self, connection: &Arc<Connection>) -> Result<(Status, Duration)> {
         let (started, deadline) = (Instant::now(), Deadline::after(self.options.connect_timeout));
-        let frames =
-            deadline.limit(connection.request(RequestType::Status, &Fields::default())?).await?;
+        let frames = deadline
+            .limit(pin!(connection.request(RequestType::Status, &Fields::default())?))
+            .await?;
         Ok((Status::new(&frames[0].decode()?, &connection.greeting.fields), started.elapsed()))
     }
 

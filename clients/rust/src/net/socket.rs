@@ -1,6 +1,7 @@
 //! Opens a socket to a node and logs in.
 
 use std::fmt::Display;
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -82,7 +83,7 @@ impl Socket {
             if let Some(frame) = self.greeting.framing.read(&mut self.input)? {
                 return Ok(frame);
             }
-            Deadline::after(silence_max).limit(fill(&mut self.io, &mut self.input)).await?;
+            Deadline::after(silence_max).limit(pin!(fill(&mut self.io, &mut self.input))).await?;
         }
     }
 }
@@ -146,7 +147,7 @@ impl Connector {
                 Greeting::new(socket.receive(Duration::ZERO).await?.decode()?, self.wants_lz4)?;
             Ok(socket)
         };
-        Deadline::after(self.timeout).limit(connecting).await
+        Deadline::after(self.timeout).limit(pin!(connecting)).await
     }
 
     async fn open(&self, address: &Address) -> Result<Box<dyn Io>> {

@@ -3,9 +3,10 @@
 use std::collections::hash_map::RandomState;
 use std::future::Future;
 use std::hash::BuildHasher;
+use std::pin::Pin;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{timeout_at, Instant};
 
 use crate::{Error, ErrorKind, Result};
 
@@ -39,13 +40,10 @@ impl Deadline {
         self.remaining().is_none_or(|remaining| remaining > pause + ATTEMPT_MIN)
     }
 
-    pub async fn limit<T>(self, future: impl Future<Output = Result<T>>) -> Result<T> {
-        match self.0 {
-            Some(end) => {
-                tokio::time::timeout_at(end, future).await.unwrap_or_else(|_| Err(timed_out()))
-            }
-            None => future.await,
-        }
+    /// Taking a pinned reference avoids storing a second copy of the future.
+    pub async fn limit<T>(self, future: Pin<&mut impl Future<Output = Result<T>>>) -> Result<T> {
+        let Some(end) = self.0 else { return future.await };
+        timeout_at(end, future).await.unwrap_or_else(|_| Err(timed_out()))
     }
 }
 
