@@ -38,13 +38,16 @@ public final class AsyncCollection<T> {
     private final Scope scope;
     private final String name;
     private final Class<T> type;
+    /** Whether {@link #withRevisions} was called; {@link #wantsRevision} also covers the type. */
+    private final boolean alwaysWantsRevision;
     private final boolean wantsRevision;
 
-    AsyncCollection(Scope scope, String name, Class<T> type, boolean wantsRevision) {
+    AsyncCollection(Scope scope, String name, Class<T> type, boolean alwaysWantsRevision) {
         this.scope = scope;
         this.name = Arguments.name("collection", name);
         this.type = Mapper.checkDocumentType(type);
-        this.wantsRevision = wantsRevision || Mapper.hasRevision(type);
+        this.alwaysWantsRevision = alwaysWantsRevision;
+        this.wantsRevision = alwaysWantsRevision || Mapper.hasRevision(type);
     }
 
     /** Returns the blocking view of this collection. */
@@ -59,7 +62,7 @@ public final class AsyncCollection<T> {
 
     /** Returns a view with another type of documents. */
     public <R> AsyncCollection<R> as(Class<R> documentType) {
-        return new AsyncCollection<>(scope, name, documentType, false);
+        return new AsyncCollection<>(scope, name, documentType, alwaysWantsRevision);
     }
 
     /** Returns a view whose documents have {@code _rev}. A record with that field always has it. */
@@ -69,7 +72,7 @@ public final class AsyncCollection<T> {
 
     /** Returns a view with another timeout for each operation and its retries. Zero means none. */
     public AsyncCollection<T> withTimeout(Duration timeout) {
-        return new AsyncCollection<>(scope.withTimeout(Arguments.millis(timeout)), name, type, wantsRevision);
+        return new AsyncCollection<>(scope.withTimeout(Arguments.millis(timeout)), name, type, alwaysWantsRevision);
     }
 
     /**

@@ -40,16 +40,23 @@ public final class AsyncCursor<T> implements AutoCloseable {
                     () -> next.completeExceptionally(new NexaTimeoutException("the next batch of a cursor timed out")));
             return Futures.map(next, frame -> Optional.of(documents(frame)).filter(list -> !list.isEmpty()));
         });
-        return Futures.handle(batch, (documents, error) -> {
-            if (error != null) {
-                isExhausted = false;
-                close();
-                if (scope.transaction() != null) {
-                    scope.transaction().report(error, false);
-                }
-            }
+        CompletableFuture<List<T>> result = Futures.handle(batch, (documents, error) -> {
+            closeIfFailed(error);
             return batch;
         });
+        // A cancellation can arrive after the batch was taken, and the next read must not skip it.
+        result.whenComplete((documents, error) -> closeIfFailed(error));
+        return result;
+    }
+
+    private void closeIfFailed(Throwable error) {
+        if (error != null) {
+            isExhausted = false;
+            close();
+            if (scope.transaction() != null) {
+                scope.transaction().report(error, false);
+            }
+        }
     }
 
     private List<T> documents(Frame frame) {

@@ -11,7 +11,8 @@ import java.util.concurrent.CompletableFuture;
  * in flight while the next is filled. Not thread-safe.
  *
  * <p>The first batch that fails stops the writer. Its error is thrown by a later call, at the
- * latest by {@link #close}, and {@link #acknowledged} tells where to continue.
+ * latest by {@link #close}, and {@link #acknowledged} tells where to continue. After an unknown
+ * outcome or an interrupt, the batch that follows that point may have been applied too.
  *
  * @param <T> the type of the documents
  */

@@ -8,12 +8,13 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetSocketAddress;
 import java.net.Socket;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Queue;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import jdk.net.ExtendedSocketOptions;
@@ -53,7 +54,8 @@ final class Connection {
     private final Socket socket = new Socket();
     /** Unfinished exchanges by their first id. Like the following fields, guarded by this. */
     private final TreeMap<Long, Exchange<?>> pending = new TreeMap<>();
-    private final Queue<Exchange<?>> unwritten = new ArrayDeque<>();
+    /** In order. A set, so that a withdrawn request frees its memory while the writer is stalled. */
+    private final Set<Exchange<?>> unwritten = new LinkedHashSet<>();
     private long nextId = 1;
     private long strayChunksAllowed = 64;
     private NexaException failure;
@@ -191,14 +193,13 @@ final class Connection {
             wait();
         }
         List<byte[]> batch = new ArrayList<>();
-        for (int bytes = 0; bytes < WRITE_BYTES && !unwritten.isEmpty();) {
-            Exchange<?> exchange = unwritten.poll();
-            if (exchange.frames != null) {
-                batch.add(exchange.frames);
-                bytes += exchange.frames.length;
-                exchange.frames = null;
-                exchange.isWritten = true;
-            }
+        Iterator<Exchange<?>> queue = unwritten.iterator();
+        for (int bytes = 0; bytes < WRITE_BYTES && queue.hasNext(); queue.remove()) {
+            Exchange<?> exchange = queue.next();
+            batch.add(exchange.frames);
+            bytes += exchange.frames.length;
+            exchange.frames = null;
+            exchange.isWritten = true;
         }
         return failure == null ? batch : null;
     }
@@ -249,12 +250,9 @@ final class Connection {
 
     /** Releases an exchange, and withdraws or cancels its request. */
     synchronized void abandon(Exchange<?> exchange) {
-        if (release(exchange)) {
-            exchange.frames = null;
-            if (exchange.isWritten && exchange.count == 1) {
-                strayChunksAllowed += STRAY_CHUNKS_PER_CANCEL;
-                post(RequestType.CANCEL, Map.of("request_id", exchange.firstId));
-            }
+        if (release(exchange) && !unwritten.remove(exchange) && exchange.count == 1) {
+            strayChunksAllowed += STRAY_CHUNKS_PER_CANCEL;
+            post(RequestType.CANCEL, Map.of("request_id", exchange.firstId));
         }
     }
 

@@ -18,6 +18,7 @@ import java.util.stream.StreamSupport;
 public final class Cursor<T> implements Iterator<T>, Iterable<T>, AutoCloseable {
     private final AsyncCursor<T> source;
     private Iterator<T> batch = Collections.emptyIterator();
+    private boolean isIterated;
 
     Cursor(AsyncCursor<T> source) {
         this.source = source;
@@ -39,9 +40,17 @@ public final class Cursor<T> implements Iterator<T>, Iterable<T>, AutoCloseable 
         return batch.next();
     }
 
-    /** Returns this cursor. */
+    /**
+     * Returns this cursor.
+     *
+     * @throws IllegalStateException on the second call, whose loop would miss documents
+     */
     @Override
     public Iterator<T> iterator() {
+        if (isIterated) {
+            throw new IllegalStateException("a cursor can be iterated only once");
+        }
+        isIterated = true;
         return this;
     }
 

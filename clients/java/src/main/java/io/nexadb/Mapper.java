@@ -17,6 +17,7 @@ import java.time.DateTimeException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -33,6 +34,23 @@ final class Mapper {
             return Shape.of(type);
         }
     };
+
+    /** The shapes of document types, whose components are checked once. */
+    private static final ClassValue<Shape> DOCUMENT_SHAPES = new ClassValue<>() {
+        @Override
+        protected Shape computeValue(Class<?> type) {
+            try {
+                checkReadable(type, new HashSet<>());
+            } catch (PathException e) {
+                throw new ValidationException("cannot use " + type.getName() + " for documents: " + e.describe());
+            }
+            return SHAPES.get(type);
+        }
+    };
+    private static final Set<Type> WRAPPERS = Set.of(Optional.class, List.class, Collection.class, Set.class);
+    private static final List<Class<?>> VALUE_CLASSES = List.of(
+            Boolean.class, Byte.class, Short.class, Integer.class, Long.class, BigInteger.class, Float.class,
+            Double.class, String.class, Instant.class, Extension.class, ArrayList.class, Document.class);
 
     /** The reflective view of a record class. The lists are in the order of its components. */
     private record Shape(Constructor<?> constructor, List<String> names, List<Type> types, List<Method> accessors) {
@@ -68,8 +86,38 @@ final class Mapper {
     static <T> Class<T> checkDocumentType(Class<T> type) {
         if (type != Document.class && (type == null || !type.isRecord())) {
             throw new ValidationException("the type of documents is Document or a record, not " + type);
+        } else if (type.isRecord()) {
+            DOCUMENT_SHAPES.get(type);
         }
         return type;
+    }
+
+    /** Rejects a type that {@link #convert} cannot produce, before a document is written with it. */
+    private static void checkReadable(Type type, Set<Type> seen) {
+        if (type instanceof WildcardType wildcard) {
+            checkReadable(wildcard.getUpperBounds()[0], seen);
+        } else if (type instanceof ParameterizedType generic && WRAPPERS.contains(generic.getRawType())) {
+            checkReadable(generic.getActualTypeArguments()[0], seen);
+        } else if (type instanceof ParameterizedType generic && generic.getRawType() == Map.class
+                && generic.getActualTypeArguments()[0] == String.class) {
+            checkReadable(generic.getActualTypeArguments()[1], seen);
+        } else if (type instanceof Class<?> array && array.isArray()) {
+            checkReadable(array.getComponentType(), seen);
+        } else if (type instanceof Class<?> nested && nested.isRecord()) {
+            Shape shape = SHAPES.get(nested);
+            for (int i = 0; i < shape.names().size(); i++) {
+                try {
+                    if (seen.add(shape.types().get(i))) {
+                        checkReadable(shape.types().get(i), seen);
+                    }
+                } catch (PathException e) {
+                    throw e.under(shape.names().get(i));
+                }
+            }
+        } else if (!(type instanceof Class<?> plain && (plain.isEnum() || plain.isPrimitive() && plain != char.class
+                || VALUE_CLASSES.stream().anyMatch(plain::isAssignableFrom)))) {
+            throw new PathException("the type " + type.getTypeName() + " is not supported");
+        }
     }
 
     static boolean hasRevision(Class<?> type) {
@@ -160,6 +208,9 @@ final class Mapper {
             Collection<Object> elements = raw == Set.class ? new LinkedHashSet<>() : new ArrayList<>(list.size());
             for (int i = 0; i < list.size(); i++) {
                 elements.add(convertUnder(i, list.get(i), arguments[0]));
+            }
+            if (elements.size() < list.size()) {
+                throw new PathException("the array has duplicates, which a Set would drop");
             }
             return elements;
         } else if (value instanceof Map<?, ?> map && raw == Map.class && arguments[0] == String.class) {

@@ -46,8 +46,8 @@ record Scope(Session session, String database, Settings settings, Transaction.At
         Supplier<Call<R>> call = () -> {
             Document all = fields.get();
             // Where the field is required, or absent means all databases, it has no default.
-            if (type.access != RequestType.Access.NONE && !database.equals(session.database)
-                    && !type.required.contains("database")) {
+            boolean isScoped = type.access != RequestType.Access.NONE || all.containsKey("collection");
+            if (isScoped && !database.equals(session.database) && !type.required.contains("database")) {
                 all.putIfAbsent("database", database);
             }
             return new Call<>(session, settings, new Request(type, all), sender);

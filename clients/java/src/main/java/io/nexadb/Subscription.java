@@ -37,6 +37,7 @@ final class Subscription<T> {
     private volatile Connection connection;
     private volatile boolean isClosed;
     private volatile int failures;
+    private volatile NexaException lastError;
 
     Subscription(Scope scope, Document fields, Function<Object, T> convert) {
         scope.requireNoTransaction("a change stream");
@@ -44,7 +45,8 @@ final class Subscription<T> {
         this.fields = fields.append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
         this.convert = convert;
         Scheduler.limit(opened, Scheduler.deadline(scope.settings().timeoutMillis()),
-                () -> opened.completeExceptionally(new NexaTimeoutException("SUBSCRIBE_CHANGES timed out")));
+                () -> opened.completeExceptionally(new NexaTimeoutException("SUBSCRIBE_CHANGES timed out: "
+                        + (lastError == null ? scope.session().topology : lastError.getMessage()))));
         opened.whenComplete((ignored, error) -> {
             if (error != null) {
                 close();
@@ -114,12 +116,18 @@ final class Subscription<T> {
     private void resume(Throwable cause) {
         NexaException error = cause instanceof NexaException known
                 ? known : new ProtocolException("the change stream failed: " + cause, cause);
+        lastError = error;
         Connection old = connection;
         disconnect();
         boolean isTransient = error instanceof ConnectionException || error instanceof NexaTimeoutException
                 || error instanceof QueueFullException || error instanceof ServerSelectionException && opened.isDone()
                 || RESUMABLE.contains(error.code()) || Retry.isRedirect(error, false);
-        if (isTransient) {
+        if (scope.session().topology.isClosed()) {
+            // This also wakes a reader that waits for the consumer.
+            ClosedException closed = new ClosedException("the client is closed");
+            events.fail(closed, true);
+            opened.completeExceptionally(closed);
+        } else if (isTransient) {
             // The old reader may still be delivering an event, which moves the token.
             long pause = Retry.backoff(++failures, 20, 2000);
             (old == null ? Futures.done(null) : old.drained).thenRun(() -> Scheduler.after(pause, this::subscribe));

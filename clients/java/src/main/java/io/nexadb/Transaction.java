@@ -72,8 +72,7 @@ final class Transaction {
     <R> CompletableFuture<R> runAsync(Function<Scope, CompletionStage<R>> function) {
         CompletableFuture<List<R>> boxed = Futures.repeat(() -> {
             Attempt attempt = new Attempt();
-            CompletableFuture<R> body = Futures.compose(
-                    attempt.begin(), inner -> function.apply(inner).toCompletableFuture().copy());
+            CompletableFuture<R> body = Futures.compose(attempt.begin(), inner -> limited(function.apply(inner)));
             CompletableFuture<R> committed =
                     Futures.compose(body, result -> Futures.map(attempt.commit(), ignored -> result));
             return Futures.handle(committed, (result, error) -> {
@@ -83,6 +82,17 @@ final class Transaction {
             });
         });
         return Futures.map(boxed, list -> list.get(0));
+    }
+
+    /** The stage may wait for something other than a statement, which no other timer covers. */
+    private <R> CompletableFuture<R> limited(CompletionStage<R> stage) {
+        CompletableFuture<R> copy = Arguments.present("the result of the function", stage).toCompletableFuture().copy();
+        Scheduler.limit(copy, deadline, () -> copy.completeExceptionally(timeout()));
+        return copy;
+    }
+
+    private static NexaException timeout() {
+        return new NexaTimeoutException("the transaction timed out, and has not committed");
     }
 
     /**
@@ -175,9 +185,12 @@ final class Transaction {
             });
         }
 
-        /** Records an error if it ends the attempt. A read may fail on its own; a write may not. */
+        /**
+         * Records an error if it ends the attempt. A read may fail on its own; a write may not.
+         * Once COMMIT may be sent, a cursor's error must not cause a retry, which could commit twice.
+         */
         synchronized void report(Throwable error, boolean isFatal) {
-            if (failure == null && (isFatal || error instanceof NexaException known && isRetryable(known))) {
+            if (failure == null && (isFatal || !hasEnded && error instanceof NexaException e && isRetryable(e))) {
                 failure = error;
             }
         }
@@ -216,7 +229,7 @@ final class Transaction {
                 if (running > 0) {
                     throw aborted("its function returned while statements were running");
                 } else if (Scheduler.now() >= deadline) {
-                    throw new NexaTimeoutException("the transaction timed out, and has not committed");
+                    throw timeout();
                 }
                 commit.isWrite = hasWrites;
             }

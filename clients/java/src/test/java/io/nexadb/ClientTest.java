@@ -12,6 +12,7 @@ import io.nexadb.errors.ClosedException;
 import io.nexadb.errors.ConflictException;
 import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.IncompleteWriteException;
+import io.nexadb.errors.MappingException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.ServerException;
 import io.nexadb.errors.TooLargeException;
@@ -44,6 +45,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.junit.After;
@@ -328,5 +330,77 @@ public class ClientTest {
         assertThrows(ClosedException.class, () -> c.insert(new Document()));
         assertThrows(ClosedException.class, c::watch);
         assertThrows(ClosedException.class, () -> db.transaction(tx -> 0));
+    }
+
+    @Test
+    public void theTimeoutEndsATransactionWhoseStageNeverCompletes() {
+        AsyncDatabase hasty = db.async().withTimeout(Duration.ofMillis(300));
+        db.ping();
+        assertTrue(Support.failure(hasty.transaction(tx -> new CompletableFuture<>()).orTimeout(60, TimeUnit.SECONDS))
+                instanceof NexaTimeoutException);
+        assertTrue(Support.failure(db.async().transaction(tx -> null)) instanceof ValidationException);
+    }
+
+    @Test
+    public void aCursorFromAnyNodeAdvancesThePositionThatLaterReadsRequire() {
+        c.insertMany(Support.numbered(5));
+        try (NexaClient reader = NexaClient.create(TestNode.shared().uri() + "?readPreference=nearest")) {
+            reader.database().collection(c.name()).find(Filters.all(), new QueryOptions().batchSize(1)).toList();
+            Position seen = reader.database().async().scope.session().observed;
+            assertNotNull(seen);
+            assertTrue(seen.lsn() >= db.async().scope.session().written.lsn());
+        }
+    }
+
+    @Test
+    public void aCursorIsIteratedOnce() {
+        c.insertMany(Support.numbered(2));
+        try (Cursor<Document> cursor = c.find(Filters.all())) {
+            cursor.forEach(document -> assertNotNull(document.id()));
+            assertThrows(IllegalStateException.class, cursor::iterator);
+        }
+    }
+
+    @Test
+    public void aCommandNamesACollectionOfItsOwnDatabase() {
+        NexaDatabase other = client.database(Support.uniqueName());
+        other.collection(c.name()).insert(new Document());
+        Support.fails(ServerException.class, "in database '" + other.name() + "'",
+                () -> other.command(RequestType.COMPACT, Map.of("collection", "none")));
+    }
+
+    @Test
+    public void anotherTypeKeepsTheRequestForRevisions() {
+        String id = c.insert(Document.of("n", 1));
+        assertTrue(c.withRevisions().as(Document.class).get(id).orElseThrow().containsKey("_rev"));
+        assertFalse(c.as(Account.class).as(Document.class).get(id).orElseThrow().containsKey("_rev"));
+    }
+
+    @Test
+    public void anEventThatDoesNotFitEndsTheStreamAndIsNotLost() {
+        try (ChangeStream<Account> typed = c.as(Account.class).watch()) {
+            c.insertMany(List.of(Document.of("n", 1), Document.of("n", "text")));
+            assertEquals(1, typed.next().document().n());
+            assertThrows(MappingException.class, typed::next);
+            byte[] token = typed.resumeToken();
+            try (ChangeStream<Document> rest = c.watch(new SubscribeChangesOptions().resumeAfter(token))) {
+                assertEquals("text", rest.next().document().get("n"));
+            }
+        }
+    }
+
+    @Test
+    public void closingTheClientEndsTheReaderOfAnUnreadChangeStream() throws Exception {
+        Set<Thread> before = Thread.getAllStackTraces().keySet();
+        Callable<List<Thread>> readers = () -> Thread.getAllStackTraces().keySet().stream()
+                .filter(thread -> !before.contains(thread) && thread.getName().startsWith("nexadb-reader")).toList();
+        try (ChangeStream<Document> unread = c.watch()) {
+            c.insertMany(Support.numbered(200));
+            Support.eventually("its reader waits for the consumer",
+                    () -> readers.call().stream().anyMatch(thread -> thread.getState() == Thread.State.WAITING));
+            client.close();
+            Support.eventually("the readers end", () -> readers.call().isEmpty());
+            assertThrows(ClosedException.class, unread::next);
+        }
     }
 }

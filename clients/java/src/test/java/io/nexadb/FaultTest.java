@@ -12,11 +12,20 @@ import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.QueueFullException;
 import io.nexadb.errors.TransactionAbortedException;
 import io.nexadb.errors.UnknownOutcomeException;
+import io.nexadb.options.CreateIndexOptions;
+import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.QueryOptions;
 import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
+import io.nexadb.options.Sort;
+import io.nexadb.options.TextIndex;
+import io.nexadb.options.TextSearchOptions;
+import io.nexadb.options.VectorSearchOptions;
 import java.io.IOException;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -39,7 +48,7 @@ public class FaultTest {
 
     @Before
     public void connect() throws IOException {
-        proxy = new FaultyProxy();
+        proxy = new FaultyProxy(TestNode.shared());
         client = NexaClient.create(proxy.uri() + "?maxQueue=2");
         c = client.database().collection(Support.uniqueName());
         c.insertMany(Support.numbered(2));
@@ -181,5 +190,68 @@ public class FaultTest {
         client.close();
         assertTrue(Support.failure(read) instanceof ClosedException);
         assertTrue(Support.failure(write) instanceof UnknownOutcomeException);
+    }
+
+    @Test
+    public void aWithdrawnRequestIsNotRetainedBehindAStalledOne() throws Exception {
+        Connection connection = client.database().async().scope.session().topology.ready(ReadPreference.PRIMARY);
+        proxy.inject(FaultyProxy.Fault.DELAY_REQUEST, RequestType.PING);
+        connection.post(RequestType.PING, Map.of());
+        // More than the socket buffers hold, so that the writer blocks.
+        byte[] large = Frame.request(RequestType.PING, 0, new byte[15 << 20]);
+        for (int i = 0; i < 4; i++) {
+            connection.send(Exchange.single(large));
+        }
+        WeakReference<Exchange<Frame>> withdrawn = new WeakReference<>(connection.send(Exchange.single(large)));
+        connection.abandon(withdrawn.get());
+        System.gc();
+        assertTrue(withdrawn.refersTo(null));
+        proxy.disconnect();
+    }
+
+    @Test
+    public void aFailedCursorDoesNotRerunATransactionWhoseCommitIsInDoubt() throws Exception {
+        TestNode forgetful = new TestNode().start("--durability", "os", "--op-id-window", "1s");
+        try (FaultyProxy link = new FaultyProxy(forgetful); NexaClient other = NexaClient.create(link.uri())) {
+            NexaCollection<Document> numbers = other.database().collection("numbers");
+            numbers.insertMany(Support.numbered(10));
+            link.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.COMMIT);
+            CompletableFuture<AsyncCursor<Document>> cursor = new CompletableFuture<>();
+            CompletableFuture<Boolean> outcome = other.database().async().transaction(tx -> tx.collection("numbers")
+                    .update("k0", Support.INCREMENT)
+                    .thenCompose(done -> tx.collection("numbers").find(Filters.all(), new QueryOptions().batchSize(1)))
+                    .thenApply(cursor::complete));
+            Support.eventually("COMMIT is sent", () -> link.count(RequestType.COMMIT) == 1);
+            long sentAt = Scheduler.now();
+            CompletableFuture<List<Document>> rest = cursor.join().toList();
+            Support.eventually("half of the window has passed", () -> Scheduler.now() - sentAt > 500);
+            link.disconnect();
+            assertTrue(Support.failure(rest) instanceof NexaException);
+            assertTrue(Support.failure(outcome) instanceof UnknownOutcomeException);
+            assertEquals(1, link.count(RequestType.BEGIN));
+        } finally {
+            forgetful.kill();
+        }
+    }
+
+    @Test
+    public void searchesCarryTheReadConcernAndTheStalenessBound() {
+        try (NexaClient strict = NexaClient.create(proxy.uri() + "?readConcern=committed&maxStalenessSeconds=90")) {
+            NexaCollection<Document> same = strict.database().collection(c.name());
+            same.insert(Document.of("t", "word").append("vector", new float[] {1}));
+            same.createIndex(Sort.asc("t"), new CreateIndexOptions().text(new TextIndex()));
+            same.textSearch("word", new TextSearchOptions());
+            same.vectorSearch(new float[] {1}, new VectorSearchOptions());
+            same.hybridSearch("word", new float[] {1}, new HybridSearchOptions());
+        }
+        Stream.of(RequestType.TEXT_SEARCH, RequestType.VECTOR_SEARCH, RequestType.HYBRID_SEARCH).map(proxy::last)
+                .forEach(sent -> assertEquals(List.of("committed", 90_000L),
+                        List.of(sent.get("read_concern"), sent.get("max_staleness_ms"))));
+    }
+
+    @Test
+    public void aChangeStreamThatCannotBeOpenedNamesTheNode() {
+        proxy.inject(FaultyProxy.Fault.DELAY_RESPONSE, RequestType.SUBSCRIBE_CHANGES);
+        Support.fails(NexaTimeoutException.class, "127.0.0.1", () -> c.withTimeout(Duration.ofMillis(100)).watch());
     }
 }

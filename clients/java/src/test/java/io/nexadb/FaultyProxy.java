@@ -13,7 +13,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 
-/** Forwards connections to the shared node, and injects one fault at a chosen type of request. */
+/** Forwards connections to a node, and injects one fault at a chosen type of request. */
 final class FaultyProxy implements AutoCloseable {
     enum Fault {
         /** Closes the connection instead of forwarding the request. */
@@ -21,7 +21,9 @@ final class FaultyProxy implements AutoCloseable {
         /** Closes the connection when the node responds. */
         LOSE_RESPONSE,
         /** Holds the responses back until {@link #resume}. */
-        DELAY_RESPONSE
+        DELAY_RESPONSE,
+        /** Stops reading requests until {@link #resume}. */
+        DELAY_REQUEST
     }
 
     /** The forwarded requests by type, each without its header. */
@@ -29,14 +31,15 @@ final class FaultyProxy implements AutoCloseable {
     private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
     private final AtomicReference<RequestType> trigger = new AtomicReference<>();
     private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+    private final List<Socket> clients = new CopyOnWriteArrayList<>();
     private volatile Fault fault;
 
-    FaultyProxy() throws IOException {
-        int port = TestNode.shared().port;
+    FaultyProxy(TestNode target) throws IOException {
         spawn(() -> {
             while (true) {
                 Socket client = listener.accept();
-                Socket node = new Socket("127.0.0.1", port);
+                Socket node = new Socket("127.0.0.1", target.port);
+                clients.add(client);
                 client.setTcpNoDelay(true);
                 node.setTcpNoDelay(true);
                 AtomicReference<Fault> active = new AtomicReference<>();
@@ -57,6 +60,12 @@ final class FaultyProxy implements AutoCloseable {
 
     void resume() {
         resumed.complete(null);
+    }
+
+    void disconnect() throws IOException {
+        for (Socket client : clients) {
+            client.close();
+        }
     }
 
     int count(RequestType type) {
@@ -84,7 +93,8 @@ final class FaultyProxy implements AutoCloseable {
                     return null;
                 } else if (isRequest) {
                     requests.computeIfAbsent((int) header[5], type -> new CopyOnWriteArrayList<>()).add(body);
-                } else if (active.get() == Fault.DELAY_RESPONSE) {
+                }
+                if (active.get() == (isRequest ? Fault.DELAY_REQUEST : Fault.DELAY_RESPONSE)) {
                     resumed.join();
                 }
                 to.getOutputStream().write(header);

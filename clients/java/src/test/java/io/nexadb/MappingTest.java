@@ -15,6 +15,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
 import org.junit.Test;
 
 public class MappingTest {
@@ -33,6 +35,12 @@ public class MappingTest {
                 throw new IllegalArgumentException("negative");
             }
         }
+    }
+
+    record Box<V>(V value) {
+    }
+
+    record Tree(List<? extends Tree> children, Map<String, ?> labels, Object any, long[][] grid, Document rest) {
     }
 
     private static Object roundTrip(Object value) {
@@ -111,5 +119,28 @@ public class MappingTest {
             }
         }
         assertTrue(rejected > 1000);
+    }
+
+    @Test
+    public void aRecordThatCouldBeWrittenButNotReadIsRejectedAsADocumentType() {
+        record Boxed(Box<Part> box) {
+        }
+        record Sorted(TreeMap<String, Long> sorted) {
+        }
+        record Keyed(UUID key) {
+        }
+        record Nested(List<Keyed[]> all) {
+        }
+        Map.of(Boxed.class, "'box'", Sorted.class, "'sorted'", Nested.class, "'all.key'").forEach((type, path) ->
+                Support.fails(ValidationException.class, path, () -> Mapper.checkDocumentType(type)));
+        for (Class<?> type : List.of(Item.class, Tree.class)) {
+            assertEquals(type, Mapper.checkDocumentType(type));
+        }
+    }
+
+    @Test
+    public void aSetDropsNoElement() {
+        Document item = Document.of("sizes", Document.of("s", List.of(1L, 1L)));
+        Support.fails(MappingException.class, "'sizes.s': the array has duplicates", () -> item.as(Item.class));
     }
 }
