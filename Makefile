@@ -67,7 +67,7 @@ bench-tracing: build ## The cost of the slow-query log and of traces on the wire
 bench-scaling: build ## Each operator on N and 10 N documents: flags cliffs in processor time and memory
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/scaling.py $(ARGS)
 
-bench-clients: build ## How fast the clients for Python, JavaScript and Swift are against one node
+bench-clients: build ## How fast the six clients are against one node
 	@$(BUILD) --product client-bench
 	@clients/bench/run.sh
 

@@ -9,9 +9,12 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 #: Not through `swift test`, which would lock .build against the debug build.
-SWIFT = [".build/release/nexadbPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
+SWIFT = ["env", f"NEXA_TEST_SCALE={os.environ.get('NEXA_TEST_SCALE', 'small')}",
+         ".build/release/nexadbPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
 #: Single tests of these targets run in the incremental debug build.
 DEBUG_TARGETS = {"NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests"}
+#: `make test` compiles these only once, in debug. The soak runs them in release too.
+DEBUG_ONLY_TARGETS = {"NexaStorageTests", "NexaReplicationTests"}
 #: The command of each stage for single tests; their selectors are appended.
 RUNNERS = {
     "swift": SWIFT,
@@ -33,6 +36,11 @@ class Test(NamedTuple):
     stage: str
     names: tuple[str, ...]
     selector: tuple[str, ...]
+
+
+def release_targets() -> str:
+    """The value of NEXA_TEST_TARGETS for the release build of `make test`."""
+    return ",".join(sorted({module.name for module in ROOT.glob("Tests/*Tests")} - DEBUG_ONLY_TARGETS))
 
 
 def file_names(path: Path) -> tuple[str, ...]:

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs what the build needs and this machine lacks, and what something else needs besides: "test" (the tests), "cluster" (a cluster on this
 # machine), "package" (packages of all kinds), "debian" (Debian packages, checked), "package-test" (machines on which packages are installed),
-# "arm" (C programs for 64-bit ARM, and an emulator for them), "browser" (the console's tests), "lint" (its type check).
+# "arm" (C programs for 64-bit ARM, and an emulator for them), "browser" (the console's tests), "lint" (its type check),
+# "clients" (toolchains and libraries for Go, Java and Rust).
 # Does nothing when all is there.
 set -euo pipefail
 want=${1:-build}
@@ -31,6 +32,12 @@ END
 fi
 
 packages=()
+unless_installed() {
+    local name
+    for name; do
+        [ "$(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null)" = installed ] || packages+=("$name")
+    done
+}
 command -v pkg-config >/dev/null || packages+=(pkg-config)
 pkg-config --exists liblz4 2>/dev/null || packages+=(liblz4-dev)
 pkg-config --exists libxxhash 2>/dev/null || packages+=(libxxhash-dev)
@@ -87,6 +94,20 @@ if [ "$want" = arm ]; then
     command -v aarch64-linux-gnu-gcc >/dev/null || packages+=(gcc-aarch64-linux-gnu)
     [ -e /usr/aarch64-linux-gnu/lib/libc.a ] || packages+=(libc6-dev-arm64-cross)
 fi
+# The clients for Go, Java and Rust build offline, from Debian's copies of their libraries.
+if [ "$want" = clients ] || [ "$want" = package ] || [ "$want" = test ]; then
+    command -v go >/dev/null || packages+=(golang-go)
+    command -v javac >/dev/null || packages+=(openjdk-17-jdk-headless)
+    command -v cargo >/dev/null || packages+=(cargo-web rustc-web rust-web-clippy rustfmt-web)
+    unless_installed golang-github-vmihailenco-msgpack.v5-dev checkstyle junit4 lib{lz4,msgpack}-java \
+        librust-{bytes,futures-core,getrandom,log,openssl,rmp-serde,serde-derive,serde-json}-dev \
+        librust-{serde-path-to-error,tokio,tokio-macros,tokio-openssl}-dev
+fi
+if [ "$want" = package ]; then
+    command -v mvn >/dev/null || packages+=(maven)
+    unless_installed libmaven-{install,resources}-plugin-java
+fi
+if [ "$want" = test ] && [ -n "${NEXA_SOAK:-}" ]; then unless_installed go-staticcheck; fi
 [ ${#packages[@]} -eq 0 ] && exit 0
 
 sudo=""

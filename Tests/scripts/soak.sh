@@ -13,12 +13,14 @@ swift_test() {
         Tests/scripts/release.sh test --skip-build --no-parallel --filter "$1"
 }
 
-all=(end_to_end clients differential simulation index_keys faults failovers requests memory fuzz asan tsan ubsan)
+all=(swift end_to_end clients spark differential simulation index_keys faults failovers requests memory fuzz asan tsan ubsan)
 run() {
     case $1 in
+    swift) swift_test . ;;
     end_to_end) e2e Tests/e2e ;;
     clients) (export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}; echo "NEXA_TEST_SEED=$NEXA_TEST_SEED"
-        clients/python/test.sh && clients/javascript/test.sh) ;;
+        for client in python javascript go java rust; do "clients/$client/test.sh" || exit; done) ;;
+    spark) clients/python/test-spark.sh ;;
     differential) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 ;;
     simulation) NEXA_SIMULATION_SEEDS=${SEEDS:-1000000} swift_test keepsItsInvariantsUnderEverySeed ;;
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test randomPairsStandAsTheirValuesDo ;;

@@ -21,21 +21,24 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LOGS = ROOT / ".build" / "test-logs"
 # Several times what a stage takes on two slow cores: what takes longer hangs, and is ended with its last words on the screen.
 STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "2100"))
+COMPILED_CLIENTS = ("go", "java", "rust")
 
 
 def steps():
     """The plan for two cores. Steps run one after the other; a step is a list of lanes that run
     side by side, and a lane a list of (name, command). Each command prints a closing line that
     `counts` knows. The first step needs no binary and runs beside the build."""
-    yield [[("setup", ["bash", "-c", "Tests/console/setup.sh && clients/python/setup.sh && echo '1 passed, 0 failed'"]),
-            ("lint", ["Tests/scripts/lint.sh"])]]
+    setup = ("Tests/scripts/setup.sh test && Tests/console/setup.sh && clients/python/setup.sh && "
+             "clients/python/test-spark.sh setup")
+    builds = " && ".join(f"clients/{client}/test.sh build" for client in COMPILED_CLIENTS)
+    yield [[("setup", ["bash", "-c", setup]), ("lint", ["Tests/scripts/lint.sh"]), ("client builds", ["bash", "-c", builds])]]
     # The first lane mostly waits. Its stages restart nodes on ephemeral ports, so they take turns.
     yield [[("swift", selection.SWIFT),
-            *((f"client {client}", [f"clients/{client}/test.sh"]) for client in ("python", "javascript"))],
+            *((f"client {client}", [f"clients/{client}/test.sh"]) for client in ("python", "javascript", *COMPILED_CLIENTS))],
            [("fuzz smoke", selection.RUNNERS["fuzz smoke"]),
             ("packages", ["Tests/packages/quick.sh"]),
             ("released", ["Tests/Released/check.sh"])],
-           [("console", ["Tests/console/run.sh"])]]
+           [("console", ["Tests/console/run.sh"]), ("spark", ["clients/python/test-spark.sh"])]]
     # The debug build uses the time in which the end-to-end tests wait.
     yield [[("end to end", ["Tests/e2e/run.sh", "--shared"])], [("swift debug", ["Tests/scripts/debug.sh"])]]
     yield [[("exclusive", ["Tests/e2e/run.sh", "--exclusive"])]]
@@ -44,8 +47,8 @@ def steps():
 def build_arguments(stages):
     """What `swift build` has to make for these stages; None for nothing."""
     if "swift" in stages:
-        return ["--build-tests"]
-    if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "fuzz smoke", "swift debug"}:
+        return ["--build-tests", "--disable-index-store"]
+    if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "client builds", "fuzz smoke", "swift debug"}:
         return None
     return ["--product", "nexadb"]
 
@@ -181,12 +184,14 @@ def main(only=None):
             print(error, file=sys.stderr)
             return 2
         plan = [[], *([[stage]] for stage in stages.items())]
-    if subprocess.run(["Tests/scripts/setup.sh", "test"]).returncode != 0:
+    # In a whole run the stage `setup` installs the rest, beside the build.
+    if subprocess.run(["Tests/scripts/setup.sh", "test" if only else "build"]).returncode != 0:
         return 1
     LOGS.mkdir(parents=True, exist_ok=True)
     rows, started = [], time.monotonic()
     if arguments := build_arguments(stages.keys()):
-        plan[0].insert(0, [("build", ["Tests/scripts/release.sh", "build", *arguments])])
+        plan[0].insert(0, [("build", ["env", f"NEXA_TEST_TARGETS={selection.release_targets()}",
+                                      "Tests/scripts/release.sh", "build", *arguments])])
     for lanes in plan:
         rows += run(lanes, is_verbose=bool(only))
         if any(name == "build" and failed for name, _, failed, *_ in rows):

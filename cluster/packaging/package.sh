@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [python] [javascript],
-# without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
+# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [python] [javascript]
+# [go] [java] [rust], without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
 set -euo pipefail
 shopt -s extglob
 here=$(cd "$(dirname "$0")" && pwd)
@@ -10,7 +10,7 @@ out=${PACKAGE_FOLDER:-$root/.build/packages}
 work=$out/work
 cd "$root"
 if [ $# = 0 ]; then
-    set -- debian archive python javascript
+    set -- debian archive python javascript go java rust
     if [ "$(id -u)" = 0 ]; then set -- "$@" image; else echo "without the container image, which takes root: package.sh image" >&2; fi
 fi
 # The same sources make the same packages.
@@ -111,6 +111,10 @@ make_javascript() {
     rm -f "$out"/nexaclient-*.tgz
     npm pack --silent --pack-destination "$out" ./clients/javascript >/dev/null
 }
+
+make_go() { clients/go/package.sh "$out"; }
+make_java() { clients/java/package.sh "$out"; }
+make_rust() { clients/rust/package.sh "$out"; }
 
 mkdir -p "$work"
 case " $* " in *" debian "* | *" archive "* | *" image "*) lay_out ;; esac
