@@ -11,3 +11,5 @@ fi
 if [ -x .build/release/client-bench ]; then
     clients/bench/swift_bench.py
 fi
+Tests/scripts/setup.sh clients
+clients/bench/pipelined.py
