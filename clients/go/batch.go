@@ -124,7 +124,8 @@ type BulkResult struct {
 
 // A BulkWriter writes any number of operations, in batches of 1,000 or 1 MiB that are not atomic.
 // It sends only during Add and Flush. After one of them has failed to write, it accepts nothing
-// more, so Written+Failed is where a load can resume. It is not safe for concurrent use.
+// more, so Written+Failed is where a load can resume; after ErrUnknownOutcome, the batch that starts
+// there may have been applied. It is not safe for concurrent use.
 type BulkWriter[T any] struct {
 	collection *Collection[T]
 	opts       []Option
@@ -166,7 +167,7 @@ func (w *BulkWriter[T]) Add(ctx context.Context, op Op) error {
 }
 
 // Flush writes the queued operations and returns the totals so far. If any operation has failed,
-// the error is ErrIncompleteWrite.
+// or a batch has failed after others were written, the error is ErrIncompleteWrite.
 func (w *BulkWriter[T]) Flush(ctx context.Context) (BulkResult, error) {
 	if w.write(ctx); w.err != nil {
 		return w.result, w.err
@@ -181,7 +182,9 @@ func (w *BulkWriter[T]) write(ctx context.Context) {
 	batch, err := w.collection.Batch(ctx, w.pending, w.opts...)
 	w.pending, w.size = w.pending[:0], 0
 	if len(batch.Errors) == 0 {
-		w.err = err
+		if w.err = err; err != nil && w.result.Written > 0 {
+			w.err = newError(ErrIncompleteWrite, "after %d operations", w.result.Written+w.result.Failed).because(err)
+		}
 	}
 	for _, failure := range batch.Errors {
 		if failure.Index += w.result.Written + w.result.Failed; len(w.result.Errors) < bulkErrorsMax {

@@ -142,6 +142,36 @@ func TestCluster(t *testing.T) {
 	})
 }
 
+func TestMembersAddedAtRunTimeAreFound(t *testing.T) {
+	t.Parallel()
+	c := new(cluster)
+	start := func(name string, flags ...string) *testNode {
+		n := startNode(t, append(flags, "--node-name", name, "--failover-timeout", "1s")...)
+		n.name, c.nodes = name, append(c.nodes, n)
+		c.clients = append(c.clients, open(t, "nexadb://"+n.address()+"?readPreference=nearest", only(n)))
+		return n
+	}
+	first := start("n1")
+	client := open(t, "nexadb://"+first.address())
+	items := NewCollection[item](client, "items")
+	fill(t, items, 1)
+	for _, name := range []string{"n2", "n3"} {
+		n := start(name, "--follow", first.address())
+		eventually(t, name+" to be added", func() bool {
+			return nodeCommand("cluster", "add", first.address(), "--name", name, "--address", n.address()).Run() == nil
+		})
+	}
+	c.settle(t)
+	// The client is idle, so only its monitor can learn of them.
+	eventually(t, "the client to know another member", func() bool {
+		client.topology.mu.Lock()
+		defer client.topology.mu.Unlock()
+		return len(client.topology.members) > 1
+	})
+	first.kill()
+	equal(t, try(items.Update(ctx, "k0", M{"$inc": M{"n": 1}}))(t).N, 1)
+}
+
 func (c *cluster) countThrough(t *testing.T, client *Client, failovers int) {
 	items := NewCollection[item](client, uniqueName())
 	fill(t, items, 2)

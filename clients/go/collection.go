@@ -36,7 +36,8 @@ func NewCollection[T any](client *Client, name string, opts ...Option) *Collecti
 // Name returns the name of the collection.
 func (c *Collection[T]) Name() string { return c.name }
 
-// In returns a handle whose calls are part of a transaction.
+// In returns a handle whose calls are part of a transaction. The read preference, concerns and
+// durability are then those of the transaction, and not the defaults of the collection.
 func (c *Collection[T]) In(tx *Tx) *Collection[T] {
 	bound := *c
 	if bound.tx = tx; tx == nil || tx.client != c.client {

@@ -71,6 +71,8 @@ func TestMistakesAreRefusedBeforeSending(t *testing.T) {
 		"database must be":   c.client.DropDatabase(ctx, ""),
 		"username must be":   c.client.DeleteUser(ctx, ""),
 		"did you mean":       c.client.Do(ctx, CommandCompact, M{"colection": "c"}, nil),
+		"not -5":             c.Delete(ctx, "k0", WithWriteConcern(-5)),
+		"a Secret":           c.client.Do(ctx, CommandChangePassword, M{"username": "u", "new_password": Secret("s")}, nil),
 		"shared connection":  c.client.Do(ctx, commandConnect, nil, nil),
 	} {
 		fails(t, err, ErrValidation, mention)
@@ -108,6 +110,7 @@ func TestReads(t *testing.T) {
 	fails(t, errOf(Distinct[string](ctx, c, "n", nil)), ErrDecode, `"n"`)
 	rows := Aggregate[item](ctx, c, []M{{"$sort": Sort{"-n", "_id"}}, {"$limit": 1}})
 	equal(t, try(rows.Collect())(t), []item{{"k4", 4}})
+	equal(t, len(try(Aggregate[item](ctx, c, nil).Collect())(t)), 5)
 	try(c.Update(ctx, "k3", M{"n": "three"}))
 	fails(t, errOf(c.Find(ctx, nil).Collect()), ErrDecode, `document "k3"`, `field "n"`)
 }
@@ -155,6 +158,8 @@ func TestSearch(t *testing.T) {
 	try(c.CreateIndex(ctx, Sort{"body"}, WithTextIndex(TextIndex{})))(t)
 	try(c.CreateIndex(ctx, Sort{"vector"}, WithVectorIndex(VectorIndex{Metric: MetricCosine, Dimensions: 2})))(t)
 	equal(t, try(c.VectorSearch(ctx, Vector{1, 0.1}, WithLimit(1), WithEffort(EffortThorough)))(t)[0].Document, mug)
+	equal(t, try(c.VectorSearch(ctx, Vector{1, 0.1}, WithEffortPercent(100)))(t)[0].Document, mug)
+	fails(t, errOf(c.VectorSearch(ctx, Vector{1, 0.1}, WithEffortPercent(101))), ErrValidation, "effort")
 	hits := try(c.TextSearch(ctx, "mugs", WithHighlight(HighlightOptions{})))(t)
 	equal(t, hits[0].Highlights, []Highlight{{"body", "a red mug", [][]int64{{6, 9}}}})
 	two := 2.0
@@ -266,6 +271,17 @@ func TestACanceledCursorEndsWithItsChunk(t *testing.T) {
 	equal(t, cursor.Next(), false)
 	fails(t, cursor.Err(), ErrCanceled)
 	eventually(t, "the stream to end", isIdle(c.client))
+}
+
+func TestTheEndOfItsContextReleasesAnUnreadCursor(t *testing.T) {
+	c := fresh[item](t)
+	fill(t, c, 100)
+	canceled, cancel := context.WithCancel(ctx)
+	cursor := c.Find(canceled, nil, WithBatchSize(1))
+	equal(t, isIdle(c.client)(), false)
+	cancel()
+	eventually(t, "the stream to end", isIdle(c.client))
+	fails(t, errOf(cursor.Collect()), ErrCanceled)
 }
 
 func TestLargeResultsAndCompression(t *testing.T) {

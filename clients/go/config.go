@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -40,6 +41,11 @@ func (Secret) Format(f fmt.State, _ rune) { fmt.Fprint(f, "[redacted]") }
 
 // MarshalText returns a placeholder.
 func (Secret) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
+
+// MarshalMsgpack fails, so that the placeholder is never stored or set as a password.
+func (Secret) MarshalMsgpack() ([]byte, error) {
+	return nil, errors.New("a Secret must be converted to a string to be sent")
+}
 
 // Config has the settings of a client. Get one from ParseConfig, which fills in the defaults, and
 // change its fields before calling NewClient. The comments give the options of a connection string.

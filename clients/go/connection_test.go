@@ -139,6 +139,27 @@ func TestAFullQueueAndClose(t *testing.T) {
 	fails(t, c.client.Transact(ctx, func(*Tx) error { return nil }), ErrClosed)
 }
 
+func TestThePoolGrowsWithItsLoadUpToItsSize(t *testing.T) {
+	c := fresh[item](t, func(config *Config) { config.PoolSize = 2 })
+	fill(t, c, 100)
+	_, conns := ticketsInUse(c.client)
+	equal(t, conns, 1)
+	var cursors []*Cursor[item]
+	eventually(t, "two connections with 16 cursors each", func() bool {
+		if cursor := c.Find(ctx, nil, WithBatchSize(1)); cursor.Err() == nil {
+			cursors = append(cursors, cursor)
+		}
+		return len(cursors) == 32
+	})
+	fails(t, c.Find(ctx, nil, WithBatchSize(1)).Err(), ErrOverloaded, "max-streams")
+	_, conns = ticketsInUse(c.client)
+	equal(t, conns, 2)
+	for _, cursor := range cursors {
+		equal(t, cursor.Next(), true)
+		cursor.Close()
+	}
+}
+
 func TestSecretsAreNotPrinted(t *testing.T) {
 	config := must(ParseConfig("nexadb://ann:hunter2@" + sharedAddress(t)))
 	client := try(NewClient(config))(t)

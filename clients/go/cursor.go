@@ -17,6 +17,7 @@ type stream struct {
 	waiter *waiter
 	id     uint64
 	isOver bool
+	closed chan struct{} // nil unless a goroutine waits for the context
 }
 
 // open makes one attempt, and returns the first documents.
@@ -66,8 +67,28 @@ func (s *stream) next(ctx context.Context) ([]codec.Raw, error) {
 func (s *stream) close() {
 	if s.conn != nil && !s.isOver {
 		s.conn.abandon(s.waiter, errCursorClosed)
+		if s.closed != nil {
+			close(s.closed)
+		}
 	}
 	s.isOver = true
+}
+
+// releaseWith ends the stream on the node when ctx is done, even if nobody reads it. Otherwise a few
+// abandoned cursors would take all the streams of the shared connection.
+func (s *stream) releaseWith(ctx context.Context) {
+	if ctx.Done() == nil {
+		return
+	}
+	s.closed = make(chan struct{})
+	go func() {
+		select {
+		case <-ctx.Done():
+			s.conn.abandon(s.waiter, contextError(ctx))
+		case <-s.closed:
+		case <-s.conn.closed:
+		}
+	}()
 }
 
 // readAll returns a whole result. A retry starts over, because nothing has been handed out.
@@ -91,8 +112,8 @@ func readAll[T any](ctx context.Context, r *request) ([]T, error) {
 // A Cursor iterates over the result of a query, within the context of that query. If the context
 // has no deadline, Config.Timeout applies to each chunk. A cursor is not safe for concurrent use.
 //
-// Reading to the end, an error, All and Collect close it; otherwise call Close. The garbage
-// collector closes a forgotten cursor eventually.
+// Reading to the end, an error, All, Collect and the end of the context close it; otherwise call
+// Close. The garbage collector closes a forgotten cursor eventually.
 type Cursor[T any] struct {
 	ctx     context.Context
 	stream  *stream
@@ -110,6 +131,7 @@ func openCursor[T any](ctx context.Context, r *request) *Cursor[T] {
 	})
 	if c.err == nil && !c.stream.isOver {
 		runtime.SetFinalizer(c, (*Cursor[T]).Close)
+		c.stream.releaseWith(ctx)
 		if r.tx != nil {
 			r.tx.adopt(c.stream.waiter)
 		}

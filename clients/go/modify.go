@@ -2,6 +2,7 @@ package nexadb
 
 import (
 	"context"
+	"time"
 
 	"nexadb.example/nexadb/internal/codec"
 )
@@ -12,7 +13,8 @@ type WriteResult struct {
 	Modified   int64  `nexadb:"modified"` // the matches that changed
 	Deleted    int64  `nexadb:"deleted"`
 	UpsertedID string `nexadb:"upserted_id"`
-	// Next is the last key that an incomplete write processed. Continue it with WithStartAfter.
+	// Next is the last key that an incomplete write processed. Continue it with WithStartAfter,
+	// unless the error is also ErrUnknownOutcome: later documents may then have changed too.
 	Next string `nexadb:"next"`
 }
 
@@ -84,6 +86,8 @@ func (c *Collection[T]) DeleteMany(ctx context.Context, filter M, opts ...Option
 // modifyMany continues a write that the node has interrupted, for example for a failover.
 func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build func() *request) (total WriteResult, _ error) {
 	deadline := c.client.deadline(ctx)
+	reserve := responseTime(time.Until(deadline))
+	total.Next, _ = find(opts, "start_after").(string)
 	for {
 		r := build().set("many", true).with(opts)
 		r.deadline, r.reportsProgress = deadline, true
@@ -93,6 +97,9 @@ func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build fun
 		}](ctx, r)
 		if err != nil {
 			part.WriteResult = progressOf(asError(err))
+		} else if !part.Done && c.tx == nil && !deadline.IsZero() && time.Until(deadline) <= reserve {
+			// A further request would not respond in time, and the progress would be unknown.
+			err = errDeadline
 		}
 		total.Matched += part.Matched
 		total.Modified += part.Modified
@@ -108,7 +115,10 @@ func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build fun
 		case part.Next == "":
 			return total, newError(ErrProtocol, "the node stopped a write without saying where")
 		}
-		_, opts = partition(opts, "start_after")
+		if _, opts = partition(opts, "start_after"); total.Matched > 0 {
+			// The node would insert a document if none of the remaining ones matches.
+			_, opts = partition(opts, "upsert")
+		}
 		opts = append(opts, WithStartAfter(part.Next))
 	}
 }

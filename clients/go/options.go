@@ -77,10 +77,14 @@ func WithReadPreference(preference ReadPreference) Option {
 	return Option{readPreferenceOption, preference}
 }
 
-// WithWriteConcern overrides Config.WriteConcern.
+// WithWriteConcern overrides Config.WriteConcern. Zero is the default of the node.
 func WithWriteConcern(w WriteConcern) Option {
-	if w == Majority {
+	switch w {
+	case Majority:
 		return Option{"w", "majority"}
+	case 0:
+		// The node takes 0 for 1, and null for its default.
+		return Option{"w", nil}
 	}
 	return Option{"w", w}
 }
@@ -90,13 +94,19 @@ func WithWriteConcernTimeout(d time.Duration) Option {
 	return Option{"wtimeout_ms", roundUp(d, time.Millisecond)}
 }
 
-// WithMaxStaleness overrides Config.MaxStaleness.
+// WithMaxStaleness overrides Config.MaxStaleness. Zero means no limit.
 func WithMaxStaleness(d time.Duration) Option {
+	if d == 0 {
+		return Option{"max_staleness_ms", nil}
+	}
 	return Option{"max_staleness_ms", roundUp(d, time.Millisecond)}
 }
 
 // WithSort sets the sort order. A path with the prefix "-" is descending.
 func WithSort(paths ...string) Option { return Option{"sort", Sort(paths)} }
+
+// WithEffortPercent is WithEffort with the percentage of a vector index that is read.
+func WithEffortPercent(percent float64) Option { return Option{"effort", percent} }
 
 // WithReturnAfter makes FindOneAndUpdate and FindOneAndReplace return the changed document.
 func WithReturnAfter() Option { return Option{"return", "after"} }

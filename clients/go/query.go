@@ -79,5 +79,6 @@ func Distinct[V, T any](ctx context.Context, c *Collection[T], field string, fil
 
 // Aggregate runs an aggregation pipeline and returns a cursor over its rows, which have type R.
 func Aggregate[R, T any](ctx context.Context, c *Collection[T], stages []M, opts ...Option) *Cursor[R] {
-	return openCursor[R](ctx, c.request(CommandAggregate).set("pipeline", stages).set("stream", true).with(opts))
+	r := c.request(CommandAggregate).set("pipeline", append([]M{}, stages...))
+	return openCursor[R](ctx, r.set("stream", true).with(opts))
 }

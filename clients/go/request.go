@@ -83,6 +83,10 @@ func (r *request) add(name string, value any) *request {
 		}
 		r.body = codec.AppendString(r.body, text)
 		return r
+	case "w":
+		if w, _ := value.(WriteConcern); w < 0 {
+			return r.reject("the write concern must be a number of nodes or Majority, not %d", w)
+		}
 	case "data":
 		mode = codec.Document
 	case "filters", "pipeline":
@@ -162,10 +166,8 @@ func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []b
 	}
 	if !r.deadline.IsZero() && !r.isOpenEnded && r.spec.has("timeout_ms") {
 		left := time.Until(r.deadline)
-		if r.reportsProgress && left > 4*time.Second {
-			left -= time.Second
-		} else if r.reportsProgress {
-			left -= left / 4
+		if r.reportsProgress {
+			left -= responseTime(left)
 		}
 		// Zero would mean no limit.
 		if left < time.Millisecond {
@@ -176,9 +178,8 @@ func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []b
 	if r.tx != nil {
 		b = codec.AppendUint(field("txn"), r.tx.number)
 	} else if !info.isSingle() && r.command != commandSubscribeChanges && r.spec.has("after") {
-		var after position
-		if after, r.followsRead = r.client.session.readPosition(); after != (position{}) {
-			b = codec.AppendUint(codec.AppendUint(append(field("after"), 0x92), after.epoch), after.lsn)
+		if r.after = r.client.session.readPosition(); r.after != (position{}) {
+			b = codec.AppendUint(codec.AppendUint(append(field("after"), 0x92), r.after.epoch), r.after.lsn)
 		}
 	}
 	if r.opID != nil && info.has("op_id") {
@@ -189,6 +190,14 @@ func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []b
 	}
 	b[start+1], b[start+2] = byte(count>>8), byte(count)
 	return b
+}
+
+// responseTime is the part of the remaining time that is kept for a response with the progress.
+func responseTime(left time.Duration) time.Duration {
+	if left > 4*time.Second {
+		return time.Second
+	}
+	return left / 4
 }
 
 // flags asks for the position of a response if a later read may go to a node that lacks it.

@@ -20,8 +20,9 @@ type progress struct {
 	isSent    bool      // the latest attempt was handed to a connection
 	isInDoubt bool      // an attempt of this write may have been applied
 	sentAt    time.Time // of the first such attempt
-	// followsRead is set if the latest attempt required a position that only a read had returned.
-	followsRead bool
+	after     position  // that the latest attempt required
+	// isLossHarmless is set if that position was rolled back, and there is no write to report.
+	isLossHarmless bool
 }
 
 // run calls attempt with a connection to a suitable node until it succeeds or may not be retried.
@@ -55,7 +56,7 @@ func (r *request) run(ctx context.Context, attempt func(*conn) error) error {
 			return r.outcome(newError(ErrConnection, "the node would not recognize a retry"))
 		}
 		r.attempts++
-		r.isSent = false
+		r.isSent, r.after = false, position{}
 		if err = attempt(c); err == nil || err == errNoDocument {
 			return err
 		}
@@ -82,7 +83,7 @@ func (r *request) observe(c *conn, e *Error) {
 		return
 	}
 	if e.Code == "TOKEN_LOST" {
-		r.client.session.forget(r.followsRead)
+		r.isLossHarmless = r.after != (position{}) && !r.client.session.forget(r.after)
 	} else if e.Code == "STALE_READ" || needsFailover(e, c.info) {
 		r.preference = Primary
 	}
@@ -107,7 +108,7 @@ func (r *request) retryDelay(e *Error, config *Config, info *nodeInfo) (time.Dur
 		return short, mayResend && (tries < 2 || tries < 4 && (r.spec.isWrite || !info.isSingle()))
 	case e.Code == "OVERLOADED":
 		return retryAfter(e) + backoff(tries, 50*time.Millisecond, 2*time.Second), tries <= 3
-	case e.Code == "STALE_READ" && tries == 1, e.Code == "TOKEN_LOST" && r.followsRead && tries < 4:
+	case e.Code == "STALE_READ" && tries == 1, e.Code == "TOKEN_LOST" && r.isLossHarmless && tries < 4:
 		return 0, true
 	case isDeposed(e):
 		// Server selection does the waiting.

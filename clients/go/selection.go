@@ -21,7 +21,7 @@ type node struct {
 	probedAt  time.Time // when the latest probe ended
 	polledAt  time.Time
 	retryAt   time.Time
-	err       error // why it is not ready
+	err       error // why it is not ready, or why the latest probe failed
 }
 
 // leaderOf returns the ready node that leads the newest epoch, or nil.
@@ -95,13 +95,17 @@ func (n *node) isDue(now time.Time) bool {
 	return !now.Before(n.retryAt)
 }
 
-// isDueInBackground reports whether the monitor should probe the node. It never repeats a refused
-// login, because nodes count those.
+// refusesLogin reports whether the latest login failed. Nodes count failures and lock the user out,
+// so only an operation that has no connection repeats it.
+func (n *node) refusesLogin() bool { return n.err != nil && asError(n.err).Kind == ErrAuthentication }
+
+// isDueInBackground reports whether the monitor should probe the node.
 func (n *node) isDueInBackground(now time.Time) bool {
 	age := now.Sub(n.probedAt)
-	if n.isReady {
+	if n.refusesLogin() {
+		return false
+	} else if n.isReady {
 		return !n.info.isSingle() && age >= refreshInterval
 	}
-	return asError(n.err).Kind != ErrAuthentication && n.isDue(now) &&
-		(age >= refreshInterval || age >= time.Duration(n.failures)*pollInterval)
+	return n.isDue(now) && (age >= refreshInterval || age >= time.Duration(n.failures)*pollInterval)
 }

@@ -29,22 +29,25 @@ func (s *session) newOpID() []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 24), s.id[:]...), s.counter.Add(1))
 }
 
-// readPosition returns the position for a read, and whether only a read has returned it.
-func (s *session) readPosition() (position, bool) {
+// readPosition returns the position that a read must observe.
+func (s *session) readPosition() position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.seen, s.seen != s.written
+	return s.seen
 }
 
-// forget drops a position that a failover has rolled back. If it was that of a read, the client's
-// own writes are still required.
-func (s *session) forget(wasRead bool) {
+// forget drops a position that a failover has rolled back, and reports whether it was that of the
+// latest write. Any other position stays required: the error may arrive after a newer write.
+func (s *session) forget(lost position) (wasWrite bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !wasRead {
+	if wasWrite = s.written == lost; wasWrite {
 		s.written = position{}
 	}
-	s.seen = s.written
+	if s.seen == lost {
+		s.seen = s.written
+	}
+	return wasWrite
 }
 
 // observe records the position of a response. The delay of writes doubles with SLOW_DOWN and halves

@@ -94,7 +94,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
 			c := n.leastLoaded()
 			if len(n.conns) < t.config.PoolSize && c.load.Load() >= growthLoad && !n.isShared &&
-				n.isDue(time.Now()) {
+				!n.refusesLogin() && n.isDue(time.Now()) {
 				t.probe(n)
 			}
 			t.mu.Unlock()
@@ -142,7 +142,7 @@ func (t *topology) search(preference ReadPreference, started, now time.Time) err
 	isAnyReady := false
 	for _, n := range t.nodes {
 		isAnyReady = isAnyReady || n.isReady
-		if asError(n.err).Kind == ErrAuthentication && n.probedAt.After(started) {
+		if n.refusesLogin() && n.probedAt.After(started) {
 			refusal = n.err
 		} else if n.isDue(now) {
 			t.probe(n)
@@ -211,8 +211,10 @@ func (t *topology) probe(n *node) {
 			err = newError(ErrConnection, "the node closed the connection after CONNECT")
 		}
 		isKept := err == nil && t.admit(c, elapsed)
-		// A node that refuses one more connection still serves those that it has.
-		if err != nil && !n.isReady {
+		if err != nil && n.isReady {
+			// A node that refuses one more connection still serves those that it has.
+			n.err = err
+		} else if err != nil {
 			n.fail(err, n.probedAt)
 			if !n.isSeed && n.failures > 3 && !contains(t.members, n.address) {
 				t.nodes = without(t.nodes, n)

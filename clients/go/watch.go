@@ -27,8 +27,12 @@ type Change[T any] struct {
 	Document      *T
 	UpdatedFields M        // the top-level fields that an update changed
 	RemovedFields []string // and those that it removed
-	Time          time.Time
-	ResumeToken   []byte // for WithResumeAfter
+	// TruncatedArrays has the new lengths of the arrays that only lost trailing elements. They are
+	// not in UpdatedFields.
+	TruncatedArrays map[string]int
+	Time            time.Time
+	LSN             uint64 // the log position of the write, comparable to the _rev of a document
+	ResumeToken     []byte // for WithResumeAfter
 }
 
 type changeEvent struct {
@@ -42,10 +46,15 @@ type changeEvent struct {
 	} `nexadb:"documentKey"`
 	Document codec.Raw `nexadb:"fullDocument"`
 	Update   struct {
-		Updated M        `nexadb:"updatedFields"`
-		Removed []string `nexadb:"removedFields"`
+		Updated   M        `nexadb:"updatedFields"`
+		Removed   []string `nexadb:"removedFields"`
+		Truncated []struct {
+			Field string `nexadb:"field"`
+			Size  int    `nexadb:"newSize"`
+		} `nexadb:"truncatedArrays"`
 	} `nexadb:"updateDescription"`
 	Timestamp float64 `nexadb:"timestamp"`
+	LSN       uint64  `nexadb:"lsn"`
 	Token     []byte  `nexadb:"resume_token"`
 }
 
@@ -204,7 +213,13 @@ func newChange[T any](e *changeEvent) (Change[T], error) {
 	change := Change[T]{
 		Type: e.Type, Database: e.Namespace.Database, Collection: e.Namespace.Collection, Key: e.Key.ID,
 		UpdatedFields: e.Update.Updated, RemovedFields: e.Update.Removed, ResumeToken: e.Token,
-		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(),
+		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(), LSN: e.LSN,
+	}
+	for _, array := range e.Update.Truncated {
+		if change.TruncatedArrays == nil {
+			change.TruncatedArrays = map[string]int{}
+		}
+		change.TruncatedArrays[array.Field] = array.Size
 	}
 	if e.Document == nil {
 		return change, nil

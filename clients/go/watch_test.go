@@ -35,6 +35,17 @@ func TestChangeStream(t *testing.T) {
 	fails(t, errOf(c.Watch(ctx, WithResumeAfter([]byte("bad")))), ErrValidation)
 }
 
+func TestAChangeHasItsTruncatedArraysAndPosition(t *testing.T) {
+	c := fresh[M](t)
+	ok(t, c.Put(ctx, "k", M{"list": []int{1, 2, 3}}))
+	stream := try(c.Watch(ctx))(t)
+	defer stream.Close()
+	updated := try(c.Update(ctx, "k", M{"$pop": M{"list": 1}}, WithRevision()))(t)
+	change := try(stream.Next(within(t, patience)))(t)
+	equal(t, change.TruncatedArrays, map[string]int{"list": 2})
+	equal(t, any(int64(change.LSN)), updated["_rev"])
+}
+
 func TestASlowChangeStreamBuffersLittle(t *testing.T) {
 	c := fresh[M](t)
 	stream := try(c.Watch(ctx))(t)
