@@ -21,6 +21,7 @@ struct Faults {
     lose_response: AtomicU8,
     /// It is discarded, and so is every other of its type.
     swallow: AtomicU8,
+    swallowed: AtomicUsize,
     connections: AtomicUsize,
 }
 
@@ -47,7 +48,9 @@ async fn relay(mut client: TcpStream, faults: &Faults) -> std::io::Result<()> {
             } else if strikes(&faults.lose_response) {
                 doomed_id.set(request[12..16].to_vec()).unwrap();
             }
-            if faults.swallow.load(SeqCst) != request[5] {
+            if faults.swallow.load(SeqCst) == request[5] {
+                faults.swallowed.fetch_add(1, SeqCst);
+            } else {
                 to_node.write_all(&request).await?;
             }
         }
@@ -125,7 +128,8 @@ async fn waiting_operations_are_bounded_and_end_with_their_time_or_the_client() 
     let late = c.delete("counter").timeout(Duration::from_millis(20)).await;
     assert!(fails(late, UnknownOutcome, "timed out").is_timeout());
     let waiting = tokio::spawn(c.delete("counter").into_future());
-    tokio::task::yield_now().await;
+    // The write is not sent at once if the node has asked for slower writes.
+    eventually!(faults.swallowed.load(SeqCst) == 2);
     fails(c.get("counter").await, QueueFull, "maxQueue");
     client.close();
     fails(waiting.await.unwrap(), UnknownOutcome, "closed");
