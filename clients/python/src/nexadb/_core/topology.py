@@ -11,7 +11,7 @@ import logging
 import random
 from dataclasses import dataclass
 
-from ..errors import AuthenticationError, OverloadedError, ServerSelectionError
+from ..errors import AuthenticationError, ClosedError, OverloadedError, ServerSelectionError
 from ..options import Address, ClientOptions, text_of
 from ..uri import parse_address
 from .link import ServerInfo
@@ -56,6 +56,9 @@ class Server:
 
     def log_level(self, error: BaseException) -> int:
         """Warns once per reason, because connecting is repeated many times per second, and only about configured nodes."""
+        if isinstance(error, ClosedError):
+            # The client was closed while it connected, which is no fault of the node.
+            return logging.DEBUG
         return logging.WARNING if self.is_seed and self.last_error != _reason(error) else logging.DEBUG
 
     @property
