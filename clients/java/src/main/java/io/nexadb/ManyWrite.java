@@ -37,6 +37,9 @@ final class ManyWrite {
             if (fields == null) {
                 fields = Request.snapshot(arguments.get().append("many", true));
             }
+            if (matched > 0) {
+                fields.remove("upsert");
+            }
             return lastKey == null ? new Document(fields) : new Document(fields).append("start_after", lastKey);
         }, Frame::document);
         return Futures.handle(response, (result, error) -> {

@@ -20,6 +20,7 @@ import io.nexadb.options.ReadPreference;
 import io.nexadb.options.Sort;
 import io.nexadb.options.TextIndex;
 import io.nexadb.options.TextSearchOptions;
+import io.nexadb.options.UpdateByFilterOptions;
 import io.nexadb.options.VectorSearchOptions;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
@@ -62,6 +63,14 @@ public class FaultTest {
 
     private long counter() {
         return c.get("k0").orElseThrow().get("n", long.class);
+    }
+
+    @Test
+    public void aResumedUpdateDoesNotUpsertAfterAMatch() {
+        proxy.inject(FaultyProxy.Fault.STOP_EARLY, RequestType.UPDATE_BY_FILTER);
+        UpdateResult result = c.updateMany(Filters.all(), Support.INCREMENT, new UpdateByFilterOptions().upsert(true));
+        assertEquals(new UpdateResult(1, 1, null), result);
+        assertEquals(2, c.count(Filters.all()));
     }
 
     /** Returns how often the function ran. */

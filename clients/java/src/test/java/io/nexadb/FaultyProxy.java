@@ -12,6 +12,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
+import org.msgpack.core.MessageBufferPacker;
+import org.msgpack.core.MessagePack;
 
 /** Forwards connections to a node, and injects one fault at a chosen type of request. */
 final class FaultyProxy implements AutoCloseable {
@@ -23,7 +25,9 @@ final class FaultyProxy implements AutoCloseable {
         /** Holds the responses back until {@link #resume}. */
         DELAY_RESPONSE,
         /** Stops reading requests until {@link #resume}. */
-        DELAY_REQUEST
+        DELAY_REQUEST,
+        /** Responds as if a write by filter had changed the document {@code k1} and stopped. */
+        STOP_EARLY
     }
 
     /** The forwarded requests by type, each without its header. */
@@ -89,6 +93,10 @@ final class FaultyProxy implements AutoCloseable {
                 if (isRequest && armed != null && armed.code == header[5] && trigger.compareAndSet(armed, null)) {
                     active.set(fault);
                 }
+                if (isRequest && active.compareAndSet(Fault.STOP_EARLY, null)) {
+                    from.getOutputStream().write(stoppedEarly(header, body));
+                    continue;
+                }
                 if (active.get() == (isRequest ? Fault.LOSE_REQUEST : Fault.LOSE_RESPONSE)) {
                     return null;
                 } else if (isRequest) {
@@ -101,6 +109,17 @@ final class FaultyProxy implements AutoCloseable {
                 to.getOutputStream().write(body);
             }
         }
+    }
+
+    private static byte[] stoppedEarly(byte[] header, byte[] body) throws IOException {
+        MessageBufferPacker packer = MessagePack.newDefaultBufferPacker();
+        packer.packMapHeader(4).packString("matched").packInt(1).packString("modified").packInt(1)
+                .packString("done").packBoolean(false).packString("next").packString("k1");
+        byte[] payload = packer.toByteArray();
+        int length = Integer.BYTES + payload.length;
+        // SUCCESS with the flag REQUEST_ID.
+        return ByteBuffer.allocate(header.length + length).put(header, 0, 5).put((byte) 0x81).putShort((short) 1)
+                .putInt(length).put(body, 0, Integer.BYTES).put(payload).array();
     }
 
     /** The task ends with an exception when its socket is closed. */
