@@ -4,6 +4,7 @@ import itertools
 import random
 
 import pytest
+
 from rig import wire
 from rig.transaction_link import Link
 from rig.waiting import wait_until

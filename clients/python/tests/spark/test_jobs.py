@@ -211,5 +211,5 @@ def test_a_frame_can_be_scanned_repeatedly_unless_filters_are_pushed(spark, targ
     items.insert_many({"n": n} for n in range(10))
     plain, pushed = (spark.read.format("nexadb").options(pushFilters=each, **target).load() for each in (False, True))
     assert (plain.where("n > 5").count(), plain.count(), plain.where("n < 2").union(plain.where("n > 6")).count()) == (4, 10, 5)
-    # The defect of Spark that docs/spark.md describes. Once this fails, pushdown can be the default.
+    # The defect of Spark that clients/python/docs/spark.md describes. Once this fails, pushdown can be the default.
     assert (pushed.where("n > 5").count(), pushed.count()) == (4, 4)
