@@ -28,6 +28,16 @@ def cargo_home(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return home
 
 
+def test_an_old_toolchain_is_named(tmp_path: Path) -> None:
+    (tmp_path / "cargo").write_text("#!/bin/sh\necho cargo 1.63.0\n")
+    (tmp_path / "cargo").chmod(0o755)
+    script = Path(__file__).parents[2] / "clients/rust/test.sh"
+    environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    ran = subprocess.run([script, "build"], env=environment, capture_output=True, text=True, timeout=60)
+    assert ran.returncode == 1 and ran.stdout == "0 passed, 1 failed\n"
+    assert "Rust 1.87 or newer is needed, but cargo is 1.63.0" in ran.stderr
+
+
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("source", ["package", "git"])
 def test_rust(source: str, node, repository: Path, cargo_home: Path, tmp_path: Path) -> None:

@@ -18,7 +18,15 @@ link() {
     cd "$folder"
 }
 
-command -v cargo >/dev/null || { echo "cargo.sh: Rust 1.85 or newer is needed: run Tests/scripts/setup.sh" >&2; exit 1; }
+# An older cargo fails with an error about an option or the manifest, which hides the cause.
+for tool in cargo rustc; do
+    version="$("$tool" --version 2>/dev/null | cut -d ' ' -f 2)" || true
+    if [ "$(printf '%s\n' 1.87 "$version" | sort -V | head -n 1)" != 1.87 ]; then
+        echo "Rust 1.87 or newer is needed, but $tool is ${version:-missing}." \
+            "On Debian 12, install rustc-web, cargo-web, rust-web-clippy and rustfmt-web." >&2
+        exit 1
+    fi
+done
 crate="$(cd "$1" && pwd)"
 shift
 link "$root/clients/rust"

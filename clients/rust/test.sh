@@ -14,7 +14,8 @@ give_up() {
 }
 
 case "$*" in "" | build) ;; *) give_up "usage: test.sh [build]" ;; esac
-for tool in cargo clippy-driver rustdoc rustfmt; do
+problem="$("$here/cargo.sh" "$here" --version 2>&1)" || give_up "$problem"
+for tool in clippy-driver rustdoc rustfmt; do
     command -v "$tool" >/dev/null || give_up "$tool is missing: run Tests/scripts/setup.sh"
 done
 [ "$*" = build ] || [ -x "$NEXADB_BIN" ] || give_up "$NEXADB_BIN is missing: make build, or set NEXADB_BIN"

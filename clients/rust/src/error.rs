@@ -53,7 +53,7 @@ pub enum ErrorKind {
     /// The node rejects writes.
     ReadOnly,
     /// A change of many documents stopped midway. [`Error::details`] has `matched`, `modified` and
-    /// `next`, the key to pass to `start_after`.
+    /// `next`, the key to pass to `start_after`. Resume without `upsert`.
     IncompleteWrite,
     /// A transaction still conflicted in its last attempt.
     TransactionConflict,

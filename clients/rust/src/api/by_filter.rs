@@ -147,6 +147,10 @@ pub(super) async fn execute_many(
             break Error::protocol("a response lacks next");
         };
         command.fields.set("start_after", key);
+        if total.matched > 0 {
+            // Otherwise a remainder without matches would insert a document.
+            command.fields.remove("upsert");
+        }
         next = Some(key.to_owned());
         if !deadline.allows(command.response_margin()) {
             break timed_out();
@@ -160,7 +164,10 @@ pub(super) async fn execute_many(
         next = Some(key.to_owned());
     }
     let Some(next) = next.filter(|_| total.matched > 0) else { return Err(error) };
-    let context = format!("the write stopped after {} documents, at key {next:?}", total.matched);
+    let context = format!("{} documents up to key {next:?} are done, and then", total.matched);
     let details = doc! {"matched": total.matched, "modified": total.modified, "next": next};
-    Err(error.wrap(ErrorKind::IncompleteWrite, &context, details))
+    // The last step may have changed documents after `next`, and resuming would change them twice.
+    let is_unknown = matches!(error.kind(), ErrorKind::UnknownOutcome | ErrorKind::WriteConcern);
+    let kind = if is_unknown { ErrorKind::UnknownOutcome } else { ErrorKind::IncompleteWrite };
+    Err(error.wrap(kind, &context, details))
 }

@@ -79,7 +79,7 @@ impl Client {
         TransactionBuilder::new(self.0.clone())
     }
 
-    /// Like [`Database::command`], without naming a database.
+    /// Like [`Database::command`], for the node as a whole or for the default database.
     pub fn command<R: DeserializeOwned>(
         &self,
         kind: RequestType,

@@ -2,15 +2,17 @@
 
 use std::fmt;
 use std::future::Future;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::client::Database;
 use super::scope::Scope;
 use crate::exec::attempt::{Attempt, Plan};
+use crate::exec::command::Command;
 use crate::model::{Durability, ReadConcern};
 use crate::net::time::Deadline;
-use crate::{Collection, Error, ReadPreference, RequestType, WriteConcern};
+use crate::{Collection, Error, ErrorKind, ReadPreference, RequestType, WriteConcern};
 
 /// The options of a transaction, from [`Client::transaction`](crate::Client::transaction).
 #[must_use = "a transaction does nothing until it is run"]
@@ -47,7 +49,8 @@ impl TransactionBuilder {
         Self { preference: Some(preference), ..self }
     }
 
-    /// The time limit of all attempts together; zero for none. Default: the client's.
+    /// The time limit of all attempts together; zero for none. Default: the client's. When it is
+    /// exceeded, the function's future is dropped.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
@@ -95,11 +98,14 @@ impl TransactionBuilder {
         E: From<Error>,
     {
         let (mut plan, mut attempts) = (self.plan()?, 0);
+        self.commit().fields.check()?;
         loop {
             let open = Open(Arc::new(Attempt::begin(&self.scope.executor, &plan).await?));
             let scope = Scope { attempt: Some(open.0.clone()), ..self.scope.clone() };
-            let error = match function(Transaction(scope)).await {
-                Ok(value) => match self.commit(&open.0).await {
+            let running = function(Transaction(scope));
+            let result = plan.deadline.limit(pin!(async { Ok(running.await) })).await;
+            let error = match result.unwrap_or_else(|_| Err(function_timed_out().into())) {
+                Ok(value) => match open.0.commit(self.commit()).await {
                     Ok(()) => return Ok(value),
                     Err(error) => error.into(),
                 },
@@ -133,12 +139,16 @@ impl TransactionBuilder {
         Ok(Plan { deadline, read_only, preference, retry_token: None })
     }
 
-    async fn commit(&self, attempt: &Attempt) -> Result<(), Error> {
+    fn commit(&self) -> Command {
         let mut command = self.scope.command(RequestType::Commit);
         command.fields.set_some("w", self.write_concern);
         command.fields.set_some("durability", self.durability);
-        attempt.commit(command).await
+        command
     }
+}
+
+fn function_timed_out() -> Error {
+    Error::new(ErrorKind::Timeout, "timed out waiting for the function of the transaction")
 }
 
 /// Releases the attempt on every path, including a panic and a dropped future.

@@ -112,6 +112,18 @@ impl Attempt {
     /// Records an error if it ends the attempt, and returns the error to report. A read may fail on
     /// its own; a write may not.
     pub fn fail(&self, error: Error, is_fatal: bool) -> Error {
+        let (error, is_fatal, is_retried) = self.classify(error, is_fatal);
+        let mut state = lock(&self.state);
+        // Once COMMIT may have been sent, only its outcome can allow another attempt. A cursor on
+        // another thread loses its connection together with a COMMIT that has succeeded.
+        if (is_fatal || is_retried) && !state.has_ended {
+            state.failure.get_or_insert((error.clone(), is_retried));
+        }
+        error
+    }
+
+    /// Returns the error to report, whether it ends the attempt, and whether another may follow.
+    fn classify(&self, error: Error, is_fatal: bool) -> (Error, bool, bool) {
         let begin = lock(&self.state).begin.as_mut().and_then(Pending::try_take);
         // After a failed BEGIN, statements report only that the transaction is not open.
         let refusal = begin.and_then(|frames| frames[0].error());
@@ -130,10 +142,7 @@ impl Attempt {
                 error.code(),
                 Some("TRANSACTION_CONFLICT" | "TRANSACTION_LOST" | "STALE_READ" | "OVERLOADED")
             );
-        if is_fatal || is_retried {
-            lock(&self.state).failure.get_or_insert((error.clone(), is_retried));
-        }
-        error
+        (error, is_fatal, is_retried)
     }
 
     /// The error that makes another attempt worthwhile.
@@ -185,7 +194,11 @@ impl Attempt {
             Some(op_id) if is_unknown => self.resolve(&command, op_id, sent_at, error).await,
             _ => Err(error),
         };
-        result.map_err(|error| self.fail(error, true))
+        result.map_err(|error| {
+            let (error, _, is_retried) = self.classify(error, true);
+            lock(&self.state).failure = Some((error.clone(), is_retried));
+            error
+        })
     }
 
     /// Asks the leader whether a COMMIT has committed. TRANSACTION_LOST means that it never will.

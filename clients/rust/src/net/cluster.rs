@@ -4,7 +4,7 @@
 //! 100 ms while an operation waits for a node. One more task watches for silent connections.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     pub fn probe_soon(&self) {
-        lock(&self.topology).nodes.iter().for_each(|node| node.wake.notify_one());
+        lock(&self.topology).nodes.iter().for_each(Node::probe_unless_refused);
     }
 
     fn discover(self: &Arc<Self>, topology: &mut Topology, address: &Address) {
@@ -159,7 +159,7 @@ impl Cluster {
     }
 
     async fn monitor(self: Arc<Self>, address: Arc<Address>, wake: Arc<Notify>) {
-        let mut failures = 0;
+        let (mut failures, mut refused_beside) = (0, Weak::new());
         loop {
             let result = self.probe(&address).await;
             failures = if result.is_ok() { 0 } else { failures + 1 };
@@ -170,11 +170,15 @@ impl Cluster {
                 Err(error) if error.kind() == ErrorKind::Authentication => Duration::MAX,
                 Err(_) => RECONNECT_INTERVAL,
             };
+            if interval == Duration::MAX {
+                // Operations that asked for a probe meanwhile get this result.
+                pin!(wake.notified()).enable();
+            }
             if !self.record(&address, result, failures) {
                 return;
             }
             if failures == 0 {
-                self.fill_pool(&address).await;
+                self.fill_pool(&address, &mut refused_beside).await;
             }
             sleep(PROBE_INTERVAL_MIN.max(backoff(failures, 40, 500))).await;
             let _ = timeout(interval - PROBE_INTERVAL_MIN, wake.notified()).await;
@@ -210,11 +214,22 @@ impl Cluster {
         Ok((Status::new(&frames[0].decode()?, &connection.greeting.fields), started.elapsed()))
     }
 
-    async fn fill_pool(&self, address: &Address) {
+    /// After a refused login the pool stays as it is while `refused_beside`, its first connection,
+    /// is open.
+    async fn fill_pool(&self, address: &Address, refused_beside: &mut Weak<Connection>) {
         let open = self.open_connections(address);
-        let Some(first) = open.first() else { return };
+        let first = open.first().filter(|first| Arc::as_ptr(first) != refused_beside.as_ptr());
+        let Some(first) = first else { return };
         for _ in open.len()..self.options.pool_size {
-            let Ok(socket) = self.connector.connect(address).await else { return };
+            let socket = match self.connector.connect(address).await {
+                Ok(socket) => socket,
+                Err(error) if error.kind() == ErrorKind::Authentication => {
+                    log::warn!("cannot add a connection to {address}: {error}");
+                    *refused_beside = Arc::downgrade(first);
+                    return;
+                }
+                Err(_) => return,
+            };
             // Behind a load balancer, another connection may lead to another node.
             if socket.greeting.fields["node_id"] != first.greeting.fields["node_id"] {
                 return;
@@ -283,7 +298,7 @@ impl Cluster {
                 for connection in &node.connections {
                     let ticks = connection.tick();
                     if connection.load().is_none() {
-                        node.wake.notify_one();
+                        node.probe_unless_refused();
                     } else if ticks >= if is_replaced { REPLACED_TICKS } else { LOST_TICKS } {
                         connection.close(lost("the node does not respond"));
                     } else if ticks >= SUSPECT_TICKS && node.leading_epoch().is_some() {

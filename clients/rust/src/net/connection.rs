@@ -15,6 +15,7 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot, Notify};
 
+use super::outbox::{Outbox, Ticket};
 use super::socket::{fill, lost, Greeting, Socket};
 use crate::wire::fields::Fields;
 use crate::wire::frame::Frame;
@@ -39,7 +40,7 @@ pub struct Connection {
 
 #[derive(Default)]
 struct State {
-    output: Vec<u8>,
+    outbox: Outbox,
     next_id: u32,
     /// The waiters, by the first of their consecutive request ids.
     slots: BTreeMap<u32, Slot>,
@@ -184,25 +185,26 @@ impl Connection {
         if let Some(error) = &state.error {
             return Err(lost(error));
         }
-        let (first, start) = (state.reserve(requests.count as u32), state.output.len());
+        let (first, start) = (state.reserve(requests.count as u32), state.outbox.bytes.len());
         for index in 0..requests.count {
             let (kind, id) = (requests.kind, Some(first + index as u32));
             let write = |out: &mut Vec<u8>| (requests.write)(index, out);
             let framing = self.greeting.framing;
             if let Err(error) =
-                framing.write(&mut state.output, kind, id, requests.wants_position, write)
+                framing.write(&mut state.outbox.bytes, kind, id, requests.wants_position, write)
             {
-                state.output.truncate(start);
+                state.outbox.bytes.truncate(start);
                 return Err(error);
             }
         }
         state.slots.insert(first, slot);
         state.expect_input();
+        let ticket = state.outbox.ticket(start);
         drop(state);
         if start == 0 {
             self.has_output.notify_one();
         }
-        Ok(InFlight { connection: self.clone(), id: first, is_finished: false })
+        Ok(InFlight { connection: self.clone(), id: first, ticket, is_finished: false })
     }
 
     /// Sends a request with numeric fields, and discards its response.
@@ -214,7 +216,7 @@ impl Connection {
         if state.error.is_none() {
             let id = Some(state.reserve(1));
             // A few numbers cannot exceed `max_frame`.
-            let _ = self.greeting.framing.write(&mut state.output, kind, id, false, |out| {
+            let _ = self.greeting.framing.write(&mut state.outbox.bytes, kind, id, false, |out| {
                 codec::put_map(out, fields.len());
                 for (name, value) in fields {
                     codec::put(out, *name);
@@ -249,6 +251,7 @@ impl Connection {
         let mut state = lock(&self.state);
         state.error.get_or_insert(error);
         state.slots.clear();
+        state.outbox.take(&mut Vec::new());
         self.closing.notify_one();
     }
 
@@ -275,7 +278,7 @@ impl Connection {
                 // Other callers are probably runnable; their requests can share the system call.
                 tokio::task::yield_now().await;
             }
-            std::mem::swap(&mut output, &mut lock(&self.state).output);
+            lock(&self.state).outbox.take(&mut output);
             for piece in output.chunks(WRITE_BYTES) {
                 writer.write_all(piece).await.map_err(lost)?;
                 if piece.len() == WRITE_BYTES {
@@ -302,6 +305,7 @@ impl Drop for CloseOnDrop {
 struct InFlight {
     connection: Arc<Connection>,
     id: u32,
+    ticket: Ticket,
     is_finished: bool,
 }
 
@@ -311,6 +315,10 @@ impl Drop for InFlight {
             return;
         }
         let mut state = lock(&self.connection.state);
+        if state.outbox.withdraw(self.id, self.ticket) {
+            state.slots.remove(&self.id);
+            return;
+        }
         if let Some(Slot::Batch { .. }) = state.slots.get(&self.id) {
             state.slots.remove(&self.id);
         }

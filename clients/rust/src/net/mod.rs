@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod connection;
+mod outbox;
 pub mod socket;
 pub mod time;
 #[cfg(feature = "tls")]

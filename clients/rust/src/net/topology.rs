@@ -75,6 +75,13 @@ impl Node {
         (status.role != Role::Follower).then_some(status.epoch)
     }
 
+    /// Asks for a probe that no operation waits for, which must not repeat a refused login.
+    pub fn probe_unless_refused(&self) {
+        if !self.status.as_ref().is_err_and(|error| error.kind() == ErrorKind::Authentication) {
+            self.wake.notify_one();
+        }
+    }
+
     /// The open connection with the fewest waiters, and their number.
     fn best_connection(&self) -> Option<(usize, &Arc<Connection>)> {
         let open = self.connections.iter().filter_map(|each| Some((each.load()?, each)));

@@ -73,9 +73,16 @@ impl Fields {
             self.fail(Error::invalid(format_args!("invalid {name}: {why}")));
         } else if matches!(self.values[start..], [0xA0 | 0xC0]) && NEVER_EMPTY.contains(&name) {
             self.fail(Error::invalid(format_args!("{name} must not be empty or null")));
+        } else if name == "w" && is_below_one(&self.values[start..]) {
+            // A node would take it for 1, which is weaker than its default.
+            self.fail(Error::invalid("the write concern w must be at least 1"));
         }
-        self.entries.retain(|(each, _)| *each != name);
+        self.remove(name);
         self.entries.push((name, start..self.values.len()));
+    }
+
+    pub fn remove(&mut self, name: &str) {
+        self.entries.retain(|(each, _)| *each != name);
     }
 
     pub fn fail(&mut self, error: Error) {
@@ -102,6 +109,10 @@ impl Fields {
     pub fn write(&self, out: &mut Vec<u8>) {
         write_map(out, self.iter(), 0);
     }
+}
+
+fn is_below_one(value: &[u8]) -> bool {
+    rmp::decode::read_int(&mut &*value).is_ok_and(|number: i64| number < 1)
 }
 
 /// Appends a map of names and encoded values, to which the caller appends `more` entries.

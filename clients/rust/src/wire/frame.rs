@@ -152,6 +152,13 @@ impl Framing {
     }
 }
 
+/// The id and the total length of the first request in `frames`, which this client has written.
+pub fn request_id_and_length(frames: &[u8]) -> (u32, usize) {
+    let mut rest = &frames[HEADER_BYTES - 4..];
+    let length = HEADER_BYTES + rest.get_u32() as usize;
+    (rest.get_u32(), length)
+}
+
 /// Replaces `out[start..]` with its length and its LZ4 block, if that is shorter.
 fn compress(out: &mut Vec<u8>, start: usize) -> bool {
     let (raw_length, block) = (out.len() - start, lz4::compress(&out[start..]));

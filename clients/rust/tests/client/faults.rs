@@ -25,7 +25,7 @@ struct Faults {
     connections: AtomicUsize,
 }
 
-async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Vec<u8>> {
+pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Vec<u8>> {
     let mut frame = vec![0; 12];
     from.read_exact(&mut frame).await?;
     frame.resize(12 + u32::from_be_bytes(frame[8..].try_into().unwrap()) as usize, 0);

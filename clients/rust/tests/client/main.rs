@@ -7,6 +7,7 @@ mod cluster;
 mod documents;
 mod faults;
 mod hostile;
+mod scripted;
 mod streams;
 mod support;
 mod tour;

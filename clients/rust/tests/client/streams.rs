@@ -1,9 +1,9 @@
 //! Cursors and change streams.
 
 use nexadb::model::ChangeType;
-use nexadb::{doc, Document, ErrorKind, OperationType};
+use nexadb::{doc, Document, ErrorKind, OperationType, RequestType};
 
-use crate::support::{collection, fails};
+use crate::support::{client_of, collection, fails, unique, NODE};
 
 #[tokio::test]
 async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
@@ -54,4 +54,25 @@ async fn a_change_stream_resumes_after_a_token() {
         ErrorKind::Validation,
         "resume_after",
     );
+}
+
+#[tokio::test]
+async fn streams_and_commands_use_the_database_of_the_address() {
+    let name = unique("d");
+    let client = client_of(&format!("{}/{name}", NODE.address()), "");
+    let c = client.collection::<Document>("c");
+    c.insert(&doc! {"_id": "a", "list": [1, 2, 3]}).await.unwrap();
+    let mut changes = c.watch().await.unwrap();
+    c.update("a", doc! {"$pop": {"list": 1}}).await.unwrap();
+    let event = changes.try_next().await.unwrap().unwrap();
+    assert_eq!(event.database, name);
+    assert_eq!(event.update.unwrap().truncated_arrays, [doc! {"field": "list", "newSize": 2}]);
+
+    let missing = || doc! {"collection": "missing"};
+    let compact = client.command::<Document>(RequestType::Compact, missing());
+    fails(compact.await, ErrorKind::Server, &name);
+    let (other, c) = (client.database(&unique("d")), unique("c"));
+    other.collection(&c).insert(&doc! {}).await.unwrap();
+    let count = other.command::<Document>(RequestType::Count, doc! {"collection": c});
+    assert_eq!(count.await.unwrap()["count"], 1.into());
 }
