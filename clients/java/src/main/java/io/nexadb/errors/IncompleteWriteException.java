@@ -1,6 +1,9 @@
 package io.nexadb.errors;
 
-/** An update or delete of many documents failed after it had changed some. Those changes remain. */
+/**
+ * An update or delete of many documents failed after it had changed some. Those changes remain. If
+ * the cause is an {@link UnknownOutcomeException}, documents after the last key may have changed too.
+ */
 public class IncompleteWriteException extends NexaException {
     private static final long serialVersionUID = 1L;
 
