@@ -1,5 +1,6 @@
 """The decisions of the core without a socket or a clock: nodes, retries, slower writes, batches."""
 
+import dataclasses
 import logging
 import random
 
@@ -22,9 +23,11 @@ from nexadb._core.calls import Call
 from nexadb._core.codec import encode
 from nexadb._core.engine import Engine
 from nexadb._core.link import Link, ServerInfo
+from nexadb._core.messages import Request
 from nexadb._core.pace import Pace
 from nexadb._core.retry import NotSent, Sent, after_failure, after_unsuccessful_selection
 from nexadb._core.topology import Server, Topology
+from nexadb._core.transaction import Attempt, TransactionState
 from nexadb.errors import OverloadedError
 
 HOSTS = (("a", 1), ("b", 2), ("c", 3))
@@ -299,6 +302,37 @@ def test_a_lost_position_is_an_error_only_if_it_is_that_of_a_write():
     with pytest.raises(ServerError, match="rolled back"):
         engine.failed(read, None, error, True, 100.0)
     assert engine.position is None
+
+
+@pytest.mark.parametrize("is_lost_write", [True, False], ids=["of a write", "of a read"])
+@pytest.mark.parametrize("is_newer_write", [True, False], ids=["write", "read"])
+@pytest.mark.parametrize("is_transaction", [False, True], ids=["call", "transaction"])
+def test_a_lost_position_does_not_erase_a_newer_one(is_lost_write, is_newer_write, is_transaction):
+    engine, link = Engine(ClientOptions()), Link(ClientOptions())
+    link.told(info("follower"))
+
+    def respond(is_write, position):
+        engine.answered(engine.call((requests.create if is_write else requests.read)(encode({})), "c"), (0, 0, b"", position))
+
+    respond(is_lost_write, (1, 5))
+    if is_transaction:
+        state = TransactionState(engine, True, None, {}, None, None)
+        Attempt(state).prepare(dataclasses.replace(info("follower"), features=frozenset({"transactions"})))
+        read = state.route
+    else:
+        read = engine.call(requests.read(encode("k")), "c", preference="nearest")
+        engine.submit(link, read, None, 100.0)
+    respond(is_newer_write, (2, 4))
+    engine.observe(read, None, ServerError("TOKEN_LOST", "rolled back"), 100.0)
+    assert (engine.position, engine.required) == ((2, 4), (2, 4) if is_newer_write else None)
+    assert read.follows_read != is_lost_write
+
+
+def test_token_lost_for_a_request_without_a_position_erases_nothing():
+    engine = Engine(ClientOptions())
+    engine.answered(engine.call(requests.create(encode({})), "c"), (0, 0, b"", (1, 5)))
+    engine.observe(Call(Request.QUERY, None, "c"), None, ServerError("TOKEN_LOST", "of another history"), 100.0)
+    assert engine.position == engine.required == (1, 5)
 
 
 def test_what_never_left_is_sent_again():

@@ -50,7 +50,9 @@ class Call:
     redirects = 0
     #: An attempt failed on a member of a cluster, so another member may serve the next one.
     is_clustered = False
-    #: The last attempt required a position that only a read had returned.
+    #: The position that the last attempt required.
+    after: Position | None = None
+    #: Whether only a read had returned that position.
     follows_read = False
     first_sent_at = 0.0
     #: The result of `engine.slept` at that time.

@@ -197,10 +197,10 @@ class Engine:
             if remaining < 1:
                 remaining = 1
         after = self.position
-        if after is not None:
+        if after is not None or call.after is not None:
             if link.is_alone or call.type not in POSITIONED_READS or call.begin is not None:
                 after = None
-            call.follows_read = after != self.required
+            call.after, call.follows_read = after, after != self.required
         return link.submit(call, waiter, remaining, call.op_id, after)
 
     # Answers
@@ -244,9 +244,8 @@ class Engine:
         """Records what an error says about the call, the node and the client's position."""
         if server is not None and server.info is not None and server.info.role != "single":
             call.is_clustered = True
-        if error.code == "TOKEN_LOST":
-            # The error is raised once at most. Later reads must not require the lost position.
-            self.position = self.required = self.required if call.follows_read else None
+        if error.code == "TOKEN_LOST" and call.after is not None:
+            self._forget_position(call)
         needs_failover = isinstance(error, ServerError) and retry.needs_failover(call, error)
         if call.is_write and (needs_failover or isinstance(error, retry.Sent)):
             call.is_in_doubt = True
@@ -262,6 +261,17 @@ class Engine:
             elif needs_failover or error.code == "STALE_READ":
                 call.preference = "primary"
                 self.topology.poll_soon()
+
+    def _forget_position(self, call: Call) -> None:
+        """Drops the position that a failover has rolled back, so that later reads do not require it.
+
+        Any other position stays required: the error may arrive after the response to a newer write.
+        """
+        with self.lock:
+            if self.required == call.after:
+                self.required, call.follows_read = None, False
+            if self.position == call.after:
+                self.position = self.required
 
     def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
         """The seconds until the next attempt of a failed call. Raises the error if there is none."""

@@ -158,7 +158,7 @@ class Attempt:
             raise ServerError("UNSUPPORTED", "the node is too old for transactions")
         state, engine = self.state, self.state.engine
         after = None if info.role == "single" else engine.position
-        state.route.follows_read = after is not None and after != engine.required
+        state.route.after, state.route.follows_read = after, after is not None and after != engine.required
         fields = {
             "txn": self.number,
             "read_only": state.read_only,
