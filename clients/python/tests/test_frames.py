@@ -161,6 +161,36 @@ def test_a_column_named_id_is_an_ordinary_column(items):
     assert items.get("a")["id"] == 6
 
 
+@pytest.mark.parametrize("method", ["insert_frame", "put_frame"])
+@pytest.mark.parametrize(("ids", "key"), [(["x", "x"], "k"), (["2", "1"], "k"), ([7, None], "k"), (["1", "2"], "id"), ([1, 2], "id")], ids=str)
+def test_a_column_named_id_is_the_key_only_on_request(items, method, ids, key):
+    table = pa.table({"k": [1, 2], "id": ids})
+    getattr(items, method)(table, key=key)
+    items.put_frame(items.find().to_pandas())
+    assert items.find().to_arrow().select(["_id", "k", "id"]) == table.add_column(0, "_id", [["1", "2"]])
+
+
+def test_numpy_values_in_an_object_column(items):
+    """pyarrow and `read_parquet` return lists as numpy arrays."""
+    table = pa.table(
+        {"at": pa.array([[1, None], []], pa.list_(pa.timestamp("ns", "UTC"))), "for": pa.array([[1], None], pa.list_(pa.duration("ms")))}
+    )
+    frame = table.to_pandas()
+    frame["day"] = pd.Series([np.datetime64("2026-03-01"), np.datetime64("NaT", "s")], dtype=object)
+    frame["x"] = pd.Series([np.float32("nan"), np.float32(0.5)], dtype=object)
+    items.insert_frame(frame)
+    table = table.append_column("day", [[dt.date(2026, 3, 1), None]]).append_column("x", [[None, 0.5]])
+    assert items.find().to_arrow(table.schema) == table
+
+
+def test_a_dictionary_with_too_many_values_names_the_first_that_does_not_fit():
+    documents = [{"_id": f"k{n}", "v": str(n // 2)} for n in range(300)]
+    schema = pa.schema({"v": pa.dictionary(pa.int8(), pa.string())})
+    assert len(reading.record_batch(documents[:256], schema)) == 256
+    with pytest.raises(SchemaError, match="field 'v' of document 'k256'"):
+        reading.record_batch(documents, schema)
+
+
 def test_insert_stops_at_an_existing_key_and_put_replaces(items):
     items.insert_one({"_id": "b", "old": True})
     table = pa.table({"_id": ["a", "b", "c"], "n": [1, 2, 3]})
@@ -310,6 +340,7 @@ def test_an_unusable_schema_is_refused_even_without_documents(items, schema):
         (pa.table({"n": [Decimal("0.12345678901234567891")]}), {}, "column 'n'.*digits"),
         (pa.table({"n": pa.array([[(1, 1)]], pa.map_(pa.int8(), pa.int8()))}), {}, "column 'n'.*map"),
         (pa.table({"n": pa.array([[("a", 1), ("a", 2)]], pa.map_(pa.string(), pa.int8()))}), {}, "repeats a key"),
+        (pa.table({"_collection_init": [True]}), {}, "'_collection_init' is reserved"),
         (pa.table({"_id": [1]}), {}, "contains 1"),
         (pa.table({"_id": ["a", None]}), {}, "contains None"),
         (pa.table({"k": [1.5]}), {"key": "k"}, "contains 1.5"),

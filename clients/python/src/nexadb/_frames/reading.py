@@ -189,7 +189,11 @@ def _padded(array: Any, slots: list[int | None], field: Any) -> Any:
 def _array(values: list[Any], kind: Any, place: _Place, checks_fields: bool) -> Any:
     types = pa.types
     if types.is_dictionary(kind):
-        return _array(values, kind.value_type, place, checks_fields).dictionary_encode().cast(kind)
+        encoded = _array(values, kind.value_type, place, checks_fields).dictionary_encode()
+        capacity = 1 << kind.index_type.bit_width - types.is_signed_integer(kind.index_type)
+        if len(encoded.dictionary) > capacity:
+            raise place.error(encoded.indices.to_pylist().index(capacity), f"exceeds the {capacity} distinct values of the type {kind}")
+        return encoded.cast(kind)
     if types.is_struct(kind):
         _check_type(values, dict, kind, place)
         if checks_fields:

@@ -19,7 +19,7 @@ from ..errors import invalid
 from ..types import Document
 from . import require
 from .scalars import number, pa, seconds
-from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
+from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix, stored_values
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
@@ -68,7 +68,8 @@ def _series(name: str, series: Any, layout: Layout) -> list[Any]:
     pandas = require("pandas", "pandas")
     try:
         if series.dtype == object:
-            return [None if isinstance(each, float) and math.isnan(each) else _stored(each, pandas) for each in series]
+            values = (_stored(each, pandas) for each in series)
+            return [None if isinstance(each, float) and math.isnan(each) else each for each in values]
         array = pa.array(series, from_pandas=True)
     except (TypeError, ValueError, RecursionError, pa.ArrowException) as error:
         raise invalid(f"column '{name}' cannot be stored: {error}", name) from error
@@ -95,8 +96,12 @@ def _stored(value: Any, pandas: Any) -> Any:
         return str(value)
     if isinstance(value, Decimal):
         return number(value)
+    kind = getattr(getattr(value, "dtype", None), "kind", None)
+    if kind in ("M", "m") and value.ndim <= 1:
+        moments = stored_values(pa.array(value.reshape(-1), from_pandas=True), omit_nulls=False)
+        return moments if value.ndim else moments[0]
     # The codec would round an array of doubles to a float32 vector.
-    if getattr(getattr(value, "dtype", None), "kind", None) in ("f", "i", "u", "O"):
+    if kind in ("f", "i", "u", "O"):
         if value.dtype.itemsize > 8:
             raise ValueError(f"a document cannot hold the numpy type {value.dtype}")
         return _stored(value.tolist(), pandas)

@@ -24,6 +24,9 @@ from .scalars import SECOND, native_type, number, pa, seconds, tick_nanoseconds
 #: The number of rows that exist as Python objects at a time.
 SLICE_ROW_COUNT = 1000
 
+#: The node acknowledges a document in which one of these fields is true, but does not store it.
+_MARKERS = ("_nexadb_collection_marker", "_collection_init")
+
 #: The key of a row, if the frame has keys, and its document without `_id`.
 Row = tuple[str | None, Document]
 
@@ -48,6 +51,8 @@ class Layout:
         for name, count in Counter(names).items():
             if not isinstance(name, str):
                 raise invalid(f"a column name is a string, not {name!r}", "frame")
+            if name in _MARKERS:
+                raise invalid(f"the column name '{name}' is reserved", "frame")
             if count > 1:
                 raise invalid(f"{count} columns are named '{name}'", "frame")
         vectors = [vectors] if isinstance(vectors, str) else list(vectors)
@@ -67,7 +72,7 @@ class Layout:
     def values(self, name: str, array: Any) -> list[Any]:
         """The stored values of an Arrow array."""
         try:
-            return _values(array, self.omit_nulls)
+            return stored_values(array, self.omit_nulls)
         except (ValueError, pa.ArrowException) as error:
             raise invalid(f"column '{name}' cannot be stored: {error}", name) from error
 
@@ -117,7 +122,7 @@ def _objects(columns: dict[str, list[Any]], count: int, omit_nulls: bool) -> lis
     return [dict(zip(names, row, strict=True)) for row in rows]
 
 
-def _values(array: Any, omit_nulls: bool) -> list[Any]:
+def stored_values(array: Any, omit_nulls: bool) -> list[Any]:
     kind, types = array.type, pa.types
     if native_type(kind) is not None or types.is_null(kind) or types.is_fixed_size_binary(kind):
         return list(array.to_pylist())
@@ -133,21 +138,21 @@ def _values(array: Any, omit_nulls: bool) -> list[Any]:
             return [None if each is None else seconds(each * tick) for each in ticks]
         return [None if each is None else Timestamp(*divmod(each * tick, SECOND)) for each in ticks]
     if types.is_dictionary(kind):
-        return _values(array.dictionary_decode(), omit_nulls)
+        return stored_values(array.dictionary_decode(), omit_nulls)
     if getattr(kind, "extension_name", None) == "arrow.uuid":
         return [None if each is None else str(uuid.UUID(bytes=each)) for each in array.storage.to_pylist()]
     if types.is_struct(kind):
-        columns = {field.name: _values(child, omit_nulls) for field, child in zip(kind, array.flatten(), strict=True)}
+        columns = {field.name: stored_values(child, omit_nulls) for field, child in zip(kind, array.flatten(), strict=True)}
         if len(columns) < kind.num_fields:
             raise ValueError(f"{kind} repeats a field name")
         objects = _objects(columns, len(array), omit_nulls)
         return [each if is_valid else None for each, is_valid in zip(objects, array.is_valid().to_pylist(), strict=True)]
     if types.is_map(kind) and native_type(kind.key_type) is str:
         entries = array.cast(pa.list_(pa.struct([kind.key_field, kind.item_field])))
-        names, items = (_values(each, omit_nulls) for each in entries.flatten().flatten())
+        names, items = (stored_values(each, omit_nulls) for each in entries.flatten().flatten())
         return [None if each is None else _map(each) for each in _split(list(zip(names, items, strict=True)), entries)]
     if types.is_list(kind) or types.is_large_list(kind) or types.is_fixed_size_list(kind):
-        return _split(_values(array.flatten(), omit_nulls), array)
+        return _split(stored_values(array.flatten(), omit_nulls), array)
     raise ValueError(f"a document cannot hold the type {kind}")
 
 
