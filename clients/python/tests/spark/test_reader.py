@@ -7,6 +7,7 @@ from decimal import Decimal
 
 import pytest
 from driver import read, reader, source, struct
+from msgpack import Timestamp
 from pyspark.sql import datasource as ds
 from pyspark.sql import types as T
 
@@ -74,6 +75,21 @@ def test_what_the_sample_missed_is_an_error(items, target, late, path):
     items.insert_one({"_id": "b", **late})
     with pytest.raises(SchemaError, match=f"field '{path}' of document 'b'.*sampleSize"):
         list(planned.read(planned.partitions()[0]))
+
+
+def test_a_sample_has_its_full_size_if_the_matches_are_in_few_ranges(items, target):
+    load(items, 5000)
+    assert len(items.split_points(10)) > 1
+    items.update("k000099", {"late": True})
+    options = {"filter": '{"n": {"$lt": 200}}', **target}
+    assert "late" in source({"sampleSize": 100, **options}).schema().names
+    assert "late" not in source({"sampleSize": 99, **options}).schema().names
+
+
+def test_a_time_in_the_option_filter_keeps_its_nanoseconds(items, target):
+    items.insert_many({"n": n, "at": Timestamp(0, n)} for n in (0, 500, 500_000_000))
+    for text, n in (("00:00:00.000000500Z", 500), ("01:00:00.5+01:00", 500_000_000), ("00:00:00", 0)):
+        assert read(NUMBERS, filter=f'{{"at": {{"$date": "1970-01-01T{text}"}}}}', **target)["n"].to_pylist() == [n]
 
 
 def test_a_schema_or_columns_select_fields_on_the_node(items, target, monkeypatch):
@@ -196,6 +212,7 @@ def test_pushed_filters_stay_within_the_limits_of_the_node(items, target):
         ({"filter": "n > 1"}, "not valid"),
         ({"filter": '{"n": {"$gt": 1}, "n": {"$lt": 5}}'}, "repeats a name"),
         ({"filter": '{"at": {"$date": "noon"}}'}, "not valid"),
+        ({"filter": '{"at": {"$date": "2026-03-01T08:00:00.0000000001"}}'}, "not valid"),
         ({"path": "other"}, "name one collection"),
         ({"columns": "n"}, "cannot be combined with a schema"),
         ({"url": "http://ann:secret@127.0.0.1"}, "scheme"),

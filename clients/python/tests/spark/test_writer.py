@@ -4,7 +4,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from driver import batches, source, struct, writer
+from driver import batches, read, source, struct, writer
 from pyspark.sql import types as T
 
 from nexadb import ConfigurationError, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
@@ -79,6 +79,30 @@ def test_key_vectors_and_nulls(items, target):
     assert (document["id"], document["v"], "note" in document) == (7, Vector([1, 0.5]).data, False)
 
 
+@pytest.mark.parametrize("key", [None, "n"])
+def test_a_column_named_id_is_not_the_key(items, target, key):
+    schema = struct(id=T.StringType(), n=T.LongType())
+    rows = [{"id": "same", "n": 1}, {"id": "same", "n": 2}]
+    writer(schema, **target, **({"key": key} if key else {})).write_partition(0, batches(rows, schema))
+    assert items.find(sort="n").to_arrow().select(schema.names).to_pylist() == rows
+
+
+@pytest.mark.parametrize("schema", [KEYED, KEYLESS], ids=["keyed", "keyless"])
+def test_a_write_without_rows_leaves_a_collection_that_can_be_read(target, schema):
+    for _ in range(2):
+        planned = writer(schema, **target)
+        planned.commit([planned.write_partition(0, [])])
+        assert len(read(schema, **target)) == 0
+
+
+def test_the_type_of_an_empty_array_literal_is_accepted(items, target):
+    """Spark declares the elements of `array()` as void and not nullable, which is no Arrow field."""
+    writer(struct(tags=T.ArrayType(T.NullType(), False)), **target).write_partition(
+        0, batches([{"tags": []}], struct(tags=T.ArrayType(T.NullType())))
+    )
+    assert items.find_one()["tags"] == []
+
+
 def test_large_rows_are_split_by_bytes(items, target):
     schema = struct(text=T.StringType())
     writer(schema, **target).write_partition(0, batches([{"text": "x" * 600_000}] * 30, schema))
@@ -98,6 +122,8 @@ def test_bad_writes_fail_before_any_task(target):
         source(target).writer(KEYED, overwrite=True)
     with pytest.raises(ConfigurationError, match="not an option of a write"):
         writer(KEYED, filter="{}", **target)
+    with pytest.raises(ConfigurationError, match="no columns"):
+        writer(struct(), **target)
     with pytest.raises(ValidationError, match="no column 'k'"):
         writer(KEYLESS, key="k", **target)
     with pytest.raises(ValidationError, match="column 'm'"):

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, cast
 
+from .._core.codec import Timestamp, timestamp
 from .._sync.client import NexaClient
 from ..errors import ConfigurationError, suggestion
 from ..options import BY_URI_NAME
@@ -19,6 +21,7 @@ PARTITIONS_MAX = 4096
 _COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
 _READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters")
 _WRITE = (*_COMMON, "key", "vectors", "omitNulls")
+_FRACTION = re.compile(r"[.,]([0-9]+)")
 #: A follower serves a linearizable read once it has every acknowledged write, so a job reads what
 #: the previous one wrote, and a scan that resumes on another node does not go back in time.
 _CLIENT_DEFAULTS = {"read_preference": "secondaryPreferred", "read_concern": "linearizable", "app_name": "spark"}
@@ -138,5 +141,11 @@ def _object(pairs: list[tuple[str, Any]]) -> object:
         return fields
     if not isinstance(fields["$date"], str):
         raise ValueError("$date takes an ISO 8601 string")
-    moment = datetime.fromisoformat(fields["$date"].replace("Z", "+00:00"))
-    return moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)
+    # `datetime` would drop the digits after the microseconds.
+    text, digits = fields["$date"].replace("Z", "+00:00"), ""
+    if fraction := _FRACTION.search(text):
+        text, digits = text[: fraction.start()] + text[fraction.end() :], fraction[1]
+    if len(digits) > 9:
+        raise ValueError("$date has at most nine digits after the seconds")
+    moment = datetime.fromisoformat(text)
+    return Timestamp(timestamp(moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)).seconds, int(digits.ljust(9, "0")))

@@ -45,13 +45,9 @@ class KeyRange(datasource.InputPartition):  # type: ignore[misc]
 
 
 def sample_schema(options: ReadOptions) -> Any:
-    """The StructType of the first documents of several ranges."""
+    """The StructType of a sample of the matching documents."""
     with options.target.client() as client:
-        collection = client.collection(options.target.collection)
-        ranges = _ranges(collection, _SAMPLE_RANGE_COUNT)
-        limit = -(-options.sample_size // len(ranges))
-        chunks = (_scan(collection, each, [options.filter], options.columns, options.batch_size, limit) for each in ranges)
-        documents = [document for chunk in itertools.chain.from_iterable(chunks) for document in chunk]
+        documents = _sample(client.collection(options.target.collection), options)
     if options.columns:
         documents = [{name: each[name] for name in ("_id", *options.columns) if name in each} for each in documents]
     fields = {field.name: field for field in infer_schema(documents)}
@@ -61,6 +57,22 @@ def sample_schema(options: ReadOptions) -> Any:
         if name not in fields:
             raise ConfigurationError(f"no sampled document has the field '{name}': give a schema, or raise the option 'sampleSize'")
     return spark_type(pa.struct([fields[name] for name in options.columns or fields]))
+
+
+def _sample(collection: Collection[Document], options: ReadOptions) -> list[Document]:
+    """The first matches of several ranges. A range with too few leaves its share to the others."""
+    documents: list[Document] = []
+    ranges = _ranges(collection, _SAMPLE_RANGE_COUNT)
+    while ranges and len(documents) < options.sample_size:
+        share = -(-(options.sample_size - len(documents)) // len(ranges))
+        unread: list[KeyRange] = []
+        for keys in ranges:
+            found = [each for chunk in _scan(collection, keys, [options.filter], options.columns, options.batch_size, share) for each in chunk]
+            documents += found
+            if len(found) == share:
+                unread.append(KeyRange(found[-1]["_id"] + "\0", keys.high))
+        ranges = unread
+    return documents
 
 
 class Reader(datasource.DataSourceReader):  # type: ignore[misc]

@@ -11,7 +11,7 @@ import functools
 import hashlib
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -22,7 +22,7 @@ from .._core.codec import encode, encode_portably
 from .._frames import require
 from .._frames.writing import Layout, new_key_prefix
 from .._sync.client import NexaClient
-from ..errors import NexaError
+from ..errors import ConfigurationError, ConflictError, NexaError
 from .api import arrow_schema, datasource
 from .keys import ContentKeys, keys_of
 from .options import WriteOptions
@@ -43,9 +43,13 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
     """Created once for each write, on the driver, and copied to its tasks."""
 
     def __init__(self, options: WriteOptions, schema: Any):
+        if not schema.names:
+            # Spark passes no rows of such a DataFrame to a Python data source.
+            raise ConfigurationError("a DataFrame with no columns cannot be written")
         self._target, self._batch_size = options.target, options.batch_size
         self._layout = Layout.of(schema.names, options.key, options.vectors, options.omit_nulls)
-        self._layout.check_types(arrow_schema(schema))
+        # The elements of `array()` are void but not nullable, which Arrow does not allow.
+        self._layout.check_types(arrow_schema(schema.toNullable()))
         self._prefix = new_key_prefix()
 
     def write(self, iterator: Iterator[Any]) -> Written:
@@ -69,6 +73,11 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
 
     def commit(self, messages: list[Written]) -> None:
         """Checks generated keys: documents beyond the rows come from an attempt with other rows."""
+        if not any(each.row_count for each in messages):
+            # The first row creates the collection, and the read of a missing one is an error.
+            with self._target.client() as client, suppress(ConflictError):
+                retried(functools.partial(client.create_collection, self._target.collection))
+            return
         if self._layout.key is not None:
             return
         with self._target.client(read_concern="linearizable") as client:
