@@ -171,10 +171,18 @@ import Testing
         let (position, host) = (SessionPosition(), HostAddress(host: "a"))
         position.advance(to: PositionToken(epoch: 1, lsn: 5), by: host, isWrite: true)
         position.advance(to: PositionToken(epoch: 1, lsn: 9), by: host, isWrite: false)
-        position.forget(wasFromRead: true)
+        position.forget(PositionToken(epoch: 1, lsn: 9))
         #expect(position.needed(on: host, leads: true) == PositionToken(epoch: 1, lsn: 5))
-        position.forget(wasFromRead: false)
+        position.forget(PositionToken(epoch: 1, lsn: 5))
         #expect(position.needed(on: host, leads: false) == nil)
+    }
+
+    @Test func aLateTokenLostKeepsThePositionOfANewerWrite() {
+        let (position, host) = (SessionPosition(), HostAddress(host: "a"))
+        position.advance(to: PositionToken(epoch: 1, lsn: 5), by: host)
+        position.advance(to: PositionToken(epoch: 2, lsn: 4), by: host)
+        position.forget(PositionToken(epoch: 1, lsn: 5))
+        #expect(position.needed(on: host, leads: false) == PositionToken(epoch: 2, lsn: 4))
     }
 
     @Test func onlyAChangeOfLeadershipMakesAWriteConcernErrorRetryable() {

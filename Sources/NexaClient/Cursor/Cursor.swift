@@ -63,6 +63,7 @@ final class ChunkSource: @unchecked Sendable {
     private var need: Need
     private var hasDelivered = false
     private var followsRead = false
+    private var after: PositionToken?
 
     init(client: NexaClient, request: Request, batchSize: Int?, isList: Bool) {
         self.client = client
@@ -125,7 +126,7 @@ final class ChunkSource: @unchecked Sendable {
                     phase = .ended
                     let refusal = reply.refusal
                     if refusal.code == "TOKEN_LOST", scope == nil {
-                        client.position.forget(wasFromRead: followsRead)
+                        client.position.forget(after)
                         if followsRead, !hasDelivered {
                             phase = .idle
                             continue
@@ -187,7 +188,7 @@ final class ChunkSource: @unchecked Sendable {
         var attempt = Attempt()
         attempt.sendsTraceparent = connection.hello.takesTraceparent
         if configuration.readsOwnWrites, scope == nil { client.position.require(in: &attempt, on: connection) }
-        followsRead = attempt.followsRead
+        (followsRead, after) = (attempt.followsRead, attempt.after)
         let stream = AnswerStream()
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, attempt, client.readFields, ticket: ticket, deadline: .max) {

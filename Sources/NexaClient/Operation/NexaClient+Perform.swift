@@ -145,7 +145,7 @@ extension NexaClient {
                 guard reply.type == .error else { return reply }
                 let refusal = reply.refusal.naming(request.type)
                 if refusal.code == "TOKEN_LOST" {
-                    position.forget(wasFromRead: attempt.followsRead)
+                    position.forget(attempt.after)
                     if attempt.followsRead { continue }
                 }
                 failure = .refused(refusal, hadOperationID: isRemembered)

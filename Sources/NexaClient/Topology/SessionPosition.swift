@@ -38,9 +38,12 @@ package final class SessionPosition: Sendable {
         attempt.followsRead = state.withLockedValue { $0.written != token }
     }
 
-    /// Forgets a position that a failover rolled back. If only a read had returned it, the position of
-    /// the last write remains.
-    package func forget(wasFromRead: Bool) {
-        state.withLockedValue { $0 = wasFromRead ? State(token: $0.written, written: $0.written) : State() }
+    /// Forgets a position that a failover rolled back. Any other stays required: the error may arrive
+    /// after the response to a newer write.
+    package func forget(_ lost: PositionToken?) {
+        state.withLockedValue { state in
+            if state.written == lost { state.written = nil }
+            if state.token == lost { state = State(token: state.written, written: state.written) }
+        }
     }
 }

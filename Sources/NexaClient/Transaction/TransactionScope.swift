@@ -15,6 +15,7 @@ final class TransactionScope: Sendable {
         var connection: Connection?
         /// Whether BEGIN required a position that only a read had returned.
         var followsRead = false
+        var after: PositionToken?
         var failure: (error: NexaError, isRetryable: Bool)?
         var cursors: [(stream: AnswerStream, ticket: UInt64)] = []
         var runningCount = 0
@@ -131,7 +132,7 @@ final class TransactionScope: Sendable {
             if let refusal = chosen.open(begun, begin, attempt, StandingFields(), ticket: chosen.nextTicket(), deadline: .max) {
                 return .failure(refusal)
             }
-            (state.connection, state.followsRead) = (chosen, attempt.followsRead)
+            (state.connection, state.followsRead, state.after) = (chosen, attempt.followsRead, attempt.after)
             return .success(chosen)
         }
         do throws(NexaError) { return try pinned.get() } catch { throw failed(error, on: chosen) }
@@ -181,7 +182,7 @@ final class TransactionScope: Sendable {
             client.topology.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
         case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": client.topology.refreshRoles()
         case "UNAUTHENTICATED" where client.configuration.hasCredentials: client.topology.logInAgain(connection)
-        case "TOKEN_LOST": client.position.forget(wasFromRead: state.withLockedValue { $0.followsRead })
+        case "TOKEN_LOST": client.position.forget(state.withLockedValue { $0.after })
         default: break
         }
     }

@@ -44,6 +44,7 @@ class Attempt {
   #running = new Set();
   #cursors = [];
   #followsRead = false;
+  #after = null;
   #hasWrites = false;
   #hasEnded = false;
   #isSettled = false;
@@ -74,6 +75,7 @@ class Attempt {
     operation.attempt = this;
     operation.readPreference = this.#shared.readPreference;
     operation.followsRead = this.#followsRead;
+    operation.after = this.#after;
     // A cursor counts as running only while it is read.
     if (operation.stream === null) this.#running.add(operation);
     this.#shared.dispatcher.begin(operation, (value) => {
@@ -105,6 +107,7 @@ class Attempt {
     if (!connection.isOpen) throw new errors.ConnectionError(`The transaction lost its connection to ${connection.address}`);
     if (this.connection === null) this.#sendBegin(host, connection);
     operation.followsRead = this.#followsRead;
+    operation.after = this.#after;
   }
 
   #sendBegin(host, connection) {
@@ -121,6 +124,7 @@ class Attempt {
     if (settings.readYourWrites && session.lsn !== 0 && host.role !== 'single') {
       fields.after = [session.epoch, session.lsn];
       this.#followsRead = session !== required;
+      this.#after = session;
     }
     const answer = (_, type, value) => {
       if (type === Type.ERROR) this.beginError = errors.errorFromAnswer(value);

@@ -176,6 +176,7 @@ class Dispatcher {
     }
     if (follows) {
       operation.followsRead = session !== this.required;
+      operation.after = session;
       encoder.writeString('after');
       encoder.writeArrayHeader(2);
       encoder.writeNumber(session.epoch);
@@ -349,9 +350,10 @@ class Dispatcher {
       // The node now requires a login, or the account was changed. A new connection logs in again.
       operation.host.retire(connection, error);
     } else if (error.code === 'TOKEN_LOST') {
-      // The error is thrown once. Later reads must not require the lost position.
-      if (!operation.followsRead) this.required = { epoch: 0, lsn: 0, host: null };
-      this.session = this.required;
+      // Only the lost position is dropped: the error may arrive after the response to a newer write.
+      const isLost = ({ epoch, lsn }) => epoch === operation.after?.epoch && lsn === operation.after.lsn;
+      if (isLost(this.required)) this.required = { epoch: 0, lsn: 0, host: null };
+      if (isLost(this.session)) this.session = this.required;
     } else if (operation.isClustered && (error.code === 'STALE_READ' || error.code === 'CORRUPTION')) {
       this.topology.ask();
     } else if (error.code === 'UNKNOWN_TYPE') {

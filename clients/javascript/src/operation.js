@@ -73,6 +73,8 @@ class Operation {
     this.isClustered = false;
     /** Whether the last attempt required a position that only a read had returned. */
     this.followsRead = false;
+    /** The position that the last attempt required. */
+    this.after = null;
     this.pause = null;
     /** Whether a stream has begun. It counts for its connection until the operation settles or starts over. */
     this.hasBegun = false;

@@ -176,6 +176,26 @@ describe('a client with default options', () => {
     await assert.rejects(db.get('c', 'k', { readPreference: 'secondary' }), { code: 'TOKEN_LOST' });
   });
 
+  it('keeps the position of a newer write when TOKEN_LOST arrives late', async () => {
+    let release = null;
+    const answer = (request, self) => {
+      if (request.type === Type.STATUS) return self.success(request, {});
+      if (request.value.key !== 'late') return self.success(request, { _id: 'k' }, { position: release ? [2, 4] : [1, 5] });
+      release = () => self.error(request, 'TOKEN_LOST');
+    };
+    const leader = await scripted(answer, { role_in_cluster: 'leader' });
+    const follower = await scripted(answer, { role_in_cluster: 'follower' });
+    const db = client(leader, { hosts: [leader.address, follower.address] });
+    await db.create('c', {});
+    const late = assert.rejects(db.get('c', 'late', { readPreference: 'secondary' }), { code: 'TOKEN_LOST' });
+    await until(() => release !== null);
+    await db.create('c', {});
+    release();
+    await late;
+    await db.get('c', 'k', { readPreference: 'secondary' });
+    assert.deepEqual(follower.requests.map(({ value }) => value.after), [[1, 5], [2, 4]]);
+  });
+
   it('retries a read that meets a corrupt table only in a cluster', async () => {
     const once = () => {
       let count = 0;
