@@ -22,5 +22,5 @@ allocator=$(clang -print-file-name=libjemalloc.so.2 2>/dev/null || true)
 # The C core stays optimised: these tests make millions of calls to it. Line tables suffice
 # for backtraces; full debug information slows the build down.
 LD_PRELOAD=$allocator MALLOC_CONF=thp:always "${SWIFT:-swift}" build --product nexadbPackageTests -Xcc -O2 \
-    --disable-index-store -debug-info-format none -Xswiftc -gline-tables-only
+    -debug-info-format none -Xswiftc -gline-tables-only
 exec .build/debug/nexadbPackageTests.xctest --testing-library swift-testing --no-parallel "${arguments[@]}"

@@ -47,7 +47,7 @@ def steps():
 def build_arguments(stages):
     """What `swift build` has to make for these stages; None for nothing."""
     if "swift" in stages:
-        return ["--build-tests", "--disable-index-store"]
+        return ["--build-tests"]
     if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "client builds", "fuzz smoke", "swift debug"}:
         return None
     return ["--product", "nexadb"]
