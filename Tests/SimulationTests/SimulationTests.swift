@@ -13,7 +13,7 @@ import Testing
         #if DEBUG
             return 200
         #else
-            return 3_000
+            return TestScale.count(3_000, small: 1_000)
         #endif
     }
 

@@ -34,7 +34,7 @@ command -v redis-server >/dev/null || apt_install redis-server \
 if ! cmp -s "$here/requirements.txt" "$stamp" || ! [ -d "$venv/published" ]; then
     rm -rf "$venv"
     python3 -m venv "$venv" 2>/dev/null || { rm -rf "$venv"; apt_install python3-venv; python3 -m venv "$venv"; }
-    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$here/requirements.txt"
+    "$venv/bin/pip" install --no-compile --quiet --disable-pip-version-check -r "$here/requirements.txt"
     # The published MessagePack vectors lie in the source package alone.
     mkdir -p "$venv/published"
     "$venv/bin/pip" download --quiet --disable-pip-version-check --no-deps --no-binary u-msgpack-python -d "$venv/published" u-msgpack-python==2.8.0

@@ -16,7 +16,7 @@ if [ "$("$ruff" --version 2>/dev/null)" != "ruff $version" ] || [[ "$("$mypy" --
     [[ "$("$deno" --version 2>/dev/null)" != "deno $deno_version "* ]]; then
     rm -rf .venv-lint
     python3 -m venv .venv-lint
-    .venv-lint/bin/pip install --quiet --disable-pip-version-check "ruff==$version" "mypy==$mypy_version" "deno==$deno_version"
+    .venv-lint/bin/pip install --no-compile --quiet --disable-pip-version-check "ruff==$version" "mypy==$mypy_version" "deno==$deno_version"
 fi
 command -v tsc >/dev/null || Tests/scripts/setup.sh lint
 

@@ -11,10 +11,8 @@ ROOT = Path(__file__).resolve().parents[2]
 #: Not through `swift test`, which would lock .build against the debug build.
 SWIFT = ["env", f"NEXA_TEST_SCALE={os.environ.get('NEXA_TEST_SCALE', 'small')}",
          ".build/release/nexadbPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
-#: Single tests of these targets run in the incremental debug build.
+#: These targets run in the incremental debug build. Only the soak compiles them in release too.
 DEBUG_TARGETS = {"NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests"}
-#: `make test` compiles these only once, in debug. The soak runs them in release too.
-DEBUG_ONLY_TARGETS = {"NexaStorageTests", "NexaReplicationTests"}
 #: The command of each stage for single tests; their selectors are appended.
 RUNNERS = {
     "swift": SWIFT,
@@ -40,7 +38,7 @@ class Test(NamedTuple):
 
 def release_targets() -> str:
     """The value of NEXA_TEST_TARGETS for the release build of `make test`."""
-    return ",".join(sorted({module.name for module in ROOT.glob("Tests/*Tests")} - DEBUG_ONLY_TARGETS))
+    return ",".join(sorted({module.name for module in ROOT.glob("Tests/*Tests")} - DEBUG_TARGETS))
 
 
 def file_names(path: Path) -> tuple[str, ...]:

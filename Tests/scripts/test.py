@@ -38,8 +38,9 @@ def steps():
            [("fuzz smoke", selection.RUNNERS["fuzz smoke"]),
             ("packages", ["Tests/packages/quick.sh"]),
             ("released", ["Tests/Released/check.sh"])],
-           [("console", ["Tests/console/run.sh"]), ("spark", ["clients/python/test-spark.sh"])]]
-    # The debug build uses the time in which the end-to-end tests wait.
+           [("console", ["Tests/console/run.sh"]), ("spark", ["clients/python/test-spark.sh"]),
+            ("debug build", ["bash", "-c", "nice Tests/scripts/debug.sh build && echo '1 passed, 0 failed'"])]]
+    # The debug tests use the time in which the end-to-end tests wait.
     yield [[("end to end", ["Tests/e2e/run.sh", "--shared"])], [("swift debug", ["Tests/scripts/debug.sh"])]]
     yield [[("exclusive", ["Tests/e2e/run.sh", "--exclusive"])]]
 
@@ -48,7 +49,7 @@ def build_arguments(stages):
     """What `swift build` has to make for these stages; None for nothing."""
     if "swift" in stages:
         return ["--build-tests"]
-    if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "client builds", "fuzz smoke", "swift debug"}:
+    if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "client builds", "fuzz smoke", "debug build", "swift debug"}:
         return None
     return ["--product", "nexadb"]
 
