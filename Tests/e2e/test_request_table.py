@@ -85,6 +85,9 @@ example = '{"first_name": "Ann"}'
         "clients/python/src/nexadb/_core/requests.py": "def say_hello(options: SayHelloOptions) -> Message",
         "clients/javascript/src/wire/messages.js": "SAY_HELLO: 0x5f",
         "clients/javascript/src/wire/builders.js": "firstName(value) { this.writer.text('first_name', value)",
+        "clients/go/commands_gen.go": "SAY_HELLO",
+        "clients/java/src/main/java/io/nexadb/RequestType.java": "SAY_HELLO(0x5F",
+        "clients/rust/src/wire/types.rs": "SayHello = 0x5F",
         "docs/reference/requests.md": "| `first_name` | `string` | Whom. |",
         "docs/reference/protocol.md": "`5F` [SAY_HELLO](requests.md#say_hello)",
     }
