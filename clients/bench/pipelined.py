@@ -16,8 +16,10 @@ from swift_bench import NODE, ROOT, Node
 LANGUAGES: tuple[str, ...] = ("go", "java", "rust")
 DOCUMENT_COUNT: int = 10_000
 ROUND_COUNT: int = 3
+#: A node serves a connection on one core, so the clients get as many as the generator.
+CONNECTION_COUNT: int = 4
 #: Connections, and requests in flight on each.
-GENERATOR_SETTINGS: tuple[tuple[int, int], ...] = ((1, 1024), (4, 256))
+GENERATOR_SETTINGS: tuple[tuple[int, int], ...] = ((1, 1024), (CONNECTION_COUNT, 256))
 
 
 def output(*command: object, stdin: str = "") -> str:
@@ -49,7 +51,8 @@ def main(seconds: str = "3") -> None:
         for _ in range(ROUND_COUNT):
             reference.append(generator(node.port, seconds))
             for language in LANGUAGES:
-                rounds[language].append(json.loads(client(language, f"nexadb://127.0.0.1:{node.port}", seconds).splitlines()[-1]))
+                address: str = f"nexadb://127.0.0.1:{node.port}/?poolSize={CONNECTION_COUNT}"
+                rounds[language].append(json.loads(client(language, address, seconds).splitlines()[-1]))
     print(f"{'':10} {'pipelined/s':>12} {'of generator':>13} {'concurrent/s':>13}")
     print(f"{'generator':10} {statistics.median(reference):12,.0f}")
     for language, results in rounds.items():

@@ -16,7 +16,8 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-NODE = pathlib.Path(os.environ.get("NEXADB_BIN", ROOT / ".build" / "release" / "nexadb"))
+# Removed from the environment, where a node would take it for a setting.
+NODE = pathlib.Path(os.environ.pop("NEXADB_BIN", ROOT / ".build" / "release" / "nexadb"))
 # Several times the usual duration of the program.
 PROGRAM_SECONDS = 300
 
