@@ -54,6 +54,8 @@ pkg-config --exists libutf8proc 2>/dev/null || packages+=(libutf8proc-dev)
 [ -e /usr/include/libstemmer.h ] || packages+=(libstemmer-dev)
 # Loaded at run time by `nexadb shell` at a terminal, for arrow keys and history.
 PATH=$PATH:/sbin ldconfig -p | grep -q libedit.so.2 || packages+=(libedit2)
+# Loaded at run time for S3 repositories.
+PATH=$PATH:/sbin ldconfig -p | grep libcurl.so.4 >/dev/null || packages+=(libcurl4)
 # For the compilers only: see release.sh.
 PATH=$PATH:/sbin ldconfig -p | grep libjemalloc.so.2 >/dev/null || packages+=(libjemalloc2)
 if [ "$want" = test ] || [ "$want" = package ]; then

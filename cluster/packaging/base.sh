@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Makes a small Debian as a tar file, once: base.sh FILE PACKAGE,... It is this machine's release, else stable.
+# Makes a small Debian as a tar file, once for each list: base.sh FILE PACKAGE,... It is this machine's release, else stable.
 set -euo pipefail
-[ ! -e "$1" ] || exit 0
+[ ! -e "$1" ] || [ "$(cat "$1.packages" 2>/dev/null)" != "$2" ] || exit 0
 release=$(. /etc/os-release && [ "$ID" = debian ] && echo "${VERSION_CODENAME:-stable}" || echo stable)
 mmdebstrap --quiet --format=tar --variant=essential --include="$2" \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' "$release" "$1.new"
 mv "$1.new" "$1"
+echo "$2" >"$1.packages"

@@ -84,7 +84,7 @@ make_image() {
     local tree=$work/image/root store=(--root "$work/image/store" --runroot "$work/image/run" --storage-driver vfs)
     rm -rf "$work/image/root" "$out"/nexadb-*-image.tar
     mkdir -p "$tree"
-    "$here/base.sh" "$work/image.tar" adduser,ca-certificates,libgcc-s1,tzdata
+    "$here/base.sh" "$work/image.tar" adduser,ca-certificates,libcurl4,libgcc-s1,tzdata
     tar -xf "$work/image.tar" -C "$tree"
     # The user whom cluster/kubernetes names.
     chroot "$tree" groupadd --gid 6970 nexadb
