@@ -94,8 +94,8 @@ let c: [Target] = [
     .systemLibrary(name: "CStemmer", path: "CSupport/system/stemmer", providers: [.apt(["libstemmer-dev"])]),
     .target(
         name: "CSupport", dependencies: ["CArgon2", "CLZ4", "CXXHash"], path: "CSupport",
-        exclude: ["machine", "postings", "regex", "system", "terminal", "text"], sources: ["src"], publicHeadersPath: "include",
-        cSettings: cSettings),
+        exclude: ["http", "machine", "postings", "regex", "system", "terminal", "text"], sources: ["src"],
+        publicHeadersPath: "include", cSettings: cSettings),
     // Separate from CSupport, so that the client does not need RE2.
     .target(
         name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex",
@@ -106,6 +106,7 @@ let c: [Target] = [
         linkerSettings: [.linkedLibrary("stemmer"), .linkedLibrary("utf8proc")]),
     .target(name: "CPostings", path: "CSupport/postings", cSettings: cSettings),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),
+    .target(name: "CHTTP", path: "CSupport/http", cSettings: cSettings),
     .target(name: "CMachine", path: "CSupport/machine", cSettings: cSettings),
     // The web console's files, which `#embed` reads.
     .target(name: "NexaConsole", path: "Sources/NexaConsole", exclude: ["Assets"], cSettings: cSettings),
@@ -183,13 +184,15 @@ let tools: [Target] = [
     module("NexaShell", ["NexaWire"]),
     module("NexaDoctor", [], unoptimised),
     module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBlockingClient", "NexaSystem"]),
-    module("NexaBackup", ["NexaBlockingClient", "NexaReplication"]),
+    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"]),
+    module("NexaBackup", ["NexaBlockingClient", "NexaDocuments", "NexaObjectStore", "NexaReplication"]),
+    module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised),
     module(
         "NexaBench", ["NexaBlockingClient", "NexaVectorSearch", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     .executableTarget(
         name: "nexadb",
         dependencies: [
-            "CMachine", "CTerminal", "NexaBackup", "NexaBench", "NexaClientConfiguration", "NexaDoctor", "NexaGateway",
+            "CMachine", "CTerminal", "NexaBackupService", "NexaBench", "NexaClientConfiguration", "NexaDoctor", "NexaGateway",
             "NexaShell", "NexaTransfer", "NexaWitness", .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], swiftSettings: unoptimised, linkerSettings: staticRuntime + commitNote),
 ]

@@ -28,8 +28,25 @@ extension BackupError: CustomStringConvertible {
         }
     }
 
+    /// Whether an object store has failed, which says nothing about the objects in it.
+    var isUnreachable: Bool {
+        switch self {
+        case .storage(.remote), .storage(.closed), .interrupted: true
+        default: false
+        }
+    }
+
+    /// An error while reading the object at `location`.
+    init(reading error: StorageError, _ location: String) {
+        switch error {
+        case .io(_, _, ENOENT): self = .damaged("\(location) is missing")
+        case .corruption(let corruption): self = .damaged("\(location) is damaged: \(corruption.reason)")
+        default: self = .storage(error)
+        }
+    }
+
     /// Runs a call of the file system.
-    static func storing<R>(_ body: () throws(StorageError) -> R) throws(BackupError) -> R {
+    package static func storing<R>(_ body: () throws(StorageError) -> R) throws(BackupError) -> R {
         do throws(StorageError) {
             return try body()
         } catch {

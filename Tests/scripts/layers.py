@@ -17,17 +17,17 @@ LINE_COUNT_MAX = 12_000
 #: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
 LAYERS: list[set[str]] = [
     {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaConsole"},
-    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell"},
+    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell", "NexaObjectStore"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer"},
     {"NexaDocumentModel", "NexaReplication"},
-    {"NexaDocuments", "NexaBackup", "NexaTestKit"},
-    {"NexaTextIndex"},
+    {"NexaDocuments", "NexaTestKit"},
+    {"NexaTextIndex", "NexaBackup"},
     {"NexaQuery", "NexaSettings"},
     {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaCluster", "NexaTracing", "NexaTransactions", "NexaWitness"},
     {"NexaAccess", "NexaProfiling"},
     {"NexaCommands", "NexaBench"},
     {"NexaServer"},
-    {"NexaGateway"},
+    {"NexaGateway", "NexaBackupService"},
     {"nexadb"},
 ]
 IMPORT = re.compile(r"^(?:@\w+ |\w+ )*import (\w+)$", re.MULTILINE)

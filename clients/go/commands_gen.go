@@ -357,5 +357,5 @@ var specs = [256]*spec{
 }
 
 var batchOperationSpec = &spec{"a batch operation", true, true, []string{
-	"op", "collection", "key", "data", "updates", "upsert", "if_match", "filters",
+	"op", "collection", "key", "data", "updates", "upsert", "if_match", "filters", "created_at",
 }}

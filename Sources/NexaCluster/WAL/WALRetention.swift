@@ -9,6 +9,8 @@ package enum RetentionNames {
     static let slots = "followers"
     /// Held from startup until the followers have had time to reconnect.
     package static let start = "start"
+    /// The first record that is not known to be archived.
+    package static let archive = "archive"
 }
 
 final class WALRetention {

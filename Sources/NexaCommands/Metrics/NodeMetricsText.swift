@@ -24,6 +24,7 @@ extension NodeContext {
         space.sizes().write(&text)
         writeIntegrity(&text)
         writeHealth(&text)
+        backups.withLock { $0 }?.write(&text, configuration)
         writeLimits(&text)
         writeOperations(&text)
         writeWork(&text)

@@ -51,6 +51,8 @@ package final class NodeContext: Sendable {
     package let profiler: Profiler
     let load: CollectionLoad
     package let http = HTTPCounters()
+    /// Nil without `backup-repository`.
+    package let backups: Mutex<BackupStatus?> = Mutex(nil)
     package let startedAt: TimeOfDay
     package let startedNanoseconds: UInt64
 

@@ -8,7 +8,7 @@ extension DocumentError {
         switch error {
         case .wouldBlock:
             self = .wouldBlock
-        case .io:
+        case .io, .remote:
             self.init(.storageFailed, "\(error)")
         case .corruption, .unsupportedFormat:
             self.init(.corruption, "\(error)")

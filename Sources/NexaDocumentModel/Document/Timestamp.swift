@@ -72,6 +72,16 @@ package struct TimestampFormatter {
         return instant.seconds * 1_000_000 + Int64(instant.nanoseconds / 1000)
     }
 
+    /// Whether `write` could have made this text. Only such texts sort by time.
+    package static func isCanonical(_ text: UnsafeRawBufferPointer) -> Bool {
+        guard let time = microseconds(text), time >= 0 else { return false }
+        return withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 1) { written in
+            var formatter: TimestampFormatter = TimestampFormatter()
+            formatter.write(time, to: written.baseAddress!)
+            return written.elementsEqual(text)
+        }
+    }
+
     private mutating func putDigits(_ value: Int, count: Int, at offset: Int) {
         var rest = value
         for index in stride(from: offset + count - 1, through: offset, by: -1) {

@@ -8,7 +8,8 @@
 ///                                           Behind it come a MessagePack list of the removed names and, for arrays that only
 ///                                           lost elements at their end, a MessagePack map of their paths to their new sizes
 ///     delete of a document                  u64 BE, microseconds since 1970
-///     delete of a catalog entry             MessagePack map {database, name?, dropped_at}
+///     drop of a collection or database      MessagePack map {database, name?, dropped_at}
+///     other change of the catalog           u64 BE, microseconds since 1970; absent in older logs
 ///
 /// A note costs its own bytes and two more: three for an update of a document with up to eight fields. Readers ignore a note that
 /// they cannot decode.

@@ -160,6 +160,7 @@ extension Catalog {
         _ note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         let batch = WriteBatch(reserve: 256)
+        noteTime(in: batch)
         Self.addDrop(of: index, to: batch)
         let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
             let lsn = try commit(batch, durability, note)

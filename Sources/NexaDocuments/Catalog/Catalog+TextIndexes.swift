@@ -92,6 +92,7 @@ extension Catalog {
         _ index: TextIndex, of collection: Collection, _ durability: Durability, _ note: OperationNote?
     ) throws(DocumentError) -> LSN {
         let batch = WriteBatch(reserve: 256)
+        noteTime(in: batch)
         Self.addDrop(of: index, to: batch)
         let lsn: LSN = try withAllLatches { () throws(DocumentError) -> LSN in
             let lsn: LSN = try commit(batch, durability, note)

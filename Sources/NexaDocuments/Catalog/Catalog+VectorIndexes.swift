@@ -135,6 +135,7 @@ extension Catalog {
         _ index: VectorIndex, of collection: Collection, _ durability: Durability, _ note: OperationNote?
     ) throws(DocumentError) -> LSN {
         let batch = WriteBatch(reserve: 256)
+        noteTime(in: batch)
         Self.addDrop(of: index, to: batch)
         let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
             let lsn = try commit(batch, durability, note)

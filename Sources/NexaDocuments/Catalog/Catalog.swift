@@ -237,7 +237,13 @@ package final class Catalog: Sendable {
     }
 
     func put(_ key: [UInt8], _ value: [UInt8], to batch: WriteBatch) {
+        noteTime(in: batch)
         key.withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }
+    }
+
+    /// Dates the next operation, for point-in-time recovery.
+    func noteTime(in batch: WriteBatch) {
+        withUnsafeBytes(of: ChangeNote.time(clock.microseconds())) { batch.note($0) }
     }
 
     private func drop(

@@ -49,6 +49,12 @@ package enum IdempotencyRecord {
         )
     }
 
+    /// The time of the write that an entry records; nil for any other key.
+    package static func microseconds(key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) -> Int64? {
+        guard key.count == keyByteCount, key.starts(with: prefix), value.count >= headerByteCount else { return nil }
+        return Int64(bigEndian: value.loadUnaligned(fromByteOffset: 10, as: Int64.self))
+    }
+
     /// Writes the key of an entry, `keyByteCount` bytes.
     static func writeKey(_ id: OperationID, period: UInt32, to target: UnsafeMutableRawPointer) {
         target.storeBytes(of: 0, as: UInt32.self)

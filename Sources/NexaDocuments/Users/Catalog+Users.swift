@@ -66,6 +66,7 @@ extension Catalog {
             put(CatalogRecord.key(.user, user.name.utf8), user.storedValue, to: batch)
         case .remove(let name):
             users.remove(name)
+            noteTime(in: batch)
             CatalogRecord.key(.user, name.utf8).withUnsafeBytes { batch.delete(key: $0) }
         }
         let lsn = try commit(batch, durability)

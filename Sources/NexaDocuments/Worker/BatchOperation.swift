@@ -6,7 +6,7 @@ import NexaWire
 /// One entry of a batch's `operations`, read from its map.
 ///
 ///     {op: "create" | "put" | "update" | "delete", collection?, data? | document?, updates?,
-///      key? | document_id? | _id? | id?, upsert?, if_match?, filters? | filter? | query?}
+///      key? | document_id? | _id? | id?, upsert?, if_match?, filters? | filter? | query?, created_at?}
 struct BatchOperation {
     private(set) var operation: BatchItem.Operation?
     private(set) var collection = UnsafeRawBufferPointer.none
@@ -19,6 +19,8 @@ struct BatchOperation {
     private(set) var ifMatch: LSN?
     /// The guard (see `BatchGuard`); no bytes: there is none.
     private(set) var filter = UnsafeRawBufferPointer.none
+    /// The `_created_at` of a restored document, as text; no bytes: the current time.
+    private(set) var createdAt: UnsafeRawBufferPointer = .none
 
     /// Reads the map. BAD_REQUEST names the field at fault.
     init(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
@@ -57,10 +59,16 @@ struct BatchOperation {
                     throw Self.bad("filters", "An operation takes one of 'filters', 'filter' and 'query'")
                 }
                 filter = walk.value
+            } else if walk.isNamed("created_at"), !reader.readNilIfPresent() {
+                guard let text = try? reader.readStringBytes(), TimestampFormatter.isCanonical(text) else {
+                    throw Self.bad("created_at", "'created_at' must have the form of a document's _created_at")
+                }
+                createdAt = text
             }
         }
         guard operation != nil else { throw Self.bad("op", "An operation must be an object with 'op'") }
         if updates.count == 0 { updates = data }
+        if !createdAt.isEmpty, operation != .create { throw Self.bad("created_at", "Only 'create' takes 'created_at'") }
         if operation == .create {
             if !filter.isEmpty { throw Self.unapplied("filters", "create") }
             if ifMatch != nil { throw Self.unapplied("if_match", "create") }

@@ -20,7 +20,7 @@ struct BatchItem {
     var index: Int
     /// Place in `BatchPlan.collections`.
     var collection: Int
-    /// The updates.
+    /// The updates; for a create, its `created_at` if it has one.
     var body = UnsafeRawBufferPointer.none
     /// The parts of the document that are stored.
     var kept = BatchPlan.KeptFields()
@@ -153,6 +153,11 @@ struct BatchPlan: ~Copyable {
     mutating func guardLastItem(with filter: UnsafeRawBufferPointer) {
         items[items.count - 1].guardIndex = Int32(guards.count)
         guards.append(filter)
+        hasPlainDocumentsOnly = false
+    }
+
+    mutating func setCreationTimeOfLastItem(_ text: UnsafeRawBufferPointer) {
+        items[items.count - 1].body = text
         hasPlainDocumentsOnly = false
     }
 

@@ -48,7 +48,8 @@ package struct ChangeSet: ~Copyable {
     @inline(__always)
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
-        at now: UnsafeRawPointer, note: ContiguousArray<UInt8> = [], addsEntries: Bool = true
+        at now: UnsafeRawPointer, createdAt given: UnsafeRawPointer? = nil, note: ContiguousArray<UInt8> = [],
+        addsEntries: Bool = true
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
@@ -60,6 +61,8 @@ package struct ChangeSet: ~Copyable {
         var flags = flags
         var createdAt = now
         var updatedAt = now
+        // A time in the future would become the `_updated_at` of later writes, which dates them in the log.
+        if let given, memcmp(given, now, TimestampFormatter.byteCount) < 0 { createdAt = given }
         if let old {
             guard let layout = StoredLayout(old.bytes) else { throw StoredLayout.damage(old) }
             flags.insert(.replaced)

@@ -151,6 +151,7 @@ extension DocumentWorker {
                 throw BatchOperation.bad("filters", "A marker document is not stored, so it takes no 'filters'")
             }
             try planDocument(incoming, operation.operation ?? .create, operation.key, target, index, options)
+            if !operation.createdAt.isEmpty { plan.setCreationTimeOfLastItem(operation.createdAt) }
         default:
             try planChange(operation, target, index, options)
         }
@@ -289,7 +290,8 @@ extension DocumentWorker {
     ) throws(DocumentError) {
         plan.collectRuns(item.kept, into: &changes.splice)
         if item.kept.hasRevision, let earlier { changes.splice.dropRevision(of: earlier) }
-        let place = try changes.put(engineKey, in: collection, replacing: earlier, flags: item.kept.flags, at: now)
+        let place = try changes.put(
+            engineKey, in: collection, replacing: earlier, flags: item.kept.flags, at: now, createdAt: item.body.baseAddress)
         if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
     }
 

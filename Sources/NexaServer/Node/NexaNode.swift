@@ -32,6 +32,7 @@ package final class NexaNode: Sendable {
     private let listener: Listener
     private let admin: AdminListener?
     private let observer: ObserverToken
+    private let backups: Mutex<(any NodeBackups)?> = Mutex(nil)
 
     /// The port of the NEXA protocol.
     package var port: Int { listener.port ?? 0 }
@@ -162,6 +163,7 @@ package final class NexaNode: Sendable {
         options.tableFormatVersion = UInt16(configuration.tableFormat)
         options.follows = configuration.replicates
         if configuration.replicates { options.retention[RetentionNames.start] = 1 }
+        if configuration.archives { options.retention[RetentionNames.archive] = 1 }
         try ProcessSetup.createDirectories(above: configuration.dataDirectory)
         try DataFolder.check(configuration.dataDirectory)
         try ProcessSetup.checkRestored(configuration.dataDirectory, fileSystem)
@@ -227,6 +229,12 @@ package final class NexaNode: Sendable {
         }
     }
 
+    /// `stop` ends what `start` returns.
+    func startBackups(_ start: NodeBackupsStarter) throws {
+        let started: (any NodeBackups)? = try start(self)
+        backups.withLock { $0 = started }
+    }
+
     /// Reads the certificate's files again, for connections from now on.
     package func reloadTLS() {
         guard let tls = context.tls else { return }
@@ -257,6 +265,7 @@ package final class NexaNode: Sendable {
         _ = await isShut
         await forEachLoop { $0.stopConnections(isForced: true) }
         context.tracer?.beginStop()
+        await backups.withLock { $0.take() }?.stop(deadline: deadline)
         await admin?.close()
         await context.replication?.stop()
         context.indexes.stop()

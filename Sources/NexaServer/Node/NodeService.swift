@@ -15,16 +15,19 @@ package struct NodeService: Sendable {
     package let configuration: ServerConfiguration
     package let logger: Logger
     package let openGateway: NodeGatewayOpener
+    package let startBackups: NodeBackupsStarter
     /// Called once the node listens; not again when it starts again.
     package let onStart: @Sendable (NexaNode, (any NodeGateway)?) -> Void
 
     package init(
         configuration: ServerConfiguration, logger: Logger, openGateway: @escaping NodeGatewayOpener = { _ in nil },
+        startBackups: @escaping NodeBackupsStarter = { _ in nil },
         onStart: @escaping @Sendable (NexaNode, (any NodeGateway)?) -> Void
     ) {
         self.configuration = configuration
         self.logger = logger
         self.openGateway = openGateway
+        self.startBackups = startBackups
         self.onStart = onStart
     }
 
@@ -89,6 +92,7 @@ package struct NodeService: Sendable {
         }
         node.context.scrubber.start()
         do {
+            try node.startBackups(startBackups)
             return (node, try await openGateway(node))
         } catch {
             try? await node.stop()

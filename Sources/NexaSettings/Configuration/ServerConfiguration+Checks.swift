@@ -30,7 +30,25 @@ extension ServerConfiguration {
         if otlpTLSAuthority != nil && otlpEndpoint?.usesTLS != true {
             throw ConfigurationError("otlp-tls-ca needs an otlp-endpoint that starts with https://")
         }
+        try validateBackups()
         try validateCluster()
+    }
+
+    private func validateBackups() throws(ConfigurationError) {
+        guard backupRepository != nil else {
+            if backupKeyFile != nil { throw ConfigurationError("backup-key-file needs backup-repository") }
+            return
+        }
+        if backupInterval.isOff && archiveInterval.isOff {
+            throw ConfigurationError("backup-repository has no effect: backup-interval and archive-interval are both off")
+        }
+        if (1..<1_000).contains(backupInterval.milliseconds) { throw ConfigurationError("backup-interval must be at least 1s") }
+        if (1..<100).contains(archiveInterval.milliseconds) {
+            throw ConfigurationError("archive-interval must be at least 100ms")
+        }
+        if archiveLagByteCountMax.value < 128 << 20 {
+            throw ConfigurationError("archive-lag-bytes must be at least 128MiB, two WAL segments")
+        }
     }
 
     /// Whether a node that asks for no log-in may listen where it is told to.

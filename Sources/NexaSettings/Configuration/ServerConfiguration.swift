@@ -133,6 +133,24 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(.number("table-format", "newest table format to write; 1: earlier versions can read it", \.tableFormat, 1...2))
     package var tableFormat: Int = 2
 
+    // MARK: Backups
+
+    @Configured(
+        .optionalText(
+            "backup-repository", "directory or s3://BUCKET/PATH for scheduled backups and the WAL archive, off: none",
+            \.backupRepository))
+    package var backupRepository: String? = nil
+    @Configured(.optionalText("backup-key-file", "file with the repository's encryption key, off: none", \.backupKeyFile))
+    package var backupKeyFile: String? = nil
+    @Configured(.limit("backup-interval", "interval between scheduled backups", \.backupInterval))
+    package var backupInterval: TimeLimit = .seconds(24 * 3_600)
+    @Configured(.limit("backup-retention", "how far back every moment stays restorable", \.backupRetention))
+    package var backupRetention: TimeLimit = .seconds(7 * 24 * 3_600)
+    @Configured(.limit("archive-interval", "maximum time before committed WAL is archived", \.archiveInterval))
+    package var archiveInterval: TimeLimit = .seconds(30)
+    @Configured(.byteCount("archive-lag-bytes", "maximum WAL retained for an archive that is behind", \.archiveLagByteCountMax))
+    package var archiveLagByteCountMax: ByteCount = .init(10 << 30)
+
     // MARK: Cluster
 
     @Configured(.optionalText("follow", "HOST:PORT of the node to follow, off: none", \.follow, isValid: ClusterMember.isAddress))
@@ -342,6 +360,9 @@ package struct ServerConfiguration: Equatable, Sendable {
 
     /// Whether this node takes part in replication.
     package var replicates: Bool { follow != nil || nodeName != nil || !members.isEmpty }
+
+    /// Whether this node archives its WAL.
+    package var archives: Bool { backupRepository != nil && !archiveInterval.isOff }
 
     /// The limits of replication that are settings.
     package var replicationOptions: ReplicationOptions {

@@ -2,6 +2,8 @@
 package enum StorageError: Error, Equatable, Sendable {
     /// A system call failed. `errno` is the system's own number.
     case io(operation: String, path: String, errno: Int32)
+    /// A request to an object store failed.
+    case remote(location: String, reason: String)
     /// Data that was durable is damaged. Nothing was changed on disk.
     case corruption(Corruption)
     /// Written by a newer or foreign program: reading on would guess.
@@ -55,6 +57,8 @@ extension StorageError: CustomStringConvertible {
         switch self {
         case .io(let operation, let path, let number):
             return "\(operation) \(path): \(describeErrno(number))"
+        case .remote(let location, let reason):
+            return "\(location): \(reason)"
         case .corruption(let corruption):
             return corruption.description
         case .unsupportedFormat(let file, let reason):

@@ -14,6 +14,18 @@ extension TableReader {
         try check.metadata(opening)
         try check.totals()
     }
+
+    /// Checks that every byte is as it was written, by checksums and digest, without decompressing.
+    /// Enough for a copy of a table that has passed `verify`.
+    package func verifyChecksums() throws(StorageError) {
+        let opening: TableOpening = try TableOpening(path: path, file: file, expecting: info)
+        var check: TableCheck = TableCheck(reader: self)
+        if let index {
+            var blocks: TableReadAhead = TableReadAhead()
+            for ordinal in 0..<index.count { try check.checksum(ordinal, of: index, &blocks) }
+        }
+        try check.metadata(opening)
+    }
 }
 
 /// What a walk over all blocks of a table has seen so far.
@@ -30,6 +42,17 @@ private struct TableCheck {
     }
 
     private func damage(_ offset: UInt64, _ reason: String) -> StorageError { TableReader.damage(reader.path, offset, reason) }
+
+    mutating func checksum(_ ordinal: Int, of index: TableIndex, _ blocks: inout TableReadAhead) throws(StorageError) {
+        let offset: UInt64 = index.offset(ordinal)
+        let stored: UnsafeRawBufferPointer = try blocks.stored(ordinal, of: index, in: reader)
+        var trailer: nexa_trailer = nexa_trailer()
+        let status: nexa_status = nexa_block_check_stored(
+            stored.bytePointer, stored.count, BlockType.data.rawValue, reader.footer.fileContext, offset, &trailer)
+        guard status == NEXA_OK else { throw damage(offset, "data block checksum mismatch") }
+        digestInput.append(offset)
+        digestInput.append(trailer.checksum)
+    }
 
     mutating func dataBlock(_ ordinal: Int, of index: TableIndex, _ blocks: inout TableReadAhead) throws(StorageError) {
         let handle = index.handle(ordinal)

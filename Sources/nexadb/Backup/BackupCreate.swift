@@ -20,6 +20,7 @@ struct BackupCreate: ParsableCommand {
 
             EXAMPLES
               nexadb backup create /backups/shop
+              nexadb backup create s3://backups/shop --key-file backup.key
               nexadb backup create /backups/shop --host db2 --user ann --password-file ann.password --rate 50 --progress
 
             EXIT CODES  0 done, 1 failed, 4 the name is taken or the directory belongs to another node, 5 the node cannot be \
@@ -27,7 +28,7 @@ struct BackupCreate: ParsableCommand {
             """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: ArgumentHelp("Backup directory.", valueName: "directory")) var directory: DirectoryPath
+    @OptionGroup var repository: RepositoryOptions
     @Option(help: "Name of the backup. (default: a timestamp such as 20261126T070012Z)") var name: BackupName?
     @Option(help: ArgumentHelp("Rate limit in MiB per second.", valueName: "mib")) var rate: Double?
     @Flag(help: "Show progress even if stderr is not a terminal.") var progress = false
@@ -51,7 +52,7 @@ struct BackupCreate: ParsableCommand {
                 source: endpoint.description)
             options.bytesPerSecond = rate.map { UInt64(max(1, $0 * 1_048_576)) }
             let source = try NodeSource(endpoint, clientOptions)
-            let repository = try BackupRepository.openOrCreate(directory.path, fileSystem: PosixFileSystem())
+            let repository = try BackupRepository.openOrCreate(try repository.store())
             let line = ByteProgress("fetching", isAsked: progress)
             defer { line.end() }
             var creation = BackupCreation(

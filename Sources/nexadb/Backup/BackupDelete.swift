@@ -7,6 +7,8 @@ struct BackupDelete: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "delete", abstract: "Remove backups, and the files that no other backup needs.",
         discussion: """
+            Archived WAL from before the oldest remaining backup is removed too.
+
             EXAMPLES
               nexadb backup delete /backups/shop 20261120T030000Z
               nexadb backup delete /backups/shop --keep 14
@@ -14,7 +16,7 @@ struct BackupDelete: ParsableCommand {
             EXIT CODES  0 removed, 1 failed, 3 no such backup, 4 the directory is locked by another command.
             """)
 
-    @Argument(help: ArgumentHelp("Backup directory.", valueName: "directory")) var directory: DirectoryPath
+    @OptionGroup var repository: RepositoryOptions
     @Argument(help: "Names of backups.") var names: [BackupName] = []
     @Option(help: "Keep this many of the newest backups and remove the others.") var keep: Int?
     @Flag(help: "Print the result as JSON.") var json = false
@@ -26,7 +28,7 @@ struct BackupDelete: ParsableCommand {
 
     func run() throws {
         let outcome = try ToolExit.backingUp {
-            let repository = try directory.repository(with: names)
+            let repository = try repository.open(with: names)
             if let keep { return try BackupRemoval.keep(keep, of: repository) }
             return try BackupRemoval.delete(names, of: repository)
         }

@@ -7,31 +7,60 @@ import NexaWire
 /// `nexadb backup list DIRECTORY`.
 struct BackupList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "List the backups in a directory, oldest first.",
+        commandName: "list", abstract: "List the backups in a repository, oldest first.",
         discussion: """
-            NEW is the size of the files that the backup does not share with an earlier one.
+            NEW is the size of the files that the backup does not share with an earlier one. If WAL is archived, \
+            the restorable windows follow on stderr; --windows prints them instead of the backups.
 
             EXIT CODES  0 shown, 1 some cannot be read, 3 there are no backups in that directory.
             """)
 
-    @Argument(help: ArgumentHelp("Backup directory.", valueName: "directory")) var directory: DirectoryPath
+    @OptionGroup var repository: RepositoryOptions
+    @Flag(help: "List the ranges of moments that can be restored.") var windows: Bool = false
     @Flag(help: "Print a JSON array.") var json = false
 
     func run() throws {
-        let (manifests, damage) = try ToolExit.backingUp { try directory.repository().manifests() }
-        let rows = manifests.map(BackupRow.init)
+        let (inventory, ranges): (Inventory, [RestorableWindow]) = try ToolExit.backingUp {
+            let opened: BackupRepository = try repository.open()
+            let inventory: Inventory = try Inventory(opened)
+            return (inventory, windows || !json ? try inventory.restorableWindows(in: opened) : [])
+        }
+        let damage: [String] = inventory.damage + inventory.unreadable.map(\.reason)
+        let rows: [any ListedRow] = windows ? ranges : inventory.backups.map(BackupRow.init)
         if json {
             Console.say(JSONText.write(.array(rows.map { .map($0.value) })))
         } else {
-            for line in Console.columns([BackupRow.titles] + rows.map(\.cells)) { Console.say(line) }
+            let titles: [String] = windows ? RestorableWindow.titles : BackupRow.titles
+            for line in Console.columns([titles] + rows.map(\.cells)) { Console.say(line) }
+            for range in windows || inventory.segments.isEmpty ? [] : ranges { Console.note(range.text) }
         }
         for line in damage { Console.complain(line) }
         if !damage.isEmpty { throw ToolExit.failed }
     }
 }
 
-/// A backup in the output: cells of a table or fields of JSON.
-struct BackupRow {
+/// Cells of a table or fields of JSON.
+protocol ListedRow {
+    var cells: [String] { get }
+    var value: [MessagePackValue.Entry] { get }
+}
+
+extension RestorableWindow: ListedRow {
+    static let titles: [String] = ["FROM", "TO", "FIRST-LSN", "LAST-LSN", "EPOCH"]
+
+    var cells: [String] { [Moment.text(from), Moment.text(to), "\(lsns.lowerBound)", "\(lsns.upperBound)", "\(epoch)"] }
+
+    var value: [MessagePackValue.Entry] {
+        [
+            .init("from", .string(Moment.text(from))), .init("to", .string(Moment.text(to))),
+            .init("first_lsn", .uint(lsns.lowerBound)), .init("last_lsn", .uint(lsns.upperBound)), .init("epoch", .uint(epoch)),
+        ]
+    }
+
+    var text: String { "restorable: \(cells[0]) to \(cells[1]) (LSN \(cells[2]) to \(cells[3]), epoch \(epoch))" }
+}
+
+struct BackupRow: ListedRow {
     let manifest: BackupManifest
 
     init(_ manifest: BackupManifest) { self.manifest = manifest }

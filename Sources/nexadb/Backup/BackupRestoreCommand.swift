@@ -2,50 +2,124 @@ import ArgumentParser
 import Glibc
 import NexaBackup
 import NexaCluster
+import NexaDocumentModel
 import NexaReplication
 import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// `nexadb backup restore DIRECTORY NAME DATA-DIR`.
+/// `nexadb backup restore REPOSITORY [NAME] [DATA-DIR]`.
 struct BackupRestoreCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "restore", abstract: "Restore a backup into a new data directory.",
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "restore", abstract: "Restore a backup, or any moment after one, into a data directory or a running node.",
         discussion: """
+            Name a backup, a recovery target (--to, --to-lsn, --before-lsn), or both. A target is reached by replaying \
+            the WAL on the newest backup before it. A time is ISO 8601 with a zone, or an age such as '10m ago'.
+
             The data directory must be missing or empty. Every file is verified as it is copied. A node refuses to open \
             a partly restored directory; run the same command to start over.
 
-            The restored node has all databases and users of the backup and belongs to no cluster. It starts a new \
-            epoch, so resume tokens issued after the backup fail with TOKEN_LOST. With --as-follower the epoch is kept, \
-            for a node that will follow the cluster that the backup came from: it catches up from the log instead of \
-            transferring a snapshot.
+            The restored node has the backup's users and belongs to no cluster. It starts a new epoch, so later resume \
+            tokens fail with TOKEN_LOST. With --as-follower the epoch is kept, for a node that will follow the cluster \
+            that the backup came from: it catches up from the log instead of transferring a snapshot.
+
+            With --into there is no data directory: the database or collection is restored in a scratch directory and \
+            copied, with its indexes, into a running node or cluster.
 
             EXAMPLES
               nexadb backup restore /backups/shop 20261126T070012Z ./data && nexadb serve --data-dir ./data
-              nexadb backup restore --as-follower /backups/shop nightly ./n4 && nexadb serve --data-dir ./n4 --node-name n4 --follow db1:6970
+              nexadb backup restore s3://backups/shop ./data --to 2026-11-26T14:05:00Z
+              nexadb backup restore /backups/shop --to '10m ago' --collection orders --into orders_before
+              nexadb backup restore --as-follower /backups/shop ./n4 --to latest
 
-            EXIT CODES  0 restored, 1 the backup is damaged or the disk failed, 2 the data directory is not empty, 3 no such backup.
+            EXIT CODES  0 restored, 1 the backup or the WAL is damaged or the disk failed, 2 the data directory is not empty, \
+            3 no such backup, moment or collection, 4 the --into target exists or the timeline is ambiguous, 5 the node \
+            cannot be reached.
             """)
 
-    @Argument(help: ArgumentHelp("Backup directory.", valueName: "directory")) var directory: DirectoryPath
-    @Argument(help: "Name of the backup.") var name: BackupName
-    @Argument(help: ArgumentHelp("The new data directory.", valueName: "data-dir")) var target: DirectoryPath
-    @Flag(help: "Keep the epoch, to seed a follower of the original cluster.") var asFollower = false
-    @Flag(help: "Show progress even if stderr is not a terminal.") var progress = false
-    @Flag(help: "Print the result as JSON.") var json = false
+    @OptionGroup var repository: RepositoryOptions
+    @Argument(help: ArgumentHelp("Name of the backup; may be left out with a recovery target.", valueName: "name"))
+    var first: String?
+    @Argument(help: ArgumentHelp("The new data directory.", valueName: "data-dir")) var second: String?
+    @Option(help: ArgumentHelp("Replay the WAL up to this time, or all of it: latest.", valueName: "time")) var to: String?
+    @Option(help: ArgumentHelp("Replay the WAL up to and including this record.", valueName: "lsn")) var toLsn: UInt64?
+    @Option(help: ArgumentHelp("Stop before this record, as listed by backup log.", valueName: "lsn")) var beforeLsn: UInt64?
+    @OptionGroup var log: LogOptions
+    @Option(help: "Restore only this database.") var database: String?
+    @Option(help: "Restore only this collection, of --database or of default.") var collection: String?
+    @Flag(help: "Keep the epoch, to seed a follower of the original cluster.") var asFollower: Bool = false
+    @Flag(help: "Show progress even if stderr is not a terminal.") var progress: Bool = false
+    @Flag(help: "Print the result as JSON.") var json: Bool = false
+    @OptionGroup(title: "Restoring into a running node") var online: OnlineRestore
+
+    func validate() throws {
+        let target: RecoveryTarget? = try target()
+        _ = try operands()
+        if target == nil, log.logFrom != nil || log.epoch != nil {
+            throw ValidationError("--log-from and --epoch need --to, --to-lsn or --before-lsn")
+        }
+        if asFollower, selection != nil { throw ValidationError("a follower needs all data: --as-follower takes no selection") }
+        try online.check(selection)
+    }
+
+    private var selection: Selection? {
+        database == nil && collection == nil ? nil : Selection(database: database ?? "default", collection: collection)
+    }
+
+    private func target() throws -> RecoveryTarget? {
+        guard [to != nil, toLsn != nil, beforeLsn != nil].count(where: \.self) <= 1 else {
+            throw ValidationError("pass only one of --to, --to-lsn and --before-lsn")
+        }
+        if beforeLsn == 0 { throw ValidationError("--before-lsn must be at least 1") }
+        if let lsn = toLsn ?? beforeLsn.map({ $0 - 1 }) { return .lsn(lsn) }
+        guard let to else { return nil }
+        if to == "latest" { return .latest }
+        let (time, now): (Int64, Int64) = (try LogOptions.time(to, of: "--to"), WallClock.system.microseconds())
+        guard time <= now + 60_000_000 else { throw ValidationError("--to is in the future: it is \(Moment.text(now)) now") }
+        return .time(time)
+    }
+
+    private func operands() throws -> (name: BackupName?, directory: String?) {
+        var words: [String] = [first, second].compactMap(\.self)
+        if online.into != nil, words.count == 2 {
+            throw ValidationError("--into restores into a running node, not a data directory")
+        }
+        let directory: String? = online.into == nil ? words.popLast().flatMap(DirectoryPath.init)?.path : nil
+        guard try target() != nil || !words.isEmpty, online.into != nil || directory != nil else {
+            throw ValidationError("name a backup and a data directory, or a data directory and --to TIME (or --to latest)")
+        }
+        guard let word = words.first else { return (nil, directory) }
+        guard let name = BackupName(word) else { throw ValidationError("'\(word)' is not a valid name of a backup") }
+        return (name, directory)
+    }
 
     func run() throws {
-        let signals = StopSignals()
-        let outcome = try ToolExit.backingUp {
-            var options = BackupRestore.Options(seconds: Int64(time(nil)))
+        let signals: StopSignals = StopSignals()
+        let (target, (name, directory)): (RecoveryTarget?, (BackupName?, String?)) = (try target(), try operands())
+        try ToolExit.backingUp {
+            let opened: BackupRepository = try repository.open(with: name.map { [$0] } ?? [])
+            let plan: RecoveryPlan? = try target.map {
+                try RecoveryPlan($0, from: name, epoch: log.epoch, local: try log.local(), in: opened)
+            }
+            func restore(into directory: String, _ options: BackupRestore.Options) throws(BackupError) -> BackupRestore.Outcome {
+                let restore: BackupRestore =
+                    if let plan {
+                        try BackupRestore(plan, into: directory, fileSystem: PosixFileSystem(), options)
+                    } else {
+                        try BackupRestore(name!, of: opened, into: directory, fileSystem: PosixFileSystem(), options)
+                    }
+                let line: RestoreProgress = RestoreProgress(isAsked: progress)
+                defer { line.end() }
+                return try restore.run(progress: line.show, isInterrupted: { signals.isRaised })
+            }
+            var options: BackupRestore.Options = BackupRestore.Options(seconds: Int64(time(nil)))
+            guard let directory else {
+                return try online.run(selection!, signals, showsProgress: progress, json: json) { try restore(into: $0, options) }
+            }
             if asFollower { options.join = Self.join }
-            let restore = try BackupRestore(
-                name, of: directory.repository(with: [name]), into: target.path, fileSystem: PosixFileSystem(), options)
-            let line = ByteProgress("restoring", isAsked: progress)
-            defer { line.end() }
-            return try restore.run(progress: { line.show($0, of: $1) }, isInterrupted: { signals.isRaised })
+            if let selection { options.edit = selection.dropOthers }
+            show(try restore(into: directory, options), in: directory)
         }
-        show(outcome)
     }
 
     /// Makes the restored node a newcomer in the cluster: if it was a member before, its promises and acknowledgements are
@@ -57,16 +131,27 @@ struct BackupRestoreCommand: ParsableCommand {
         try CoordinationFile.store(state, directory: directory, fileSystem: PosixFileSystem())
     }
 
-    private func show(_ outcome: BackupRestore.Outcome) {
-        let checkpoint = outcome.manifest.checkpoint
+    private func show(_ outcome: BackupRestore.Outcome, in directory: String) {
+        let checkpoint: CheckpointManifest = outcome.manifest.checkpoint
         if json {
-            var value = BackupRow(outcome.manifest).value
-            value.append(.init("data_dir", .string(target.path)))
+            var value: [MessagePackValue.Entry] = outcome.value
+            value.append(.init("data_dir", .string(directory)))
             value.append(.init("new_epoch", outcome.epoch.map { .uint($0) } ?? .null))
             return Console.say(JSONText.write(.map(value)))
         }
         Console.say(
-            "restored \(name) into \(target.path): LSN \(checkpoint.point.lsn), \(checkpoint.files.count) files, "
-                + Console.bytes(checkpoint.byteCount) + (outcome.epoch.map { "; it continues in epoch \($0)" } ?? ""))
+            "restored \(selection.map { "\($0) of " } ?? "")\(outcome.manifest.name) into \(directory): "
+                + "LSN \(checkpoint.point.lsn), \(checkpoint.files.count) files, \(Console.bytes(checkpoint.byteCount))"
+                + (outcome.lsn > checkpoint.point.lsn ? "; replayed the WAL to \(outcome.position)" : "")
+                + (outcome.epoch.map { "; it continues in epoch \($0)" } ?? ""))
+    }
+}
+
+extension BackupRestore.Outcome {
+    var position: String { "LSN \(lsn)" + (time.map { " (last write \(Moment.text($0)))" } ?? "") }
+
+    var value: [MessagePackValue.Entry] {
+        BackupRow(manifest).value
+            + [.init("restored_lsn", .uint(lsn)), .init("last_write", time.map { .string(Moment.text($0)) } ?? .null)]
     }
 }

@@ -8,12 +8,13 @@ struct BackupVerify: ParsableCommand {
         commandName: "verify", abstract: "Verify the integrity of backups.",
         discussion: """
             Checks the size and digest of each file, and the checksums, key order, index and filter of each table, as \
-            nexadb check does. Then checks that each backup forms a complete store. Read-only.
+            nexadb check does. Then checks that each backup forms a complete store. Without names, also \
+            checks every archived WAL segment, and that none is missing. Read-only.
 
             EXIT CODES  0 no corruption, 1 corruption was found, 3 no such backup, or none at all.
             """)
 
-    @Argument(help: ArgumentHelp("Backup directory.", valueName: "directory")) var directory: DirectoryPath
+    @OptionGroup var repository: RepositoryOptions
     @Argument(help: "Names of backups. (default: all)") var names: [BackupName] = []
     @Flag(help: "Show progress even if stderr is not a terminal.") var progress = false
     @Flag(help: "Print the report as JSON.") var json = false
@@ -24,7 +25,7 @@ struct BackupVerify: ParsableCommand {
             let line = ByteProgress("verifying", isAsked: progress)
             defer { line.end() }
             return try BackupVerification.run(
-                directory.repository(with: names), names, progress: { line.show($0, of: $1) }, isInterrupted: { signals.isRaised }
+                repository.open(with: names), names, progress: { line.show($0, of: $1) }, isInterrupted: { signals.isRaised }
             )
         }
         let isEmpty: Bool = report.backupCount == 0 && report.damage.isEmpty
@@ -33,16 +34,18 @@ struct BackupVerify: ParsableCommand {
                 JSONText.write([
                     "ok": .bool(report.damage.isEmpty && !isEmpty), "backups": .int(Int64(report.backupCount)),
                     "files": .int(Int64(report.objectCount)), "bytes": .uint(report.byteCount),
-                    "damage": .array(report.damage.map { .string($0) }),
+                    "segments": .int(Int64(report.segmentCount)), "damage": .array(report.damage.map { .string($0) }),
                 ]))
         } else if !isEmpty {
             for line in report.damage { Console.say("DAMAGE " + line) }
-            let read = "\(report.backupCount) backups, \(report.objectCount) files, \(Console.bytes(report.byteCount)) read"
+            let segments: String = report.segmentCount > 0 ? "\(report.segmentCount) WAL segments, " : ""
+            let read: String =
+                "\(report.backupCount) backups, \(report.objectCount) files, \(segments)\(Console.bytes(report.byteCount)) read"
             Console.say(
                 report.damage.isEmpty ? "ok: \(read), no corruption found" : "\(report.damage.count) places are damaged; \(read)")
         }
         if isEmpty {
-            Console.complain("\(directory.path) holds no backup")
+            Console.complain("\(repository.directory.path.prefix { $0 != "?" }) holds no backup")
             throw ToolExit.notFound
         }
         if !report.damage.isEmpty { throw ToolExit.failed }

@@ -3,6 +3,7 @@
 import ArgumentParser
 import Glibc
 import Logging
+import NexaBackupService
 import NexaGateway
 import NexaServer
 import NexaSettings
@@ -37,12 +38,14 @@ struct Serve: AsyncParsableCommand {
         let logger = Logger(label: "nexadb") { _ in
             StderrLogHandler(threshold: configuration.logThreshold, format: configuration.logFormat)
         }
-        let service = NodeService(configuration: configuration, logger: logger, openGateway: GatewayServer.open) {
-            node, gateway in
+        let service = NodeService(
+            configuration: configuration, logger: logger, openGateway: GatewayServer.open, startBackups: BackupService.start
+        ) { node, gateway in
             var line = StartLine(node: node, gateway: gateway).text + "\n"
             line.withUTF8 { _ = write(STDOUT_FILENO, $0.baseAddress, $0.count) }
         }
         do {
+            try BackupService.check(configuration)
             try await service.runUntilSignalled()
         } catch {
             var line = "nexadb: \(error)\n"

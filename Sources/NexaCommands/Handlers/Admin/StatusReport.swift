@@ -28,6 +28,9 @@ struct StatusReport {
         let counters = node.metricsSnapshot()
         let catalog = node.store.catalog.view
         let replication = ReplicationReport(node)
+        var optional: [MessagePackValue.Entry] = []
+        if let replication { optional.append(.init("replication", replication.value)) }
+        if let backups = node.backups.withLock({ $0 }) { optional.append(.init("backup", backups.value)) }
         return .map(
             [
                 .init("status", .string(engine.refusal == nil && node.engine.damagedTables.isEmpty ? "ok" : "degraded")),
@@ -52,7 +55,7 @@ struct StatusReport {
                 .init("engine", engineValue),
                 .init("disk", engine.disk.value),
                 .init("integrity", node.integrityStatus),
-            ] + (replication.map { [.init("replication", $0.value)] } ?? []))
+            ] + optional)
     }
 
     private var workMemoryValue: MessagePackValue {

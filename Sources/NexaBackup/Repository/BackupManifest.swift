@@ -2,13 +2,13 @@
 // line.
 //
 //     {"format": "nexadb backup", "version": 1, "name": "...", "created": microseconds, "source": "...", "new_bytes": n,
+//      "taken": microseconds,
 //      "store": "32 hex digits", "cluster": "32 hex digits", "position": {"epoch": n, "lsn": n, "chain": "16 hex digits"},
 //      "log": {"first_lsn": lsn + 1, "last_lsn": lsn, "segments": []},
 //      "epochs": [[epoch, first lsn], ...], "files": [{"name": "...", "bytes": n, "digest": "16 hex digits"}, ...]}
 //     xxh3 0123456789abcdef
 //
-// `log` is reserved for log segments in the repository's `log/` that continue from `position`. There are none yet, and a reader
-// that does not know them restores the checkpoint.
+// `log` is unused. Older manifests lack `taken`.
 
 import CSupport
 import NexaReplication
@@ -25,6 +25,8 @@ package struct BackupManifest: Equatable, Sendable {
     package var name: BackupName
     /// When the backup was begun, in microseconds since 1970: it contains all writes that were acknowledged before.
     package var createdAt: Int64
+    /// The node's time after the checkpoint was made: the backup contains no later write.
+    package var takenAt: Int64
     /// The address of the node that the backup was made from.
     package var source: String
     /// Bytes of files that no earlier backup of the repository had.
@@ -39,6 +41,7 @@ package struct BackupManifest: Equatable, Sendable {
     ) {
         self.name = name
         self.createdAt = createdAt
+        takenAt = createdAt
         self.source = source
         self.newByteCount = newByteCount
         self.clusterID = clusterID
@@ -54,7 +57,7 @@ package struct BackupManifest: Equatable, Sendable {
         let value: MessagePackValue = .map([
             .init("format", .string(Self.format)), .init("version", .uint(Self.version)), .init("name", .string(name.text)),
             .init("created", .int(createdAt)), .init("source", .string(source)), .init("new_bytes", .uint(newByteCount)),
-            .init("store", .string(checkpoint.storeUUID.description)),
+            .init("taken", .int(takenAt)), .init("store", .string(checkpoint.storeUUID.description)),
             .init("cluster", .string(Hex.string(clusterID.high) + Hex.string(clusterID.low))),
             .init(
                 "position",
@@ -102,6 +105,8 @@ package struct BackupManifest: Equatable, Sendable {
         guard let name = BackupName(try fields.text("name")) else { throw Problem(reason: "its name is invalid") }
         self.name = name
         createdAt = Int64(clamping: try fields.number("created"))
+        // Without `taken`, a minute is allowed for the node's flush.
+        takenAt = fields.map["taken"]?.intValue ?? min(createdAt, .max - 60_000_000) + 60_000_000
         source = try fields.text("source")
         newByteCount = try fields.number("new_bytes")
         let (store, cluster) = (try fields.pair("store"), try fields.pair("cluster"))

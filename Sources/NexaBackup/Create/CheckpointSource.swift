@@ -14,6 +14,8 @@ package protocol CheckpointSource: AnyObject {
     func done(_ id: UInt64)
     /// Opens a new connection after a failure. Requests without an answer are dropped.
     func reconnect() throws(ClientError)
+    /// The node's time after the last `begin`, in microseconds since 1970; nil if unknown.
+    var checkpointTime: Int64? { get }
 }
 
 /// A piece of a file: the header names its place and the XXH3-64 that the bytes have to have.
@@ -35,6 +37,7 @@ package final class NodeSource: CheckpointSource {
     private var connection: ClientConnection
     /// Requests without an answer.
     private var owedCount = 0
+    package private(set) var checkpointTime: Int64?
 
     package init(_ endpoint: Endpoint, _ options: ClientConnection.Options) throws(ClientError) {
         self.endpoint = endpoint
@@ -53,6 +56,9 @@ package final class NodeSource: CheckpointSource {
         let answer = try connection.request(.snapshotBegin, SnapshotBegin(slot: slot, resume: id).value)
         guard answer.type == .snapshotManifest else {
             throw .protocolViolation("\(answer.type.name) in response to SNAPSHOT_BEGIN")
+        }
+        if case .double(let seconds)? = try connection.request(.ping).payload["timestamp"] {
+            checkpointTime = Int64(exactly: (seconds * 1e6).rounded(.up))
         }
         do throws(MessageError) {
             return try SnapshotManifest(payload: answer.payload)

@@ -9,6 +9,7 @@
 // run continues with them, even if it gets another checkpoint, since objects are named by their content.
 
 import NexaBlockingClient
+import NexaObjectStore
 import NexaReplication
 import NexaStorage
 import NexaSystem
@@ -35,6 +36,8 @@ package struct BackupCreation {
         package var bytesPerSecond: UInt64?
         /// How long to try to reach the node again after the connection is lost.
         package var patience = Duration.seconds(60)
+        /// Reads the whole backup from the repository before it is committed.
+        package var verifies: Bool = false
 
         package init(name: BackupName, createdAt: Int64, source: String) {
             self.name = name
@@ -85,37 +88,58 @@ package struct BackupCreation {
     package mutating func run() throws(BackupError) -> Outcome {
         let lock = try repository.lock()
         defer { lock.release() }
+        return try runLocked()
+    }
+
+    /// For a caller that holds the repository's lock.
+    package mutating func runLocked() throws(BackupError) -> Outcome {
+        let repository: BackupRepository = repository
         guard try !repository.names().contains(options.name) else {
-            throw .conflict("there is a backup \(options.name) already in \(repository.directory)")
+            throw .conflict("there is a backup \(options.name) already in \(repository.location)")
         }
         let (known, damage) = try repository.manifests()
         if let first = damage.first { throw .damaged("\(first). Delete that backup, then try again") }
         defer { if let heldID { source.done(heldID) } }
-        let snapshot = try fetch(known)
+        let staging: Staging = try BackupError.storing { () throws(StorageError) in try repository.store.staging() }
+        let snapshot = try fetch(known, into: staging)
         let earlier = known.reduce(into: Set<BackupObject>()) { $0.formUnion($1.objects) }
         var manifest = BackupManifest(
             name: options.name, createdAt: options.createdAt, source: options.source, newByteCount: 0,
             clusterID: snapshot.clusterID, checkpoint: snapshot.checkpoint)
         manifest.newByteCount = manifest.objects.subtracting(earlier).reduce(0) { $0 + $1.byteCount }
-        let (repository, finished) = (repository, manifest)
-        try BackupError.storing { () throws(StorageError) in
-            try repository.syncFolders(of: finished.objects)
-            try repository.commit(finished)
-        }
+        manifest.takenAt = source.checkpointTime ?? options.createdAt
+        if options.verifies { try verify(manifest) }
+        try BackupError.storing { [manifest] () throws(StorageError) in try repository.commit(manifest, from: staging) }
         return Outcome(manifest: manifest, progress: progress, resumptionCount: resumptionCount)
+    }
+
+    /// Removes damaged objects, so that the next run fetches them again instead of reusing them.
+    private func verify(_ manifest: BackupManifest) throws(BackupError) {
+        var damage: [String] = []
+        for object in manifest.objects {
+            if isInterrupted() { throw .interrupted }
+            try BackupError.storing { () throws(StorageError) in
+                guard let reason = try repository.mismatch(of: object) else { return }
+                damage.append("\(repository.store.location(of: object.key)) is damaged: \(reason)")
+                try repository.store.remove([object.key])
+            }
+        }
+        if let first = damage.first {
+            throw .damaged("\(first); \(damage.count) damaged files were removed, to be fetched again")
+        }
     }
 
     // MARK: - Fetching
 
     /// Fetches until the repository has all files of one checkpoint.
-    private mutating func fetch(_ known: [BackupManifest]) throws(BackupError) -> SnapshotManifest {
+    private mutating func fetch(_ known: [BackupManifest], into staging: Staging) throws(BackupError) -> SnapshotManifest {
         var snapshot = try begin(resuming: nil)
         var beginningCount = 1
         while true {
             try check(snapshot, known)
-            let plan = try plan(snapshot)
+            let plan = try plan(snapshot, staging)
             do throws(Interruption) {
-                try fetch(plan, of: snapshot)
+                try fetch(plan, of: snapshot, into: staging)
                 return snapshot
             } catch {
                 let id = snapshot.id
@@ -175,12 +199,10 @@ package struct BackupCreation {
         if let reason = snapshot.checkpoint.contradiction {
             throw .node(.protocolViolation("invalid checkpoint: \(reason)"))
         }
-        let isRelated = known.contains {
-            $0.checkpoint.storeUUID == snapshot.storeUUID || ($0.clusterID != .none && $0.clusterID == snapshot.clusterID)
-        }
+        let isRelated = known.contains { $0.origin.isRelated(to: Origin(store: snapshot.storeUUID, cluster: snapshot.clusterID)) }
         guard known.isEmpty || isRelated else {
             throw .conflict(
-                "\(repository.directory) holds backups of another store (\(known[0].checkpoint.storeUUID), this is "
+                "\(repository.location) holds backups of another store (\(known[0].checkpoint.storeUUID), this is "
                     + "\(snapshot.storeUUID)): give each its own directory")
         }
     }

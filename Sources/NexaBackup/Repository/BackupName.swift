@@ -26,6 +26,12 @@ package struct BackupName: Hashable, Comparable, Sendable, CustomStringConvertib
     /// The time as a name, so that names sort by time: `20261126T070012Z`.
     package init(at seconds: Int64) { text = Self.format(seconds, "%Y%m%dT%H%M%SZ") }
 
+    /// The name of a backup that a node takes by itself: `auto-20261126T070012Z`.
+    package init(scheduledAt seconds: Int64) { text = "auto-" + BackupName(at: seconds).text }
+
+    /// Only such backups are removed by a node's retention.
+    package var isScheduled: Bool { text.hasPrefix("auto-") && text.utf8.count == 21 && text.hasSuffix("Z") }
+
     package var description: String { text }
 
     package static func < (left: BackupName, right: BackupName) -> Bool { left.text < right.text }

@@ -3,6 +3,7 @@
 
 import CSupport
 import NexaBlockingClient
+import NexaObjectStore
 import NexaReplication
 import NexaStorage
 import NexaSystem
@@ -15,20 +16,21 @@ extension BackupCreation {
         var offset: UInt64
     }
 
-    mutating func plan(_ snapshot: SnapshotManifest) throws(BackupError) -> [Wanted] {
+    mutating func plan(_ snapshot: SnapshotManifest, _ staging: Staging) throws(BackupError) -> [Wanted] {
         let repository = repository
         let files = snapshot.checkpoint.files
+        var absent: Set<BackupObject> = try repository.missingObjects(of: snapshot.checkpoint)
         let plan = try BackupError.storing { () throws(StorageError) in
-            var (plan, planned): ([Wanted], Set<BackupObject>) = ([], [])
+            var plan: [Wanted] = []
             for (index, file) in files.enumerated() {
                 let object = BackupObject(file)
-                guard try !repository.has(object), planned.insert(object).inserted else { continue }
-                let part = repository.partPath(object)
+                guard absent.remove(object) != nil else { continue }
+                let part = staging.path(object)
                 var offset: UInt64 = 0
-                if repository.fileSystem.exists(part) {
-                    offset = try repository.fileSystem.byteCount(of: part)
+                if staging.fileSystem.exists(part) {
+                    offset = try staging.fileSystem.byteCount(of: part)
                     if offset >= file.byteCount {
-                        if try repository.adopt(object) { continue }
+                        if try repository.adopt(object, from: staging) { continue }
                         offset = 0
                     }
                 }
@@ -42,22 +44,23 @@ extension BackupCreation {
         let missing = plan.reduce(0) { $0 + $1.object.byteCount - $1.offset }
         progress.presentByteCount = progress.byteCount - min(progress.byteCount, missing + progress.fetchedByteCount)
         report(progress)
-        let free = repository.fileSystem.freeByteCount(repository.directory)
+        let isRemote: Bool = ObjectStores.isRemote(repository.location)
+        let free: UInt64 = isRemote ? 0 : staging.fileSystem.freeByteCount(repository.location)
         guard free == 0 || free > missing else {
             throw .refused(
-                "\(missing >> 20) MiB are to come and \(free >> 20) MiB are free in \(repository.directory): delete older backups, "
+                "\(missing >> 20) MiB are to come and \(free >> 20) MiB are free in \(repository.location): delete older backups, "
                     + "or name another directory")
         }
         return plan
     }
 
-    mutating func fetch(_ plan: [Wanted], of snapshot: SnapshotManifest) throws(Interruption) {
+    mutating func fetch(_ plan: [Wanted], of snapshot: SnapshotManifest, into staging: Staging) throws(Interruption) {
         var next = 0
         var asked = plan.first?.offset ?? 0
         var owed: [(get: SnapshotGet, wanted: Int)] = []
         var part: PartFile?
         defer { part?.close() }
-        let finisher = ObjectFinisher(repository)
+        let finisher = ObjectFinisher(repository, staging)
         defer { finisher.stop() }
         let wholeFileCount = progress.wholeFileCount
         var taken = 0
@@ -84,12 +87,15 @@ extension BackupCreation {
                 }
             }
             let wanted = plan[taken]
+            if part == nil {
+                part = try stored { () throws(StorageError) in
+                    try PartFile(staging.path(wanted.object), at: wanted.offset, staging.fileSystem)
+                }
+            }
             if wanted.object.byteCount > 0 {
                 let (get, index) = owed.removeFirst()
                 precondition(index == taken, "pieces come in the order of the questions")
-                try take(get, wanted, &part)
-            } else {
-                try opened(wanted, &part)
+                try take(get, into: part!)
             }
             if part?.byteCount == wanted.object.byteCount {
                 let whole = part!
@@ -113,14 +119,7 @@ extension BackupCreation {
         do throws(StorageError) { return try body() } catch { throw .failed(.storage(error)) }
     }
 
-    private func opened(_ wanted: Wanted, _ part: inout PartFile?) throws(Interruption) {
-        guard part == nil else { return }
-        part = try stored { () throws(StorageError) in
-            try PartFile(repository.partPath(wanted.object), at: wanted.offset, repository.fileSystem)
-        }
-    }
-
-    private mutating func take(_ get: SnapshotGet, _ wanted: Wanted, _ part: inout PartFile?) throws(Interruption) {
+    private mutating func take(_ get: SnapshotGet, into file: PartFile) throws(Interruption) {
         guard let piece = try connected({ () throws(ClientError) in try source.next() }) else { throw .checkpointGone }
         let header = piece.header
         let hash = piece.bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
@@ -129,8 +128,6 @@ extension BackupCreation {
         else {
             throw .connection(.disconnected(operation: "fetching a checkpoint", reason: "a chunk does not match its request"))
         }
-        try opened(wanted, &part)
-        let file = part!
         try stored { () throws(StorageError) in try file.append(piece.bytes) }
         progress.fetchedByteCount += UInt64(piece.bytes.count)
     }

@@ -5,6 +5,7 @@
 //
 // Sendable: what the threads share is guarded by `bell`; a part belongs to one thread at a time.
 
+import NexaObjectStore
 import NexaSystem
 
 final class ObjectFinisher: Sendable {
@@ -24,6 +25,7 @@ final class ObjectFinisher: Sendable {
     private static let waitingCountMax = 2
 
     private let repository: BackupRepository
+    private let staging: Staging
     private let bell = NexaCondition()
     // Guarded by `bell`.
     nonisolated(unsafe) private var waiting: [Job] = []
@@ -34,7 +36,8 @@ final class ObjectFinisher: Sendable {
     /// Started last, because the threads use the other fields; joined by `stop`.
     nonisolated(unsafe) private var threads: [NexaThread] = []
 
-    init(_ repository: BackupRepository) {
+    init(_ repository: BackupRepository, _ staging: Staging) {
+        self.staging = staging
         self.repository = repository
         threads = (0..<Self.threadCount).map { _ in NexaThread(name: "nexa-backup") { [unowned self] in run() } }
     }
@@ -101,11 +104,11 @@ final class ObjectFinisher: Sendable {
         defer { job.part.close() }
         do throws(StorageError) {
             try job.part.sync()
-            return try repository.admit(job.object).map { .mismatch(job.object, reason: $0) }
+            return try repository.admit(job.object, from: staging).map { .mismatch(job.object, reason: $0) }
         } catch {
             // After a failed sync the system may still show bytes that never reach the disk. The part is removed, so that the
             // next run does not take these bytes for fetched.
-            try? repository.fileSystem.remove(repository.partPath(job.object))
+            try? staging.fileSystem.remove(staging.path(job.object))
             return .storage(error)
         }
     }

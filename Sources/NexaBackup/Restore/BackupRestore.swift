@@ -1,7 +1,7 @@
-// Makes a data directory from a backup.
+// Makes a data directory from a backup, and from the WAL up to a recovery target.
 //
-//     RESTORING, durably ─► tables ─► manifest ─► its marker ─► everything checked ─► a new epoch, ─► RESTORING goes
-//                                                                                      or a cluster
+//     RESTORING, durably ─► files copied and checked ─► WAL replayed ─► a new epoch, ─► RESTORING goes
+//                                                                        or a cluster
 //
 // Invariants: while the file RESTORING exists, no node opens the directory, and another restore into it starts from nothing. So
 // a node sees either the whole backup or none of it. RESTORING is removed only under the directory's lock. Each file is read
@@ -11,10 +11,10 @@
 // rollback files, so these are not restored. The new epoch marks all positions after the backup as lost: a client that presents
 // one gets TOKEN_LOST, and it is not mistaken for the position of a new record.
 
+import NexaDocuments
 import NexaReplication
 import NexaStorage
 import NexaSystem
-import NexaWAL
 
 package struct BackupRestore {
     package struct Options: Sendable {
@@ -24,88 +24,129 @@ package struct BackupRestore {
         /// The current time in seconds since 1970. It becomes the new epoch, which is therefore above all epochs that were
         /// counted up from 1, and differs between restores.
         package var seconds: Int64
+        /// Changes the restored store before a node can open it. Not for a follower.
+        package var edit: (@Sendable (Engine) throws(BackupError) -> Void)?
 
         package init(seconds: Int64) { self.seconds = seconds }
     }
 
+    package enum Progress: Sendable {
+        case copying(byteCount: UInt64, total: UInt64)
+        case replaying(recordCount: UInt64, total: UInt64)
+    }
+
     package struct Outcome: Sendable {
         package var manifest: BackupManifest
+        /// The last record that was restored.
+        package var lsn: LSN
+        /// The time of the last write that was replayed, if known.
+        package var time: Int64?
         /// The new epoch; nil for a follower.
         package var epoch: Epoch?
     }
 
+    /// Bounds the memtables of the replay.
+    private static let memoryByteCount: Int = 256 << 20
+
     private let repository: BackupRepository
     private let manifest: BackupManifest
+    private let plan: RecoveryPlan?
     private let layout: StoreLayout
     private let options: Options
     private let fileSystem: any FileSystem
 
+    /// Restores a backup as it is.
     /// - Parameter fileSystem: that of the new directory; `repository` has its own.
     package init(
         _ name: BackupName, of repository: BackupRepository, into directory: String, fileSystem: any FileSystem,
         _ options: Options
     ) throws(BackupError) {
-        manifest = try repository.manifest(name)
-        guard options.join == nil || manifest.clusterID != .none else {
-            throw .refused("\(name) is from a standalone node and cannot seed a follower")
+        try self.init(try repository.manifest(name), nil, repository, directory, fileSystem, options)
+    }
+
+    package init(_ plan: RecoveryPlan, into directory: String, fileSystem: any FileSystem, _ options: Options) throws(BackupError)
+    {
+        try self.init(plan.backup, plan, plan.reader.repository, directory, fileSystem, options)
+    }
+
+    private init(
+        _ manifest: BackupManifest, _ plan: RecoveryPlan?, _ repository: BackupRepository, _ directory: String,
+        _ fileSystem: any FileSystem, _ options: Options
+    ) throws(BackupError) {
+        guard options.join == nil || plan?.clusterID ?? manifest.clusterID != .none else {
+            throw .refused("\(manifest.name) is from a standalone node and cannot seed a follower")
         }
+        self.manifest = manifest
+        self.plan = plan
         self.repository = repository
         layout = StoreLayout(directory: directory)
         self.fileSystem = fileSystem
         self.options = options
     }
 
-    /// - Parameter progress: called with the bytes copied so far and the total.
-    package func run(
-        progress: (UInt64, UInt64) -> Void = { _, _ in }, isInterrupted: () -> Bool = { false }
-    ) throws(BackupError) -> Outcome {
-        try repository.requireObjects(of: manifest, otherwise: "nothing was restored")
-        let lock = try claim()
-        defer { lock.release() }
-        var copied: UInt64 = 0
-        let total = manifest.checkpoint.byteCount
-        // The file that names the current manifest is copied last.
-        let files = manifest.checkpoint.files
-        for file in files.filter({ ManifestFileName.marker($0.name) == nil })
-            + files.filter({ ManifestFileName.marker($0.name) != nil })
-        {
-            try copy(file, isInterrupted) { count in
-                copied += count
-                progress(copied, total)
-            }
+    package func run(progress: (Progress) -> Void = { _ in }, isInterrupted: () -> Bool = { false }) throws(BackupError)
+        -> Outcome
+    {
+        func poll(_ state: Progress) throws(BackupError) {
+            if isInterrupted() { throw .interrupted }
+            progress(state)
         }
-        let reason = try BackupError.storing { () throws(StorageError) in
+        try repository.requireObjects(of: manifest, otherwise: "nothing was restored")
+        let lock: any FileLock = try claim()
+        defer { lock.release() }
+        try FileCopy(from: repository.store, to: layout, fileSystem).run(manifest.checkpoint.files) { count throws(BackupError) in
+            try poll(.copying(byteCount: count, total: manifest.checkpoint.byteCount))
+        }
+        let reason: String? = try BackupError.storing { () throws(StorageError) in
             for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] {
                 try fileSystem.syncDirectory(directory)
             }
             return try manifest.contradiction(in: layout.directory, fileSystem)
         }
         if let reason { throw .damaged("\(manifest.name): \(reason)") }
-        return Outcome(manifest: manifest, epoch: try finish(lock))
+        var outcome: Outcome = Outcome(manifest: manifest, lsn: manifest.lsn)
+        guard options.join == nil || plan != nil else {
+            try finish(nil, &outcome)
+            return outcome
+        }
+        // `Engine.open` takes the directory's lock itself.
+        lock.release()
+        var engineOptions: EngineOptions =
+            plan == nil && options.edit == nil
+            ? EngineOptions(memoryByteCount: 64 << 20) : .documents(memoryByteCount: Self.memoryByteCount)
+        engineOptions.follows = true
+        let engine: Engine = try BackupError.storing { [engineOptions] () throws(StorageError) in
+            try Engine.open(directory: layout.directory, fileSystem: fileSystem, options: engineOptions)
+        }
+        do throws(BackupError) {
+            if let plan {
+                var replay: LogReplay = LogReplay(plan, into: engine)
+                let total: UInt64 = plan.expectedLSN - manifest.lsn
+                try replay.run { lsn throws(BackupError) in
+                    try poll(.replaying(recordCount: min(lsn - manifest.lsn, total), total: total))
+                }
+                (outcome.lsn, outcome.time) = (replay.lsn, replay.time)
+            }
+            try finish(engine, &outcome)
+        } catch {
+            try? engine.close()
+            throw error
+        }
+        try BackupError.storing { () throws(StorageError) in try engine.close() }
+        return outcome
     }
 
-    private func finish(_ lock: any FileLock) throws(BackupError) -> Epoch? {
-        try BackupError.storing { () throws(StorageError) in
-            if let join = options.join {
-                try join(layout.directory, manifest.clusterID)
-                try endRestoring()
-                return nil
+    private func finish(_ engine: Engine?, _ outcome: inout Outcome) throws(BackupError) {
+        if let join = options.join {
+            try BackupError.storing { () throws(StorageError) in try join(layout.directory, plan?.clusterID ?? manifest.clusterID)
             }
-            // `Engine.open` takes the directory's lock itself.
-            lock.release()
-            let engine = try Engine.open(
-                directory: layout.directory, fileSystem: fileSystem, options: EngineOptions(memoryByteCount: 64 << 20))
-            let epoch = max(engine.epoch + 1, Epoch(clamping: options.seconds))
-            do throws(StorageError) {
-                try engine.beginEpoch(epoch)
-                try endRestoring()
-            } catch {
-                try? engine.close()
-                throw error
-            }
-            try engine.close()
-            return epoch
+        } else if let engine {
+            let epoch: Epoch = max(max(engine.epoch, plan?.newestEpoch ?? 0) + 1, Epoch(clamping: options.seconds))
+            _ = try BackupError.storing { () throws(StorageError) in try engine.beginEpoch(epoch) }
+            outcome.epoch = epoch
+            try options.edit?(engine)
         }
+        try BackupError.storing { () throws(StorageError) in try endRestoring() }
     }
 
     /// Removes RESTORING: from now on a node may open the directory.
@@ -152,39 +193,5 @@ package struct BackupRestore {
                 if !kept.contains(path) { try fileSystem.remove(path) }
             }
         }
-    }
-
-    // MARK: - Files
-
-    private static let pieceByteCount = 1 << 20
-
-    private func copy(
-        _ file: CheckpointManifest.File, _ isInterrupted: () -> Bool, _ progress: (UInt64) -> Void
-    ) throws(BackupError) {
-        let object = BackupObject(file)
-        let (from, to) = (repository.path(object), layout.path(ofFile: file.name))
-        var wasInterrupted = false
-        let mismatch = try BackupError.storing { () throws(StorageError) -> String? in
-            let source = try repository.fileSystem.open(from, .read)
-            defer { source.close() }
-            let target = try fileSystem.open(to, .createNew)
-            defer { target.close() }
-            let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Self.pieceByteCount, alignment: 16)
-            defer { buffer.deallocate() }
-            var offset: UInt64 = 0
-            while !wasInterrupted {
-                let count = try source.read(into: buffer, at: offset)
-                guard count > 0 else { break }
-                try target.write(UnsafeRawBufferPointer(rebasing: buffer[..<count]), at: offset)
-                offset += UInt64(count)
-                progress(UInt64(count))
-                wasInterrupted = isInterrupted()
-            }
-            if wasInterrupted { return nil }
-            try target.sync()
-            return try object.mismatch(at: to, fileSystem)
-        }
-        if wasInterrupted { throw .interrupted }
-        if let mismatch { throw .damaged("\(from) is damaged: \(mismatch)") }
     }
 }

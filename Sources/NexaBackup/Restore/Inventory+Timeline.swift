@@ -1,0 +1,59 @@
+import NexaReplication
+import NexaStorage
+import NexaSystem
+
+extension Inventory {
+    /// Two timelines that were written this close to the present are taken to be both in use.
+    private static let liveInterval: Int64 = 600_000_000
+
+    /// The timeline that contains `epoch`; without one, the timeline that was in use at the target.
+    /// Throws if two were, as when a restored copy archives to the repository of its original.
+    package func timeline(
+        for target: RecoveryTarget, epoch: Epoch?, in repository: BackupRepository
+    ) throws(BackupError) -> Timeline {
+        guard let newest = timelines.first else {
+            if let reason = damage.first ?? unreadable.first?.reason { throw .damaged(reason) }
+            throw .missing("\(repository.location) holds no backup")
+        }
+        if let epoch {
+            let found: Timeline? =
+                timelines.first { $0.epoch == epoch } ?? timelines.first { $0.history.entries.contains { $0.epoch == epoch } }
+            guard let found else { throw .missing("no timeline has epoch \(epoch): \(choices(timelines))") }
+            return found
+        }
+        // A timeline without WAL of its own is a backup with writes that were rolled back.
+        let others: [Timeline] = timelines.dropFirst().filter { $0.head != nil }
+        guard !others.isEmpty else { return newest }
+        var candidates: [Timeline] = []
+        switch target {
+        case .lsn: return newest
+        case .latest:
+            let since: Int64 = max(try start(of: newest, in: repository), newest.lastActive - Self.liveInterval)
+            candidates = [newest] + others.filter { $0.completeUntil > since }
+        case .time(let time):
+            for timeline in [newest] + others where try start(of: timeline, in: repository) <= time {
+                candidates.append(timeline)
+            }
+            let live: [Timeline] = candidates.enumerated().filter { $0.offset == 0 || $0.element.completeUntil >= time }.map(
+                \.element)
+            candidates = live.count > 1 && live[0].completeUntil < time ? Array(live.dropFirst()) : live
+        }
+        guard candidates.count <= 1 else { throw .conflict("several timelines were in use at that time: \(choices(candidates))") }
+        return candidates.first ?? newest
+    }
+
+    private func choices(_ timelines: [Timeline]) -> String {
+        "choose " + timelines.map { "--epoch \($0.epoch) (until \(Moment.text($0.lastActive)))" }.joined(separator: " or ")
+    }
+
+    /// When the timeline branched off the older ones; 0 for the oldest.
+    private func start(of timeline: Timeline, in repository: BackupRepository) throws(BackupError) -> Int64 {
+        let older: [Timeline] = timelines.filter { $0.epoch < timeline.epoch && $0.head != nil }
+        let own: EpochStart? = timeline.history.entries.first { start in !older.contains { $0.history.entries.contains(start) } }
+        guard !older.isEmpty, let own else { return 0 }
+        if let first = timeline.extents.first(where: { $0.segment.name.epoch >= own.epoch }) {
+            return try repository.header(first.segment.name.key).time
+        }
+        return timeline.backups.first { $0.checkpoint.point.epoch >= own.epoch }?.takenAt ?? timeline.lastActive
+    }
+}

@@ -1,0 +1,133 @@
+import Logging
+import NexaBackup
+import NexaCluster
+import NexaCommands
+import NexaObjectStore
+import NexaReplication
+import NexaSettings
+import NexaStorage
+import NexaSystem
+
+/// Takes a backup when the newest scheduled one is older than `backup-interval`, or when none
+/// connects to the end of the archive. Then it applies `backup-retention`.
+///
+/// Every member runs this. The repository's lock lets one of them take the backup, and the leader
+/// waits a little, so that it is usually a follower.
+struct BackupScheduler {
+    /// The repository is read at least this often, to notice what others have changed.
+    private static let surveyNanoseconds: UInt64 = 600_000_000_000
+    private static let retryNanoseconds: ClosedRange<UInt64> = 1_000_000_000...600_000_000_000
+    private static let leaderDelayNanoseconds: UInt64 = 5_000_000_000
+    private static let stalenessMicrosecondsMax: Int64 = 5_000_000
+
+    private let state: SharedState
+    private var repository: NodeRepository
+    private let configuration: ServerConfiguration
+    /// Doubles with each attempt that finds the repository locked or fails.
+    private var retry: UInt64 = retryNanoseconds.lowerBound
+
+    init(_ state: SharedState, store: any ObjectStore) {
+        self.state = state
+        repository = NodeRepository(store)
+        configuration = state.node.configuration
+    }
+
+    mutating func run() {
+        while !state.values.isStopping {
+            // The archive starts first, so that it continues every backup.
+            let values: SharedState.Values = state.values
+            guard state.position != nil, !configuration.archives || (values.archive != nil && !values.isInConflict) else {
+                state.wait(nanoseconds: 100_000_000)
+                continue
+            }
+            var (pause, failure): (UInt64?, String?)
+            do throws(BackupError) { pause = try round() } catch { failure = error.description }
+            guard !state.values.isStopping else { break }
+            state.report(failure, was: values.status.backupError, of: "the scheduled backup")
+            state.update {
+                $0.status.backupError = failure
+                $0.status.backupFailureCount += failure == nil ? 0 : 1
+            }
+            let hadGap: Bool = state.values.hasGapAfterWindow
+            state.wait(nanoseconds: min(pause ?? retry, Self.surveyNanoseconds)) { $0.hasGapAfterWindow && !hadGap }
+            let limit: UInt64 = min(Self.retryNanoseconds.upperBound, max(configuration.backupInterval.nanoseconds, retry))
+            retry = pause == nil ? min(2 * retry, limit) : Self.retryNanoseconds.lowerBound
+        }
+        state.update { $0.finishedThreadCount += 1 }
+    }
+
+    /// Returns the time until the next backup is due; nil if one is due and another member takes it.
+    private mutating func round() throws(BackupError) -> UInt64? {
+        let opened: BackupRepository = try repository.open()
+        if case let pause = try survey(opened), pause > 0 { return pause }
+        if state.node.replication != nil, state.node.isLeader() {
+            state.wait(nanoseconds: min(Self.leaderDelayNanoseconds, configuration.backupInterval.nanoseconds / 4))
+        }
+        guard state.staleness ?? .max <= Self.stalenessMicrosecondsMax, !state.node.isDamaged(), !state.values.isStopping else {
+            return nil
+        }
+        let lock: any FileLock
+        do throws(BackupError) { lock = try opened.lock() } catch .conflict { return nil }
+        defer { lock.release() }
+        if case let pause = try survey(opened), pause > 0 { return pause }
+        guard try backUp(opened) else { return nil }
+        let pause: UInt64 = try survey(opened)
+        return pause > 0 ? pause : nil
+    }
+
+    /// Publishes what the repository holds, and returns the time until a backup is due.
+    private func survey(_ repository: BackupRepository) throws(BackupError) -> UInt64 {
+        let inventory: Inventory = try Inventory(repository)
+        let timeline: Timeline = Timeline(state.history, segments: inventory.segments, backups: inventory.backups, head: nil)
+        let window: Timeline.Window? = timeline.windows.last.flatMap { $0.end >= timeline.end ? $0 : nil }
+        state.update { values in
+            values.window = window.map { ($0.backup.takenAt, $0.end) }
+            values.status.backupCount = timeline.backups.count
+            values.status.lastBackup = timeline.backups.last.map { ($0.name.text, $0.takenAt) }
+        }
+        guard !configuration.backupInterval.isOff else { return window == nil ? 10_000_000_000 : .max }
+        guard window != nil, !state.values.hasGapAfterWindow, let last = timeline.backups.last(where: \.name.isScheduled) else {
+            return 0
+        }
+        // A backup from the future was taken by a clock that was wrong.
+        let (age, interval): (UInt64, UInt64) = (
+            (state.now - last.takenAt).magnitude, configuration.backupInterval.nanoseconds / 1_000
+        )
+        return (interval - min(interval, age)) * 1_000
+    }
+
+    /// Under the repository's lock. False if this second's name is taken.
+    private func backUp(_ opened: BackupRepository) throws(BackupError) -> Bool {
+        let (state, now): (SharedState, Int64) = (state, state.now)
+        var options: BackupCreation.Options = BackupCreation.Options(
+            name: BackupName(scheduledAt: now / 1_000_000), createdAt: now,
+            source: configuration.nodeName ?? state.node.identity.id)
+        options.verifies = true
+        guard try !opened.names().contains(options.name) else { return false }
+        try repository.requireSpace()
+        let isInterrupted: () -> Bool = { state.values.isStopping }
+        var creation: BackupCreation = BackupCreation(opened, from: LocalSource(state), options, isInterrupted: isInterrupted)
+        let backup: BackupManifest = try creation.runLocked().manifest
+        state.node.logger.notice(
+            "backup taken and verified",
+            metadata: ["name": "\(backup.name)", "lsn": "\(backup.lsn)", "new_bytes": "\(backup.newByteCount)"])
+        let inventory: Inventory = try Inventory(opened)
+        let previous: LSN =
+            inventory.backups.last { $0.name.isScheduled && $0.name != backup.name && $0.lsn <= backup.lsn }?.lsn ?? 0
+        let damage: [String] = try ArchiveCheck(repository: opened, inventory: inventory)
+            .run(after: previous, isInterrupted: isInterrupted)
+        for line in damage { state.node.logger.error("the archive is damaged", metadata: ["reason": "\(line)"]) }
+        state.update { $0.status.backupFailureCount += damage.isEmpty ? 0 : 1 }
+        guard !configuration.backupRetention.isOff else { return true }
+        let cutoff: Int64 = state.now - Int64(configuration.backupRetention.nanoseconds / 1_000)
+        let removal: BackupRemoval.Outcome = try BackupRemoval.expire(before: cutoff, own: state.history, of: opened)
+        if removal.objectCount > 0 {
+            state.node.logger.info(
+                "backups and WAL expired",
+                metadata: [
+                    "backups": "\(removal.removed.count)", "files": "\(removal.objectCount)", "bytes": "\(removal.byteCount)",
+                ])
+        }
+        return true
+    }
+}
