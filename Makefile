@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-import bench-replication bench-http bench-tracing bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -63,6 +63,9 @@ bench-http: build ## The HTTP gateway beside the binary protocol in one run: thr
 
 bench-tracing: build ## The cost of the slow-query log and of traces on the wire benchmark
 	@Tests/bench/tracing.py $(ARGS)
+
+bench-backups: build ## The cost of WAL archiving to durable writes, and restores beside a plain copy
+	@Tests/bench/backups.py $(ARGS)
 
 bench-scaling: build ## Each operator on N and 10 N documents: flags cliffs in processor time and memory
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/scaling.py $(ARGS)

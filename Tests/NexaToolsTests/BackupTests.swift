@@ -5,6 +5,7 @@ import Foundation
 import Glibc
 import NexaBackup
 import NexaBlockingClient
+import NexaObjectStore
 import NexaReplication
 import NexaStorage
 import NexaSystem
@@ -13,8 +14,18 @@ import NexaWAL
 import NexaWire
 import Testing
 
+extension BackupRepository {
+    static func open(_ directory: String, fileSystem: any FileSystem) throws -> BackupRepository {
+        try open(DirectoryStore(directory, fileSystem: fileSystem))
+    }
+
+    static func openOrCreate(_ directory: String, fileSystem: any FileSystem) throws -> BackupRepository {
+        try openOrCreate(DirectoryStore(directory, fileSystem: fileSystem), fileSystem: fileSystem)
+    }
+}
+
 /// A store as a node would serve it, with things that go wrong when they are told to.
-private final class StoreSource: CheckpointSource {
+final class StoreSource: CheckpointSource {
     enum Trouble { case disconnect, flippedByte, checkpointGone }
 
     let engine: Engine
@@ -25,6 +36,7 @@ private final class StoreSource: CheckpointSource {
     private(set) var checkpointCount = 0
     private(set) var heldCount = 0
     var clusterID = ClusterID.none
+    var checkpointTime: Int64?
     private var held: (id: UInt64, checkpoint: Checkpoint)?
     private var asked: [SnapshotGet] = []
 

@@ -1,0 +1,120 @@
+"""A proxy that makes an S3 endpoint unreliable, in ways that a correct client survives."""
+import collections
+import contextlib
+import dataclasses
+import random
+import socket
+import struct
+from collections.abc import Callable
+from typing import NoReturn
+
+from .client import Endpoint
+from .listener import Exchange, Listener, head
+from .messages import Refusal, Request, Response, document, elements, target
+from .signing import ACCESS_KEY, SECRET_KEY, signed, verify
+
+# Each fault, with the operations that it applies to; None for all. With cut_after, cut_header and
+# cut_response the server has applied the request.
+FAULTS: dict[str, tuple[str, ...] | None] = {
+    "internal_error": None, "slow_down": None, "cut_before": None, "cut_request": None, "cut_after": None, "cut_header": None,
+    "cut_response": None, "late_error": ("CompleteMultipartUpload", "DeleteObjects"), "empty_page": ("ListObjectsV2",),
+}
+
+
+@dataclasses.dataclass
+class Rule:
+    fault: str | Refusal
+    when: Callable[[Request], bool]
+    count: float
+    hits: int = 0
+
+
+class FaultProxy(Listener):
+    """A test may change `rate`, `page_size` and `is_down` at any time."""
+
+    def __init__(self, upstream: Endpoint, seed: int = 0, rate: float = 0, page_size: int | None = None) -> None:
+        """`rate` is the share of requests that get a random fault."""
+        super().__init__()
+        self.upstream: Endpoint = upstream
+        self.random: random.Random = random.Random(seed)
+        self.rate: float = rate
+        self.page_size: int | None = page_size
+        # A total outage: every request's connection is reset.
+        self.is_down: bool = False
+        self.rules: list[Rule] = []
+        self.injected: collections.Counter[str] = collections.Counter()
+        # The operation and the key of every request.
+        self.requests: list[tuple[str, str]] = []
+        # The queries that the tokens of empty pages stand for.
+        self.postponed: dict[str, dict[str, str]] = {}
+
+    def inject(self, fault: str | Refusal, when: Callable[[Request], bool] = lambda _: True, count: float = 1) -> Rule:
+        """Applies a fault to the next `count` matching requests. Set the rule's count to 0 to end it."""
+        assert isinstance(fault, Refusal) or fault in FAULTS, fault
+        self.rules.append(rule := Rule(fault, when, count))
+        return rule
+
+    def choose(self, request: Request) -> str | Refusal | None:
+        possible: list[str] = [name for name, operations in FAULTS.items() if operations is None or request.operation in operations]
+        with self.lock:
+            self.requests.append((request.operation, request.key))
+            fault: str | Refusal | None = None
+            if self.is_down:
+                fault = "cut_before"
+            elif rule := next((r for r in self.rules if r.hits < r.count and (r.fault in possible or r.fault not in FAULTS) and r.when(request)), None):
+                rule.hits += 1
+                fault = rule.fault
+            elif self.random.random() < self.rate:
+                fault = self.random.choice(possible)
+            if fault:
+                self.injected[str(fault)] += 1
+            return fault
+
+    def serve(self, exchange: Exchange) -> None:
+        fault: str | Refusal | None = self.choose(exchange.request)
+        if fault == "cut_before":
+            reset(exchange)
+        exchange.receive(0.5 if fault == "cut_request" else 1)
+        if fault == "cut_request":
+            reset(exchange)
+        response: Response = self.answer(exchange.request, fault)
+        if fault == "cut_after":
+            reset(exchange)
+        whole: bytes = head(response) + response.body
+        if fault in ("cut_header", "cut_response"):
+            # An orderly close, which looks most like the end of a response.
+            exchange.connection.sendall(whole[:whole.index(b"\n") + 1 if fault == "cut_header" else -1 - len(response.body) // 2])
+            raise ConnectionAbortedError
+        exchange.connection.sendall(whole)
+
+    def answer(self, request: Request, fault: str | Refusal | None) -> Response:
+        match fault:
+            case Refusal():
+                return fault.response
+            case "internal_error":
+                return Refusal(500, "InternalError").response
+            case "slow_down":
+                return Refusal(503, "SlowDown").response
+            case "late_error":
+                return Refusal(200, "InternalError").response
+        if request.operation == "ListObjectsV2":
+            # A changed query needs a new signature, which only a request with a valid one gets.
+            with contextlib.suppress(Refusal):
+                verify(request, {ACCESS_KEY: SECRET_KEY})
+                return self.list_objects(request, is_empty=fault == "empty_page")
+        return self.upstream.send(request)
+
+    def list_objects(self, request: Request, is_empty: bool) -> Response:
+        query: dict[str, str] = self.postponed.get(request.query.get("continuation-token", ""), request.query)
+        if is_empty:
+            with self.lock:
+                self.postponed[token := f"empty/{len(self.postponed)}+="] = query
+            return document("ListBucketResult", elements(IsTruncated="true", NextContinuationToken=token))
+        if self.page_size:
+            query = {**query, "max-keys": str(self.page_size)}
+        return self.upstream.send(signed(dataclasses.replace(request, target=target(request.path, query))))
+
+
+def reset(exchange: Exchange) -> NoReturn:
+    exchange.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    raise ConnectionResetError
