@@ -53,6 +53,34 @@ def member(node, leader):
     return {f"{node} {ROLE}": leader, f"{node} nexadb_is_leader": leader}
 
 
+def window(end, interval=30, node="a/db1"):
+    return {f"{node} nexadb_restorable_to_timestamp_seconds": end,
+            f"{node} nexadb_archive_interval_seconds": interval}
+
+
+def archiving(lag, failures=0, interval=30):
+    return {"nexadb_archive_lag_seconds": lag, "nexadb_archive_failures_total": failures,
+            "nexadb_archive_interval_seconds": interval}
+
+
+def unarchived(size, available=50 * GIB):
+    return disk(available) | {"nexadb_archive_lag_bytes": size,
+                              "nexadb_archive_lag_limit_bytes": 10 * GIB}
+
+
+def last_backup(time, interval=DAY, node="a/db1"):
+    return {f"{node} nexadb_backup_last_timestamp_seconds": time,
+            f"{node} nexadb_backup_interval_seconds": interval}
+
+
+def events(counter):
+    """The cases of an alert that fires for an hour after each increment."""
+    return [fires("a new one", {counter: "0x10 1x20", "nexadb_uptime_seconds": DAY}),
+            fires("before the first scrape", {counter: 1, "nexadb_uptime_seconds": "5+60x30"}),
+            silent("an old one", {counter: 1, "nexadb_uptime_seconds": DAY}),
+            silent("a start", {counter: 0, "nexadb_uptime_seconds": "5+60x30"})]
+
+
 def fires(name, series, labels=NODE, **more):
     return {"name": name, "series": series, "labels": {**labels, **more}}
 
@@ -112,11 +140,7 @@ CASES = {
         fires("before the first scrape", {"nexadb_rollback_timestamp_seconds": "_x10 590x20"}),
         silent("no file", {"nexadb_rollback_timestamp_seconds": 0}),
         silent("two days ago", {"nexadb_rollback_timestamp_seconds": -2 * DAY})],
-    "ReplicationAlarm": [
-        fires("a new one", {"nexadb_repl_alarms_total": "0x10 1x20", "nexadb_uptime_seconds": DAY}),
-        fires("before the first scrape", {"nexadb_repl_alarms_total": 1, "nexadb_uptime_seconds": "5+60x30"}),
-        silent("an old one", {"nexadb_repl_alarms_total": 1, "nexadb_uptime_seconds": DAY}),
-        silent("a start", {"nexadb_repl_alarms_total": 0, "nexadb_uptime_seconds": "5+60x30"})],
+    "ReplicationAlarm": events("nexadb_repl_alarms_total"),
     "DiskNearlyFull": [
         fires("9%", disk(9 * GIB)),
         silent("11%", disk(11 * GIB)),
@@ -145,6 +169,35 @@ CASES = {
         fires("a text index", indexes(0, 1), state="failed"),
         silent("created again", indexes("0 1x9 0x20", 0)),
         silent("on a follower", indexes(1, 0, leader=0))],
+    "RestorableWindowStale": [
+        fires("it has stopped", window(-600) | window("0+60x30", node="b/db1"), {"cluster": "a"}),
+        fires("there is none", window(0), {"cluster": "a"}),
+        silent("it advances", window("-30+60x30")),
+        silent("a follower is cut off", window("0+60x30") | window(-600, node="a/db2")),
+        silent("a first backup of ten minutes", window("0x9 600+60x20")),
+        silent("a long interval", window(-1800, interval=3600)),
+        silent("backups only", window(0, interval=0))],
+    "ArchiveBehind": [
+        fires("the repository hangs", archiving("0+60x30")),
+        fires("failures on an idle node", archiving(0, "0+6x30")),
+        silent("a follower takes over", archiving(93)),
+        silent("an outage of three minutes", archiving("0+60x3 0x30", "0+6x3 18x30")),
+        silent("a long interval", archiving("0+60x30", interval=3600)),
+        silent("backups only", archiving(0, interval=0))],
+    "ArchiveLagNearLimit": [
+        fires("60% of the setting", unarchived(6 * GIB), limit="archive-lag-bytes"),
+        fires("a small disk", unarchived(2 * GIB, 3 * GIB), limit="free disk space"),
+        silent("40%", unarchived(4 * GIB)),
+        silent("a bulk load", unarchived(f"0x5 {6 * GIB}x2 0x20")),
+        silent("one segment on a full disk", unarchived(60 * MIB, MIB))],
+    "ArchiveGap": events("nexadb_archive_gaps_total"),
+    "BackupOverdue": [
+        fires("two days", last_backup(-2 * DAY) | last_backup(1, node="b/db1"), {"cluster": "a"}),
+        fires("there is none", last_backup(0, interval=60), {"cluster": "a"}),
+        silent("the next is running", last_backup(-DAY - 3600)),
+        silent("another member took it", last_backup(-2 * DAY) | last_backup(1, node="a/db2")),
+        silent("no schedule", last_backup(-2 * DAY, interval=0))],
+    "BackupFailed": events("nexadb_backup_failures_total"),
     "MemoryNearLimit": [
         fires("95%", {"process_resident_memory_bytes": 950 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB}),
         silent("a full budget", {"process_resident_memory_bytes": 820 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB})],

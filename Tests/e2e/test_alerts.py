@@ -9,12 +9,14 @@ import shutil
 import signal
 import time
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 from test_full_disk import write_until_refused
 from test_repair import Rot
 
 from rig import wire
+from rig.archive import Repository, wait_restorable
 from rig.certificates import Authority, openssl
 from rig.cluster import PATIENT, Cluster, create
 from rig.faults import fill_up
@@ -52,7 +54,8 @@ class Site:
         self.certificate, key = self.authority.sign("secure", days=365)
         self.witness = Witness(disk / "witness")
         stack.callback(self.witness.kill)
-        self.shop = Cluster(disk / "shop", 3, (*SMALL, *PATIENT))
+        self.repository = Repository(disk / "repository")
+        self.shop = Cluster(disk / "shop", 3, (*SMALL, *PATIENT, *self.repository.settings("1s")))
         self.pair = Cluster(disk / "pair", 2, (*SMALL, *PATIENT, "--coordination", self.witness.start().address))
         self.secure = Node(disk / "secure", *SMALL, "--http-port", "0", "--tls-cert", str(self.certificate), "--tls-key", str(key),
                            "--tls-mode", "allow")
@@ -66,7 +69,10 @@ class Site:
         self.prometheus = Prometheus(directory / "prometheus",
                                      {name: [node.admin_port for node in nodes] for name, nodes in self.clusters.items()})
         stack.callback(self.prometheus.kill)
-        for each in (self.shop, self.pair, self.secure, self.cramped):
+        self.shop.start()
+        for node in self.shop.nodes:
+            wait_restorable(node)
+        for each in (self.pair, self.secure, self.cramped):
             each.start()
         self.prometheus.wait_ready()
 
@@ -197,6 +203,11 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     Rot(shop[0]).until_found()
     shop.wait(lambda: shop[0].status()["integrity"]["repairs"] == 1, "the repair")
     shop[2].kill()
+    # The repaired member reads the archive only once a write has told it the commit point.
+    work(shop.wait_leader())
+    for node in shop.nodes[:2]:
+        wait_restorable(node)
+    unmounted = Path(site.repository.location).rename(site.repository.location + ".away")
     Rot(secure).until_found()
     site.issue_certificate("-startdate", "20200101000000Z", "-days", "2")
     fill_up(site.filler, leaving=0)
@@ -204,6 +215,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     repaired = ("CorruptionRepaired", "shop", shop[0])
     site.wait_alerts(
         repaired, ("NodeDown", "shop", shop[2]), ("FollowerDisconnected", "shop", "n3"),
+        *(("ArchiveBehind", "shop", node) for node in shop.nodes[:2]),
         *(("CoordinatorUnreachable", "pair", node) for node in site.pair.nodes),
         ("Corruption", "secure", secure), ("CertificateExpiring", "secure", secure), ("CertificateExpiryImminent", "secure", secure),
         ("DiskNearlyFull", "cramped", cramped), ("DiskFull", "cramped", cramped))
@@ -211,6 +223,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
         assert alert["labels"]["cluster"] in alert["annotations"]["summary"] and "error expanding" not in str(alert)
 
     # The remedies of the manual.
+    unmounted.rename(site.repository.location)
     shop[2].start()
     site.witness.start()
     site.filler.unlink()

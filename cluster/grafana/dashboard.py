@@ -137,6 +137,20 @@ ROWS: dict[str, list[Panel]] = {
               {f"{NODE} stalled": "rate(nexadb_engine_write_stall_nanoseconds_total{@}[]) / 1e9",
                f"{NODE} throttled": "rate(nexadb_engine_write_delay_nanoseconds_total{@}[]) / 1e9"}),
     ],
+    "Backups": [
+        graph("Recovery point age", "s",
+              "Time since the newest moment that can be restored. Empty if there is none.",
+              {"age": "time() - max(nexadb_restorable_to_timestamp_seconds{@} > 0)"}),
+        graph("Backup age and restorable window", "s",
+              "Time since the newest backup, and the length of the newest restorable window.",
+              {"backup age": "time() - max(nexadb_backup_last_timestamp_seconds{@} > 0)",
+               "window": "max(nexadb_restorable_to_timestamp_seconds{@}"
+                         " - nexadb_restorable_from_timestamp_seconds{@})"}),
+        graph("WAL retained for the archive", "bytes",
+              "At archive-lag-bytes a node releases it, which can leave a gap in the archive.",
+              {NODE: "nexadb_archive_lag_bytes{@}",
+               "limit": "min(nexadb_archive_lag_limit_bytes{@})"}),
+    ],
     "Memory and CPU": [
         graph("Resident memory", "bytes", "The limit is the setting memory. Caches fill it, and the process may exceed it by a quarter.",
               {NODE: "process_resident_memory_bytes{@}", "limit": "min(nexadb_memory_budget_bytes{@})"}),

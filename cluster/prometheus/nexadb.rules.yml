@@ -251,6 +251,98 @@ groups:
             the documents and create the index again, or drop it.
           runbook: docs/operating/alerts.md#nexadbindexfailed
 
+  # Only nodes with backup-repository export these metrics. Members share the repository, so what
+  # it holds is judged by the member with the newest view of it.
+  - name: nexadb-backups
+    rules:
+      # The window advances on an idle node too, and ends at 0 if there is none. Four intervals
+      # leave time for a follower to take over.
+      - alert: NexaDBRestorableWindowStale
+        expr: |
+          time() - max by (cluster) (nexadb_restorable_to_timestamp_seconds)
+          > 4 * max by (cluster) (nexadb_archive_interval_seconds > 0) + 60
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "Recent writes to {{ $labels.cluster }} cannot be restored."
+          description: >-
+            The archive has stopped, or no backup connects to it. `nexadb status --host NODE` gives
+            the reason under backup.archive_error or backup.backup_error.
+          runbook: docs/operating/alerts.md#nexadbrestorablewindowstale
+
+      # An idle node has failures but no lag, and a repository that hangs causes only lag. `for`
+      # exceeds the range, so that a short outage stays silent.
+      - alert: NexaDBArchiveBehind
+        expr: |
+          nexadb_archive_lag_seconds > 4 * nexadb_archive_interval_seconds + 60
+          or increase(nexadb_archive_failures_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "WAL archiving on {{ $labels.instance }} of {{ $labels.cluster }} fails or lags."
+          description: >-
+            The node retains its WAL meanwhile. `nexadb status --host NODE` gives the reason under
+            backup.archive_error. If there is none, the repository is slow or hangs.
+          runbook: docs/operating/alerts.md#nexadbarchivebehind
+
+      # The lag counts whole WAL segments, so the node applies the disk limit only above two.
+      - alert: NexaDBArchiveLagNearLimit
+        expr: |
+          label_replace(nexadb_archive_lag_bytes / nexadb_archive_lag_limit_bytes > 0.5,
+            "limit", "archive-lag-bytes", "", "")
+          or label_replace(
+            (nexadb_archive_lag_bytes > 128 * 2^20) / nexadb_filesystem_avail_bytes > 0.5,
+            "limit", "free disk space", "", "")
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The unarchived WAL of {{ $labels.instance }} of {{ $labels.cluster }} is at
+            {{ $value | humanizePercentage }} of its limit, {{ $labels.limit }}.
+          description: >-
+            At the limit the node releases it, which can leave a gap in the archive. Repair the
+            repository, or raise archive-lag-bytes or enlarge the disk.
+          runbook: docs/operating/alerts.md#nexadbarchivelagnearlimit
+
+      - alert: NexaDBArchiveGap
+        expr: |
+          increase(nexadb_archive_gaps_total[1h]) > 0
+          or (nexadb_archive_gaps_total > 0 and nexadb_uptime_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} has left a gap in the archive."
+          description: >-
+            Moments from the gap to the next backup cannot be restored.
+            `nexadb backup list REPOSITORY --windows` shows those that can.
+          runbook: docs/operating/alerts.md#nexadbarchivegap
+
+      # A backup is dated by its start, so the extra half interval is the time to take the next.
+      - alert: NexaDBBackupOverdue
+        expr: |
+          time() - max by (cluster) (nexadb_backup_last_timestamp_seconds)
+          > 1.5 * max by (cluster) (nexadb_backup_interval_seconds > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} has no recent backup."
+          description: >-
+            Run `nexadb status --host NODE` on each member, and read backup.backup_error and
+            backup.archive_error. Without an error, a backup is still running or waits for the lock.
+          runbook: docs/operating/alerts.md#nexadbbackupoverdue
+
+      # One failure is enough, because damage to the archive is counted only once.
+      - alert: NexaDBBackupFailed
+        expr: |
+          increase(nexadb_backup_failures_total[1h]) > 0
+          or (nexadb_backup_failures_total > 0 and nexadb_uptime_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "A backup job on {{ $labels.instance }} of {{ $labels.cluster }} has failed."
+          description: >-
+            `nexadb status --host NODE` gives the reason under backup.backup_error until a retry
+            succeeds. If there is none, read the log and run `nexadb backup verify REPOSITORY`.
+          runbook: docs/operating/alerts.md#nexadbbackupfailed
+
   - name: nexadb-limits
     rules:
       # A healthy node fills its budget with caches, so the budget is no threshold.
