@@ -1,10 +1,12 @@
 """The Overview, Operations and Slow queries pages on a single node."""
 import re
+from datetime import datetime
 
 from browser_rig import MARKUP, NODE_OPTIONS, Api
 from playwright.sync_api import expect
 
 from rig import wire
+from rig.archive import Repository, wait_restorable
 from rig.node import Node
 from rig.waiting import wait_until
 
@@ -52,6 +54,7 @@ def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_pa
         page.keyboard.press("Home")
         shown = re.search(r"Resident\s*([\d.]+) MiB", page.locator(".tooltip").inner_text())
         assert node.resident_bytes() / 4 < float(shown[1]) * 2**20 < node.resident_bytes() * 4
+        expect(page.get_by_text("Restorable window")).to_have_count(0)
         console.check("overview")
 
         console.allow("net")
@@ -63,6 +66,42 @@ def test_the_overview_charts_load_and_leaves_a_gap_while_the_node_is_down(tmp_pa
         node.start()
         expect(requests.locator(".series-1 .line")).to_have_attribute("d", re.compile("^M[^M]+M"))
         console.check("overview-outage")
+
+
+def test_the_overview_shows_the_restorable_window_and_backup_errors(tmp_path, make_console):
+    place = tmp_path / MARKUP
+    place.parent.mkdir()
+    options = (*Repository(place).settings(), "--backup-interval", "2s")
+    with Node(tmp_path / "node", *NODE_OPTIONS, *options) as node:
+        start = datetime.fromisoformat(wait_restorable(node)["restorable_from"])
+        console = make_console(node, timezone_id="UTC").open("#/overview")
+        window = console.page.locator(".stat", has_text="Restorable window")
+        value = window.locator(".stat-value")
+        expect(value).to_have_text(re.compile(rf"{start:%H:%M:%S} to .*\d\d:\d\d:\d\d$"))
+        expect(value).not_to_have_text(value.inner_text())
+        expect(window).to_contain_text(str(place))
+        errors = console.page.get_by_role("alert").filter(has_text="has failed")
+        expect(errors).to_have_count(0)
+
+        away = place.rename(tmp_path / "away")
+        expect(errors).to_contain_text(["WAL archiving has failed", "scheduled backup has failed"])
+        expect(errors).to_contain_text([MARKUP, MARKUP])
+        expect(console.page.locator("main img, main b")).to_have_count(0)
+        console.check("overview-backups")
+        away.rename(place)
+        expect(errors).to_have_count(0)
+
+
+def test_the_overview_says_why_there_is_no_restorable_window(tmp_path, make_console):
+    for setting, value, detail in (("archive", "Backups only", "1 backup · Newest"),
+                                   ("backup", "None", "0 backups · Archive lag")):
+        options = ("--backup-repository", str(tmp_path / setting), f"--{setting}-interval", "off")
+        with Node(tmp_path / f"node-{setting}", *NODE_OPTIONS, *options) as node:
+            page = make_console(node).open("#/overview").page
+            window = page.locator(".stat", has_text="Restorable window")
+            expect(window).to_contain_text(detail)
+            expect(window.locator(".stat-value")).to_have_text(value)
+            page.goto("about:blank")
 
 
 def test_the_index_suggested_for_a_slow_query_is_created_and_then_used(tmp_path, make_console):

@@ -1,9 +1,10 @@
-// The Overview page: this node's request rate, latency, memory, disk and load by collection.
+// The Overview page: this node's request rate, latency, memory, disk, restorable window and load by
+// collection.
 
 import { fetchJson, fetchText } from "../core/api.js";
 import { h } from "../core/dom.js";
 import {
-  formatBytes, formatCompact, formatCount, formatDuration, formatPercent, plural,
+  formatBytes, formatCompact, formatCount, formatDuration, formatPercent, formatTime, plural,
 } from "../core/format.js";
 import { segmented } from "../ui/controls.js";
 import { card, emptyState, loadingState, notice, pageHeader, stat } from "../ui/layout.js";
@@ -57,7 +58,8 @@ export default function overview({ root, signal }) {
     const { stats } = await fetchJson("GET", "/stats", { signal });
     update(subtitle, [stats.replication?.name, `NexaDB ${stats.version}`,
       `up for ${formatDuration(stats.uptime_seconds * 1000)}`].filter(Boolean).join(" · "));
-    update(summary, warnings(stats), figures(stats, metrics));
+    update(summary, warnings(stats), figures(stats, metrics),
+      stats.backup && restorableWindow(stats.backup, metrics));
     const current = await fetchJson("GET", "/load", { signal });
     const now = current.uptime_seconds;
     loads = loads.filter(({ uptime_seconds: then }) => then < now && now - then <= LOAD_WINDOW_SECONDS);
@@ -91,11 +93,13 @@ export default function overview({ root, signal }) {
 }
 
 /** @param {Record<string, any>} stats */
-const warnings = ({ engine, integrity }) =>
+const warnings = ({ engine, integrity, backup }) =>
   [
     ["Writes are rejected", engine.writes_refused],
     ["A background job has failed", engine.background_failure],
     ["A table is damaged", integrity.damage],
+    ["WAL archiving has failed", backup?.archive_error],
+    ["The scheduled backup has failed", backup?.backup_error],
   ].map(([title, reason]) => reason && notice("danger", h("strong", `${title}: `), reason));
 
 /** @param {Record<string, any>} stats @param {import("./prometheus.js").Metrics} metrics */
@@ -112,6 +116,23 @@ function figures(stats, metrics) {
     stat("Connections", formatCount(stats.connections),
       `and ${formatCount(sum(metrics, "nexadb_http_connections"))} over HTTP`),
     stat("Operations", formatCount(stats.operations), plural(stats.subscriptions, "change stream")));
+}
+
+/** @param {Record<string, any>} backup @param {import("./prometheus.js").Metrics} metrics */
+function restorableWindow(backup, metrics) {
+  /** @param {string} text ISO 8601. */
+  const time = (text) => formatTime(Date.parse(text) / 1000);
+  const archives = sum(metrics, "nexadb_archive_interval_seconds") !== 0;
+  const range = backup.restorable_to
+    ? `${time(backup.restorable_from)} to ${time(backup.restorable_to)}`
+    : archives ? "None" : "Backups only";
+  return stat("Restorable window", range, [
+    plural(backup.backups, "backup"),
+    backup.last_backup_time && `Newest: ${time(backup.last_backup_time)}`,
+    archives && `Archive lag: ${formatDuration(backup.archive_lag_seconds * 1000)}`,
+    backup.archive_gaps > 0 && `${plural(backup.archive_gaps, "gap")} in the archive`,
+    backup.repository,
+  ].filter(Boolean).join(" · "));
 }
 
 /** @param {import("./history.js").CollectionLoad[]} rates */
