@@ -47,6 +47,11 @@ struct ArchiveWorker {
         }
         // The whole cluster may be stopping, so every member archives what is left.
         if archiver != nil { _ = attempt(isLast: true) }
+        if case let next = state.values.archive?.next ?? 1, next <= state.committed {
+            node.logger.warning(
+                "stopping with WAL that is not archived; it is retained until the next start",
+                metadata: ["from_lsn": "\(next)", "to_lsn": "\(state.committed)"])
+        }
         state.update { $0.finishedThreadCount += 1 }
     }
 

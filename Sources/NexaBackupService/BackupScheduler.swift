@@ -33,6 +33,7 @@ struct BackupScheduler {
     }
 
     mutating func run() {
+        var lastFailure: String?
         while !state.values.isStopping {
             // The archive starts first, so that it continues every backup.
             let values: SharedState.Values = state.values
@@ -43,9 +44,10 @@ struct BackupScheduler {
             var (pause, failure): (UInt64?, String?)
             do throws(BackupError) { pause = try round() } catch { failure = error.description }
             guard !state.values.isStopping else { break }
-            state.report(failure, was: values.status.backupError, of: "the scheduled backup")
+            state.report(failure, was: lastFailure, of: "the scheduled backup")
+            lastFailure = failure
             state.update {
-                $0.status.backupError = failure
+                $0.status.backupError = failure ?? $0.archiveDamage
                 $0.status.backupFailureCount += failure == nil ? 0 : 1
             }
             let hadGap: Bool = state.values.hasGapAfterWindow
@@ -117,7 +119,10 @@ struct BackupScheduler {
         let damage: [String] = try ArchiveCheck(repository: opened, inventory: inventory)
             .run(after: previous, isInterrupted: isInterrupted)
         for line in damage { state.node.logger.error("the archive is damaged", metadata: ["reason": "\(line)"]) }
-        state.update { $0.status.backupFailureCount += damage.isEmpty ? 0 : 1 }
+        state.update {
+            $0.archiveDamage = damage.first.map { "the archive is damaged: \($0)" }
+            $0.status.backupFailureCount += damage.isEmpty ? 0 : 1
+        }
         guard !configuration.backupRetention.isOff else { return true }
         let cutoff: Int64 = state.now - Int64(configuration.backupRetention.nanoseconds / 1_000)
         let removal: BackupRemoval.Outcome = try BackupRemoval.expire(before: cutoff, own: state.history, of: opened)

@@ -19,6 +19,8 @@ final class SharedState: Sendable {
         var isInConflict: Bool = false
         /// The start of the restorable window, and its last LSN when the repository was last read.
         var window: (start: Int64, end: LSN)?
+        /// What the check after this node's last backup found in the archive.
+        var archiveDamage: String?
         var lag: ArchiveLag = ArchiveLag()
         var isStopping: Bool = false
         /// The time for the last archive pass is over.

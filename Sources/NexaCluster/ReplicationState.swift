@@ -135,7 +135,8 @@ package final class ReplicationState: Sendable {
 
     package static let otherClusterAdvice =
         "this node and its upstream belong to different clusters (BAD_CLUSTER). Compare them with nexadb cluster status. "
-        + "Restart the nodes that are empty with --follow; one that has the wrong data needs an empty data directory too"
+        + "Restart the nodes that are empty with --follow; one that has the wrong data needs an empty data directory too, "
+        + "or a restore with --as-follower"
 
     /// Position up to which no later leader can lack a record.
     package var committedLSN: LSN { committed.load(ordering: .acquiring) }

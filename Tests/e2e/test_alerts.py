@@ -203,8 +203,6 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     Rot(shop[0]).until_found()
     shop.wait(lambda: shop[0].status()["integrity"]["repairs"] == 1, "the repair")
     shop[2].kill()
-    # The repaired member reads the archive only once a write has told it the commit point.
-    work(shop.wait_leader())
     for node in shop.nodes[:2]:
         wait_restorable(node)
     unmounted = Path(site.repository.location).rename(site.repository.location + ".away")

@@ -107,6 +107,7 @@ def test_an_outage_retains_the_wal_up_to_the_limit_and_then_leaves_a_gap(make_no
     assert "is missing from the archive" in repository.fails(1, "restore", tmp_path / "none", "--to", during)
     assert restored_ids(repository, make_node("restored"), "--to", "latest") == ["during 140", "during 40"]
     assert len(repository.ok("list", "--windows")) == 2 and repository.ok("verify")["ok"]
+    assert "has a gap after LSN" in repository.run("verify").stderr
 
 
 def test_another_store_or_a_rolled_back_directory_changes_nothing(make_node, repository, tmp_path):
@@ -133,6 +134,8 @@ def test_settings_that_cannot_work_stop_the_start(make_node, tmp_path):
         (("--backup-repository", "gs://bucket/path"), "gs"),
         (("--backup-repository", tmp_path / "b", "--backup-key-file", tmp_path / "none"), "none"),
         (("--backup-key-file", "key"), "needs backup-repository"),
+        (("--backup-repository", "on"), "must be a directory"),
+        (("--backup-repository", tmp_path / "b", "--backup-retention", "7"), "with a unit"),
     ):
         with pytest.raises(StartFailed, match=reason):
             make_node("data", *map(str, options)).start()
@@ -162,6 +165,21 @@ def test_uncommitted_writes_stay_out_and_a_new_follower_starts_from_the_reposito
     with fourth, Link(fourth) as link:
         nodes.wait_caught_up(fourth, leader=leader)
         assert link.ids("c") == ["a", "b", "c"] and fourth.resyncs("snapshot") == fourth.resyncs("truncate") == 0
+
+
+def test_a_member_restored_as_a_new_cluster_does_not_depose_the_leader(cluster, repository):
+    nodes = cluster(3, *repository.settings())
+    leader, restored = nodes[0], nodes[2]
+    put(leader, "a")
+    wait_restorable(leader)
+    epoch = leader.replication()["epoch"]
+    restored.kill()
+    shutil.rmtree(restored.data)
+    repository.ok("restore", restored.data, "--to", "latest")
+    restored.start()
+    wait_until(lambda: "--as-follower" in restored.output(), "the refusal and its remedy")
+    holds(lambda: (leader.replication()["role"], leader.replication()["epoch"]) == ("leader", epoch), "the same leader", 1)
+    put(leader, "b")
 
 
 def test_a_follower_archives_if_the_leader_does_not(repository, make_node, tmp_path):

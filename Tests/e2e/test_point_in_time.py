@@ -236,3 +236,18 @@ def test_created_at_is_only_for_creates_and_never_in_the_future(node, name):
             assert response.code == "BAD_REQUEST" and "created_at" in response.value["error"]
         future, old = link.ok(wire.QUERY, collection=name)
         assert future["_created_at"] == future["_updated_at"] and old["_created_at"] == past < old["_updated_at"]
+
+
+def test_what_a_restore_leaves_out_or_undoes_is_reported(source, repository):
+    with Link(source) as link:
+        link.put("c", "a")
+        link.ok(wire.CREATE_INDEX, collection="c", name="expiry", keys="at", expire_after=60)
+        link.put("existing", "b")
+    wait_restorable(source)
+    into = ["restore", "--to", "latest", "--collection", "c", "--port", source.port, "--into"]
+    assert "TTL index copy.expiry" in repository.run(*into, "copy").stderr
+    assert repository.ok(*into, "kept", "--no-ttl")["indexes"] == 0
+    assert "index existing.expiry existed" in repository.run(*into, "existing", "--missing-only").stderr
+    assert "existed" not in repository.run(*into, "copy", "--missing-only").stderr
+    assert "--database" in repository.run("log", "--collection", "default.c").stderr
+    assert "name a data directory" in repository.fails(2, "restore", repository.ok("list")[0]["name"], "--to", "latest")

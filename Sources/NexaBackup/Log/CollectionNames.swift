@@ -31,7 +31,7 @@ struct CollectionNames {
         guard names[id] == nil, searched < lsn, let start = reader.start(after: searched) else { return names[id] }
         searchedLSN = lsn
         let (reader, decoder): (LogReader, RecordDecoder) = (reader, decoder)
-        _ = try reader.read(reader.spans(after: start - 1), poll: {}) { record, _, _ in
+        _ = try reader.read(reader.spans(after: start - 1)) { record, _, _ in
             if record.header.type == .ddl { decoder.forEachOperation(in: record) { note($0.key, $0.value) } }
             return record.header.lsn < lsn
         }

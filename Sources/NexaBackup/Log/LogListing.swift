@@ -68,7 +68,7 @@ package struct LogListing {
             if end > 0, skipped == 0, let gap = reader.gap(after: end) { didSkip(gap) }
             let wantsMore: Bool
             do throws(BackupError) {
-                wantsMore = try reader.read(Array(spans[skipped...]), poll: {}) { record, _, _ throws(BackupError) in
+                wantsMore = try reader.read(Array(spans[skipped...])) { record, _, _ throws(BackupError) in
                     let own: Int64? = decoder.time(of: record) ?? time
                     if byRecord || (own ?? 0) / 1_000_000 > (time ?? 0) / 1_000_000 { try flush(emit) }
                     time = own.map { max($0, time ?? $0) }

@@ -28,6 +28,21 @@ package struct LogReader: Sendable {
         self.local = local
     }
 
+    /// Throws unless the local log has the repository's hash chain at the newest backup that it reaches.
+    package func checkLocalLog() throws(BackupError) {
+        guard let local, local.first <= local.last,
+            let backup = timeline.backups.last(where: { (local.first...local.last).contains($0.lsn) })
+        else { return }
+        var chain: UInt64 = 0
+        _ = try local.read(backup.lsn...backup.lsn) { record, previous in
+            chain = LogChain.advanced(previous, by: record.header.recordHash)
+            return false
+        }
+        guard chain == backup.checkpoint.point.chain else {
+            throw .refused("the WAL in \(local.directory) is of another store or timeline than backup \(backup.name)")
+        }
+    }
+
     /// The last LSN that is known to exist.
     var end: LSN { max(timeline.end, local?.last ?? 0) }
 
@@ -76,7 +91,7 @@ package struct LogReader: Sendable {
 
     /// Passes records to `visit` until it returns false, and returns whether it wants more.
     /// - Parameter poll: called between records and while waiting; may throw to end the reading.
-    func read(_ spans: [Span], poll: () throws(BackupError) -> Void, _ visit: Visitor) throws(BackupError) -> Bool {
+    func read(_ spans: [Span], poll: () throws(BackupError) -> Void = {}, _ visit: Visitor) throws(BackupError) -> Bool {
         let names: [SegmentName] = spans.compactMap { $0.segment?.name }
         let segments: Prefetcher<ArchivedSegment> = Prefetcher(
             count: names.count, threadCount: Self.prefetchCount, window: Self.prefetchCount

@@ -13,6 +13,8 @@ package struct BackupVerification {
         package var backupCount = 0
         package var objectCount = 0
         package var segmentCount: Int = 0
+        /// The LSNs after which the WAL is not archived.
+        package var gaps: [LSN] = []
         package var byteCount: UInt64 = 0
         /// One line for each fault; empty: everything is whole.
         package var damage: [String] = []
@@ -80,6 +82,9 @@ package struct BackupVerification {
             progress(report.byteCount, total)
         }
         report.damage += damage
+        report.gaps = inventory.timelines.prefix(1).flatMap { timeline in
+            timeline.windows.dropLast().filter(\.backup.name.isScheduled).map(\.end)
+        }
         return report
     }
 

@@ -17,6 +17,9 @@ package struct CollectionCopy {
         /// With `addsMissing`: documents that a unique index of the target rejected, and the first one's error.
         package var rejectedCount: UInt64 = 0
         package var firstRejection: String?
+        /// As COLLECTION.INDEX: the TTL indexes that were created, and the indexes that an existing target lacks.
+        package var expiringIndexes: [String] = []
+        package var absentIndexes: [String] = []
     }
 
     private static let batchByteCount: Int = 1 << 20
@@ -27,6 +30,7 @@ package struct CollectionCopy {
     private let connection: FailoverConnection
     /// The target may exist. Only documents that it lacks are written, and its indexes stay as they are.
     private let addsMissing: Bool
+    package var createsTTLIndexes: Bool = true
     package private(set) var outcome: Outcome = Outcome()
 
     /// Throws `conflict` if the target exists, so that this is known before anything is restored.
@@ -70,7 +74,18 @@ package struct CollectionCopy {
                 collection.vectorDimensions.map { [.init("dimensions", .int(Int64($0)))] } ?? []
             if isNew { _ = try request(.createCollection, name, dimensions) }
             try copyDocuments(of: collection, to: name, engine, poll)
-            for index in isNew ? Self.indexes(of: collection) : [] {
+            let present: [MessagePackValue] = isNew ? [] : try request(.listIndexes, name)["indexes"]?.arrayValue ?? []
+            for index in Self.indexes(of: collection) {
+                let fields: MessagePackValue = .map(index)
+                let label: String = "\(name).\(fields["name"]?.stringValue ?? "")"
+                guard isNew else {
+                    if !present.contains(where: { $0["name"] == fields["name"] }) { outcome.absentIndexes.append(label) }
+                    continue
+                }
+                if fields["expire_after"] != nil {
+                    guard createsTTLIndexes else { continue }
+                    outcome.expiringIndexes.append(label)
+                }
                 // The request returns at its timeout, and is repeated to keep waiting.
                 while try request(.createIndex, name, index + [.init("timeout_ms", .int(1_000))])["state"] == "building" {
                     try poll(outcome)

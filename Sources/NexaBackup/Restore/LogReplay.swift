@@ -31,7 +31,8 @@ struct LogReplay {
         if case .time(let target) = plan.target { timeMax = target }
         // Dating a record costs about as much as applying it, so only those near the target are dated.
         let datedLSN: LSN = plan.spans.last { $0.range.lowerBound <= plan.expectedLSN }?.range.lowerBound ?? 0
-        let isAtEnd: Bool = try plan.reader.read(plan.spans, poll: { () throws(BackupError) in try poll(engine.appliedLSN) }) {
+        func report() throws(BackupError) { try poll(engine.appliedLSN) }
+        let isAtEnd: Bool = try plan.reader.read(plan.spans, poll: report) {
             record, previousChain, timeBound throws(BackupError) in
             guard previousChain == chain else {
                 throw .damaged("the WAL at LSN \(lsn + 1) does not continue backup \(plan.backup.name): it has another history")

@@ -48,6 +48,8 @@ package struct RecoveryPlan: Sendable {
         }
     }
 
+    package var readsLocalLog: Bool { spans.contains { $0.segment == nil } }
+
     private var end: LSN { spans.last?.range.upperBound ?? backup.lsn }
 
     private static func base(

@@ -42,6 +42,8 @@ final class StatusPublisher {
         publishDurableLSNs()
         replicationState.publish(feedsUnsynced: replica.node.feedsUnsynced)
         publishHistory()
+        // No effect announces the commit point that was recovered from disk, and an idle cluster never raises it.
+        if replicationState.committedLSN == 0, replica.node.log.committed > 0 { publishCommitted(replica.node.log.committed) }
     }
 
     /// Publishes the state against which read conditions are checked.

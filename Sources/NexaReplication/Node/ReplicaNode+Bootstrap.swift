@@ -8,7 +8,8 @@
 extension ReplicaNode {
     /// Handles a message from a member of another cluster. Returns false for any other message.
     mutating func handleForeign(_ message: ReplicationMessage, from peer: NodeID, into effects: inout [NodeEffect]) -> Bool {
-        func isForeign(_ id: ClusterID) -> Bool { id != .none && clusterID != .none && id != clusterID }
+        // A store with records and no cluster, such as a restored one, is foreign to all.
+        func isForeign(_ id: ClusterID) -> Bool { id != .none && id != clusterID && (clusterID != .none || log.end > 0) }
         switch message {
         case .promoted(let promoted) where isForeign(promoted.clusterID): join(through: peer, into: &effects)
         case .voteResponse(let response) where response.otherCluster != .none:

@@ -54,7 +54,7 @@ extension ReplicaNode {
         case .streamStartAt(let start): receive(start, index, into: &effects)
         case .stop(let stop):
             effects.append(.note(.downstreamLost(downstreams[index].node, reason: "\(stop.code.rawValue): \(stop.message)")))
-            sawEpoch(stop.epoch)
+            if stop.code != .badCluster { sawEpoch(stop.epoch) }
             if stop.code == .shutdown, !setup.rules.contains(.countsStoppedVoters) {
                 withLeaderState { node, leading in leading.presence.writeOff(node.downstreams[index].node) }
             }
@@ -71,7 +71,8 @@ extension ReplicaNode {
         guard isReachable(newest) else {
             return refuse(session, ReplicationStop(.protocolError, "no node can have voted in epoch \(newest)"), into: &effects)
         }
-        sawEpoch(hello.votedEpoch)
+        // The epochs of another cluster say nothing about this one.
+        if hello.clusterID == clusterID || hello.last.lsn == 0 { sawEpoch(hello.votedEpoch) }
         if let former = downstreams.firstIndex(where: { $0.node == hello.node }) {
             // The same node by a new connection, or another one of that name.
             guard downstreams[former].address == hello.address || now - downstreams[former].lastHeard > setup.options.deadAfter

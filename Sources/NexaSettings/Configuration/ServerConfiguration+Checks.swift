@@ -39,6 +39,9 @@ extension ServerConfiguration {
             if backupKeyFile != nil { throw ConfigurationError("backup-key-file needs backup-repository") }
             return
         }
+        if ["on", "true", "yes"].contains(backupRepository) {
+            throw ConfigurationError("backup-repository must be a directory or s3://BUCKET/PATH")
+        }
         if backupInterval.isOff && archiveInterval.isOff {
             throw ConfigurationError("backup-repository has no effect: backup-interval and archive-interval are both off")
         }

@@ -142,9 +142,9 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var backupRepository: String? = nil
     @Configured(.optionalText("backup-key-file", "file with the repository's encryption key, off: none", \.backupKeyFile))
     package var backupKeyFile: String? = nil
-    @Configured(.limit("backup-interval", "interval between scheduled backups", \.backupInterval))
+    @Configured(.period("backup-interval", "interval between scheduled backups", \.backupInterval))
     package var backupInterval: TimeLimit = .seconds(24 * 3_600)
-    @Configured(.limit("backup-retention", "how far back every moment stays restorable", \.backupRetention))
+    @Configured(.period("backup-retention", "how far back every moment stays restorable", \.backupRetention))
     package var backupRetention: TimeLimit = .seconds(7 * 24 * 3_600)
     @Configured(.limit("archive-interval", "maximum time before committed WAL is archived", \.archiveInterval))
     package var archiveInterval: TimeLimit = .seconds(30)

@@ -118,6 +118,13 @@ package struct Setting: Sendable {
             format: "a duration such as 250ms, 30s, 10m, 2h, 1d, or off")
     }
 
+    /// A duration of hours or days. A bare number is refused: as seconds it is never what was meant.
+    static func period(_ name: String, _ help: String, _ path: Path<TimeLimit>) -> Setting {
+        value(
+            name, help, path, parse: { Int($0) ?? 0 > 0 ? nil : TimeLimit(parsing: $0) }, show: { $0.text },
+            format: "a duration with a unit, such as 12h or 7d, or off")
+    }
+
     static func choice<Value: RawRepresentable<String> & Sendable>(_ name: String, _ help: String, _ path: Path<Value>) -> Setting
     {
         value(name, help, path, parse: { Value(rawValue: $0.lowercased()) }, show: { $0.rawValue })

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import NexaBackup
+import NexaSystem
 
 /// `nexadb backup`: copies a running node to a repository and restores data directories from such copies.
 struct BackupCommand: ParsableCommand {
@@ -26,6 +27,10 @@ extension ToolExit {
         umask(0o077)
         do {
             return try answering(body)
+        } catch BackupError.storage(.closed) {
+            // Only a stop signal cancels the store.
+            Console.complain(BackupError.interrupted.description)
+            throw failed
         } catch let error as BackupError {
             Console.complain(error.description)
             throw code(for: error)

@@ -43,7 +43,7 @@ struct BackupLog: ParsableCommand {
 
     func run() throws {
         let period: ClosedRange<Int64> = try period()
-        var hasGap: Bool = false
+        var (hasGap, isEmpty): (Bool, Bool) = (false, true)
         try ToolExit.backingUp {
             var listing: LogListing = LogListing(try reader())
             if !json { say(["TIME", "LSN", "LAST-LSN", "OPERATION", "COUNT", "TARGET"]) }
@@ -54,8 +54,12 @@ struct BackupLog: ParsableCommand {
                 guard database ?? row.database == row.database, collection ?? row.name == row.name,
                     operation.isEmpty || operation.contains(row.operation)
                 else { return }
+                isEmpty = false
                 show(row)
             }
+        }
+        if isEmpty {
+            Console.note("no write matches" + (collection?.contains(".") == true ? "; name the database with --database" : ""))
         }
         if hasGap { throw ToolExit.failed }
     }
@@ -72,7 +76,12 @@ struct BackupLog: ParsableCommand {
             let epochs: String = others.map { "--epoch \($0.epoch)" }.joined(separator: ", ")
             Console.note("this is the timeline of epoch \(timeline.epoch); others: \(epochs)")
         }
-        return LogReader(opened, timeline, local: local)
+        let reader: LogReader = LogReader(opened, timeline, local: local)
+        try reader.checkLocalLog()
+        if let local, let backup = timeline.backups.first, local.last < backup.lsn {
+            Console.note("the WAL in \(local.directory) ends before the oldest backup: it may be of another store")
+        }
+        return reader
     }
 
     private func show(_ row: LogListing.Row) {

@@ -54,12 +54,12 @@ struct BackupRestoreCommand: ParsableCommand {
 
     func validate() throws {
         let target: RecoveryTarget? = try target()
+        try online.check(selection)
         _ = try operands()
         if target == nil, log.logFrom != nil || log.epoch != nil {
             throw ValidationError("--log-from and --epoch need --to, --to-lsn or --before-lsn")
         }
         if asFollower, selection != nil { throw ValidationError("a follower needs all data: --as-follower takes no selection") }
-        try online.check(selection)
     }
 
     private var selection: Selection? {
@@ -98,8 +98,16 @@ struct BackupRestoreCommand: ParsableCommand {
         let (target, (name, directory)): (RecoveryTarget?, (BackupName?, String?)) = (try target(), try operands())
         try ToolExit.backingUp {
             let opened: BackupRepository = try repository.open(with: name.map { [$0] } ?? [])
+            if name == nil, let directory, try opened.names().contains(where: { $0.text == directory }) {
+                throw BackupError.refused("\(directory) is a backup: name a data directory after it")
+            }
             let plan: RecoveryPlan? = try target.map {
                 try RecoveryPlan($0, from: name, epoch: log.epoch, local: try log.local(), in: opened)
+            }
+            if log.logFrom != nil, plan?.readsLocalLog == false {
+                Console.note(
+                    "--log-from adds nothing: the repository reaches as far on the timeline of epoch \(plan!.reader.timeline.epoch)"
+                )
             }
             func restore(into directory: String, _ options: BackupRestore.Options) throws(BackupError) -> BackupRestore.Outcome {
                 let restore: BackupRestore =

@@ -44,6 +44,9 @@ struct BackupVerify: ParsableCommand {
             Console.say(
                 report.damage.isEmpty ? "ok: \(read), no corruption found" : "\(report.damage.count) places are damaged; \(read)")
         }
+        for lsn in report.gaps {
+            Console.note("the archive has a gap after LSN \(lsn): backup list --windows shows what can be restored")
+        }
         if isEmpty {
             Console.complain("\(repository.directory.path.prefix { $0 != "?" }) holds no backup")
             throw ToolExit.notFound

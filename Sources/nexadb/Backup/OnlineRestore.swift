@@ -15,14 +15,16 @@ struct OnlineRestore: ParsableArguments {
     var intoDatabase: String?
     @Flag(help: "The target may exist: add the documents whose _id it lacks, and change no others.")
     var missingOnly: Bool = false
+    @Flag(help: "Leave out TTL indexes, which would delete what has expired since.")
+    var noTtl: Bool = false
     @Option(help: ArgumentHelp("Needs room for the whole store. (default: $TMPDIR or /var/tmp)", valueName: "directory"))
     var scratchDir: DirectoryPath?
     @OptionGroup var node: NodeOptions
 
     func check(_ selection: Selection?) throws {
         guard into != nil else {
-            if intoDatabase != nil || missingOnly || scratchDir != nil || node.host != nil || node.port != nil {
-                throw ValidationError("--into-database, --missing-only, --scratch-dir, --host and --port need --into")
+            if intoDatabase != nil || missingOnly || noTtl || scratchDir != nil || node.host != nil || node.port != nil {
+                throw ValidationError("--into-database, --missing-only, --no-ttl, --scratch-dir, --host and --port need --into")
             }
             return
         }
@@ -43,6 +45,7 @@ struct OnlineRestore: ParsableArguments {
         let connection: FailoverConnection = try FailoverConnection(
             Topology([try node.endpoint()], options), notify: Console.note)
         var copy: CollectionCopy = try CollectionCopy(source, to: target, over: connection, addsMissing: missingOnly)
+        copy.createsTTLIndexes = !noTtl
         let scratch: String = try makeScratchDirectory()
         defer { FileTree.remove(scratch) }
         let restored: BackupRestore.Outcome = try restore(scratch)
@@ -89,9 +92,15 @@ struct OnlineRestore: ParsableArguments {
             Console.say(JSONText.write(.map(restored.value + counts)))
         } else {
             let rest: String =
-                missingOnly ? "\(Console.grouped(copied.presentCount)) were present" : "\(copied.indexCount) indexes"
+                missingOnly
+                ? "\(Console.grouped(copied.presentCount)) were present"
+                : "\(copied.indexCount) index\(copied.indexCount == 1 ? "" : "es")"
             Console.say("restored \(what): \(Console.grouped(copied.documentCount)) documents, \(rest)")
         }
+        for index in copied.expiringIndexes {
+            Console.note("the TTL index \(index) deletes what has expired; --no-ttl leaves it out")
+        }
+        for index in copied.absentIndexes { Console.note("the index \(index) existed then; --missing-only does not create it") }
         guard let reason = copied.firstRejection else { return }
         Console.complain("a unique index rejected \(Console.grouped(copied.rejectedCount)) documents; the first: \(reason)")
         throw ToolExit.conflict

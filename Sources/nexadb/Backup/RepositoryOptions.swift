@@ -24,7 +24,9 @@ struct RepositoryOptions: ParsableArguments {
 
     func store() throws(BackupError) -> any ObjectStore {
         let keyFile: String? = keyFile ?? NodeOptions.environment("NEXADB_BACKUP_KEY_FILE").flatMap { $0 == "off" ? nil : $0 }
-        return try BackupRepository.store(at: directory.path, ObjectStores.Options(keyFile: keyFile))
+        let store: any ObjectStore = try BackupRepository.store(at: directory.path, ObjectStores.Options(keyFile: keyFile))
+        StopSignals.whenRaised { store.cancel() }
+        return store
     }
 
     /// Opens the repository, which must have the backups `names`.
