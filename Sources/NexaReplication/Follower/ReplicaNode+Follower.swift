@@ -65,7 +65,7 @@ extension ReplicaNode {
             formatMax: setup.formatMax, votedEpoch: vote.epoch, history: log.history, last: log.endPosition, chain: chain,
             durable: log.durable, committed: min(log.committed, log.end), slot: setup.name,
             want: following.wantsSnapshot ? .snapshot : .stream,
-            features: setup.features + [ReplicationFeature.members]
+            features: setup.features + [ReplicationFeature.members] + ReplicationFeature.formats
                 + (mayBeAheadOfLeader ? [ReplicationFeature.unsynced] : [])
                 + (isElectable ? [] : [ReplicationFeature.noCandidate]),
             via: [setup.id] + downstreamNodes,

@@ -17,6 +17,10 @@ package enum ReplicationFeature {
     package static let repair = "repair"
     /// The sender of the welcome has a damaged table and serves no snapshot.
     package static let damaged = "damaged"
+    /// The follower applies renames of collections, validators and changes of a TTL.
+    package static let collections = "collections"
+    /// The features without which a follower would misread some records. A leader refuses to write those.
+    package static let formats: [String] = [collections]
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

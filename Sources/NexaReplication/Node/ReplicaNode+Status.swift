@@ -30,6 +30,7 @@ extension ReplicaNode {
                 lag: marks.passed(downstream.durable).map { now - min(now, $0) } ?? 0,
                 isVoter: configuration.isVoter(downstream.node))
             peer.isElectable = downstream.isElectable
+            peer.features = downstream.features
             return peer
         }
         var status = NodeStatus(
