@@ -2,12 +2,35 @@
 
 import NexaAccess
 import NexaDocumentModel
+import NexaDocuments
 import NexaStorage
 import NexaWire
 
 extension Executor {
+    /// Calls the handler, and again if a rename has overtaken it. A write notices that under its
+    /// latches, and fails with NO_SUCH_COLLECTION.
     @inline(__always)
     func dispatch(
+        _ call: inout Call, _ payload: UnsafeRawBufferPointer, _ session: inout Session, _ principal: Principal?,
+        _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        let start: Int = output.byteCount
+        while true {
+            do throws(DocumentError) {
+                let outcome: Outcome = try handle(&call, payload, &session, principal, output)
+                if catalog.renameLSN == worker.settledRenameLSN || messages.isWrite(call.type) { return outcome }
+                guard try hasMissedRename(&call) else { return outcome }
+            } catch {
+                guard error.code == .noSuchCollection, catalog.renameLSN != worker.settledRenameLSN, try hasMissedRename(&call)
+                else { throw error }
+            }
+            output.truncate(to: start)
+            collectionID = 0
+        }
+    }
+
+    @inline(__always)
+    private func handle(
         _ call: inout Call, _ payload: UnsafeRawBufferPointer, _ session: inout Session, _ principal: Principal?,
         _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
@@ -43,7 +66,10 @@ extension Executor {
         case .listCollections: return try listCollections(&call, session, output)
         case .createDatabase: return try createDatabase(&call, session, output)
         case .dropDatabase: return try dropDatabase(&call, session, output)
-        case .createCollection: return try createCollection(&call, session, output)
+        case .createCollection: return try createCollection(&call, payload, session, output)
+        case .renameCollection, .alterCollection, .alterIndex:
+            return respond(try alter(&call, payload, session), call, session, output)
+        case .describeCollection: return respond(try describeCollection(&call, session), call, session, output)
         case .dropCollection: return try dropCollection(&call, session, output)
         case .collectionStats: return try collectionStatistics(&call, payload, session)
         case .getDatabaseStats: return try databaseStatistics(&call, payload, session)

@@ -305,6 +305,10 @@ class Requests:
             (0.2, "CREATE_COLLECTION", False, lambda: self.optional(0.8, dimensions=self.count)), (0.05, "DROP_COLLECTION", False, dict),
             (0.2, "COLLECTION_STATS", False, dict), (0.1, "BUILD_HNSW_INDEX", False, dict), (0.05, "GET_DATABASE_STATS", False, dict),
             (0.3, "SPLIT_POINTS", False, lambda: {"count": self.count()}),
+            (0.1, "RENAME_COLLECTION", False, lambda: {"to": self.pick(["one", "two", "three"]), **self.optional(0.5, drop_target=self.flag)}),
+            (0.3, "ALTER_COLLECTION", False, lambda: {"validator": self.pick([{}, {"$jsonSchema": {"properties": {"a": {
+                self.pick(["enum", "minimum", "multipleOf", "maxLength", "pattern", "items", "required", "bsonType"]): self.value()}}}}])}),
+            (0.3, "ALTER_INDEX", False, lambda: {"name": self.hint(), "expire_after": self.count()}), (0.1, "DESCRIBE_COLLECTION", False, dict),
             (0.1, "LIST_COLLECTIONS", False, dict), (0.1, "DROP_DATABASE", False, lambda: {"database": "other"}),
         ]
         _, name, may_be_large, make = self.rng.choices(kinds, [kind[0] for kind in kinds])[0]

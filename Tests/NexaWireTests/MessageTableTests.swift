@@ -65,6 +65,10 @@ struct MessageTableTests {
         43 GET_DATABASE_STATS read pool @reading
         44 CREATE_COLLECTION write pool changes @writing op_id collection name dimensions
         45 BUILD_HNSW_INDEX write pool @reading collection
+        46 RENAME_COLLECTION write pool changes @writing op_id collection
+        47 ALTER_COLLECTION write pool changes @writing op_id collection
+        48 ALTER_INDEX write pool changes @writing op_id collection name expire_after
+        49 DESCRIBE_COLLECTION read pool @reading collection
         60 REPL_HELLO replication peers
         61 SNAPSHOT_BEGIN replication pool
         62 SNAPSHOT_GET replication pool
@@ -150,8 +154,10 @@ struct MessageTableTests {
         let repeatable = MessageType.allCases.filter { $0.takes(.opID) }.map(\.name).sorted()
         #expect(
             repeatable == [
-                "BATCH_WRITE", "COMMIT", "CREATE", "CREATE_COLLECTION", "CREATE_DATABASE", "CREATE_INDEX", "DELETE",
-                "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "UPDATE", "UPDATE_BY_FILTER",
+                "ALTER_COLLECTION", "ALTER_INDEX", "BATCH_WRITE", "COMMIT", "CREATE", "CREATE_COLLECTION", "CREATE_DATABASE",
+                "CREATE_INDEX", "DELETE",
+                "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "RENAME_COLLECTION", "UPDATE",
+                "UPDATE_BY_FILTER",
             ])
     }
 

@@ -55,6 +55,12 @@ const (
 	CommandListCollections Command = 0x20
 	// CommandCreateCollection creates a collection.
 	CommandCreateCollection Command = 0x44
+	// CommandDescribeCollection returns the options of a collection.
+	CommandDescribeCollection Command = 0x49
+	// CommandAlterCollection sets or removes the validator of a collection.
+	CommandAlterCollection Command = 0x47
+	// CommandRenameCollection renames a collection atomically.
+	CommandRenameCollection Command = 0x46
 	// CommandDropCollection drops a collection with its documents.
 	CommandDropCollection Command = 0x21
 	// CommandCollectionStats returns the size of a collection.
@@ -64,6 +70,8 @@ const (
 	CommandSplitPoints Command = 0x3E
 	// CommandCreateIndex creates an index and waits for its build.
 	CommandCreateIndex Command = 0x24
+	// CommandAlterIndex sets the TTL of an index on one field, without rebuilding it.
+	CommandAlterIndex Command = 0x48
 	// CommandDropIndex drops an index.
 	CommandDropIndex Command = 0x25
 	// CommandListIndexes lists the indexes of a collection.
@@ -255,8 +263,23 @@ var specs = [256]*spec{
 	}},
 
 	CommandCreateCollection: {"CREATE_COLLECTION", true, false, []string{
-		"collection", "dimensions", "op_id", "database", "durability", "w", "wtimeout_ms",
+		"collection", "dimensions", "validator", "validation_level", "op_id", "database",
+		"durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandDescribeCollection: {"DESCRIBE_COLLECTION", false, false, []string{
+		"collection", "database", "after", "wait_ms", "max_staleness_ms", "read_concern",
 		"timeout_ms",
+	}},
+
+	CommandAlterCollection: {"ALTER_COLLECTION", true, false, []string{
+		"collection", "validator", "validation_level", "op_id", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandRenameCollection: {"RENAME_COLLECTION", true, false, []string{
+		"collection", "to", "to_database", "drop_target", "op_id", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDropCollection: {"DROP_COLLECTION", true, false, []string{
@@ -276,6 +299,11 @@ var specs = [256]*spec{
 	CommandCreateIndex: {"CREATE_INDEX", true, false, []string{
 		"collection", "keys", "name", "unique", "sparse", "filters", "expire_after", "vector",
 		"text", "wait", "op_id", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandAlterIndex: {"ALTER_INDEX", true, false, []string{
+		"collection", "name", "expire_after", "op_id", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDropIndex: {"DROP_INDEX", true, false, []string{

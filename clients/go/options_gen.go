@@ -190,7 +190,7 @@ func WithResumeAfter(value []byte) Option {
 	return Option{"resume_after", value}
 }
 
-// WithOperations sets "operations". Default: all. Drops are always sent.
+// WithOperations sets "operations". Default: all. Drops and renames are always sent.
 func WithOperations(value ...ChangeType) Option {
 	return Option{"operations", value}
 }

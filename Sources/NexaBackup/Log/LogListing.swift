@@ -12,8 +12,13 @@ package struct LogListing {
         case createDatabase = "create-database"
         case dropDatabase = "drop-database"
         case createCollection = "create-collection"
+        /// Its validator changed, or the dimensions of its vectors were declared.
+        case alterCollection = "alter-collection"
         case dropCollection = "drop-collection"
-        /// An index was created, or its state changed.
+        /// Listed twice: with the old name, then with the new one.
+        case renameFrom = "rename-from"
+        case renameTo = "rename-to"
+        /// An index was created, or its state or TTL changed.
         case index
         case dropIndex = "drop-index"
         case user
@@ -70,7 +75,9 @@ package struct LogListing {
             do throws(BackupError) {
                 wantsMore = try reader.read(Array(spans[skipped...])) { record, _, _ throws(BackupError) in
                     let own: Int64? = decoder.time(of: record) ?? time
-                    if byRecord || (own ?? 0) / 1_000_000 > (time ?? 0) / 1_000_000 { try flush(emit) }
+                    // A row has one name for its collection, so it cannot span a rename.
+                    let renames: Bool = record.header.type == .ddl && names.note(record)
+                    if byRecord || renames || (own ?? 0) / 1_000_000 > (time ?? 0) / 1_000_000 { try flush(emit) }
                     time = own.map { max($0, time ?? $0) }
                     if (time ?? 0) >= period.lowerBound && (time ?? 0) <= period.upperBound { count(record, at: own) }
                     return (time ?? 0) <= period.upperBound
@@ -88,20 +95,35 @@ package struct LogListing {
 
     private mutating func count(_ record: ReplicatedRecord, at time: Int64?) {
         let (lsn, decoder): (LSN, RecordDecoder) = (record.header.lsn, decoder)
+        // A new collection follows the counter of ids or, if it replaces another one, its drop.
+        var creates: Bool = false
         decoder.forEachOperation(in: record) { operation in
-            if record.header.type == .ddl { names.note(operation.key, operation.value) }
-            guard let group = Self.group(of: operation) else { return }
-            let place: Int = places[group] ?? rows.count
-            if place == rows.count {
-                places[group] = place
-                let row: Row = Row(
-                    time: time, firstLSN: lsn, lastLSN: lsn, operation: group.operation, count: 0, database: group.database,
-                    name: group.name)
-                rows.append((group, row))
+            if record.header.type == .ddl, CatalogRecord.kind(of: operation.key) == .nextID { creates = true }
+            guard var group = Self.group(of: operation) else { return }
+            if group.operation == .dropCollection { creates = true }
+            if group.operation == .createCollection {
+                if let old = CatalogRecord.nameEnded(by: operation)?.name {
+                    count(Group(operation: .renameFrom, database: old.database, name: old.collection), lsn, time)
+                    group.operation = .renameTo
+                } else if !creates {
+                    group.operation = .alterCollection
+                }
             }
-            rows[place].row.lastLSN = lsn
-            rows[place].row.count += 1
+            count(group, lsn, time)
         }
+    }
+
+    private mutating func count(_ group: Group, _ lsn: LSN, _ time: Int64?) {
+        let place: Int = places[group] ?? rows.count
+        if place == rows.count {
+            places[group] = place
+            let row: Row = Row(
+                time: time, firstLSN: lsn, lastLSN: lsn, operation: group.operation, count: 0, database: group.database,
+                name: group.name)
+            rows.append((group, row))
+        }
+        rows[place].row.lastLSN = lsn
+        rows[place].row.count += 1
     }
 
     private static func group(of operation: BatchOperation) -> Group? {

@@ -5,7 +5,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Copies collections, with their indexes, from a restored store into a running node or cluster.
+/// Copies collections, with their indexes and validators, from a restored store into a running node or cluster.
 /// Documents keep their `_id` and `_created_at`; `_updated_at` is the time of the copy.
 package struct CollectionCopy {
     package struct Outcome: Sendable {
@@ -92,6 +92,8 @@ package struct CollectionCopy {
                 }
                 outcome.indexCount += 1
             }
+            // Last, because documents that are older than the validator need not meet it.
+            if isNew, let validator = collection.validator { _ = try request(.alterCollection, name, validator.entries) }
             outcome.collectionCount += 1
         }
     }
@@ -100,7 +102,7 @@ package struct CollectionCopy {
     private static func indexes(of collection: Collection) -> [[MessagePackValue.Entry]] {
         var indexes: [[MessagePackValue.Entry]] = collection.indexes.filter {
             if case .failed = $0.state { false } else { true }
-        }.map(\.definition.entries)
+        }.map(\.currentDefinition.entries)
         if let text = collection.textIndex, text.isKept { indexes.append(text.definition.entries) }
         for index in collection.vectorIndexes {
             let stored: MessagePackValue = .map(index.definition.entries)

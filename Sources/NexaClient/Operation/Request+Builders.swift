@@ -341,9 +341,40 @@ extension Request {
     }
 
     /// Creates a collection.
-    static func createCollection(database: String? = nil, collection: String, dimensions: Int? = nil) -> Request {
+    static func createCollection(
+        database: String? = nil, collection: String, dimensions: Int? = nil, validator: DocumentValue? = nil,
+        validationLevel: String? = nil
+    ) -> Request {
         var request = Request(.createCollection, isWrite: true, database: database, collection: collection)
         request.add("dimensions", scalar: dimensions)
+        request.add("validator", validator)
+        request.add("validation_level", scalar: validationLevel)
+        return request
+    }
+
+    /// Returns the options of a collection.
+    static func describeCollection(database: String? = nil, collection: String) -> Request {
+        Request(.describeCollection, database: database, collection: collection)
+    }
+
+    /// Sets or removes the validator of a collection.
+    static func alterCollection(
+        database: String? = nil, collection: String, validator: DocumentValue? = nil, validationLevel: String? = nil
+    ) -> Request {
+        var request = Request(.alterCollection, isWrite: true, database: database, collection: collection)
+        request.add("validator", validator)
+        request.add("validation_level", scalar: validationLevel)
+        return request
+    }
+
+    /// Renames a collection atomically.
+    static func renameCollection(
+        database: String? = nil, collection: String, to: String, toDatabase: String? = nil, dropTarget: Bool? = nil
+    ) -> Request {
+        var request = Request(.renameCollection, isWrite: true, database: database, collection: collection)
+        request.add("to", scalar: to)
+        request.add("to_database", scalar: toDatabase)
+        request.add("drop_target", scalar: dropTarget)
         return request
     }
 
@@ -383,6 +414,16 @@ extension Request {
         request.add("vector", vector)
         request.add("text", text)
         request.add("wait", scalar: wait)
+        return request
+    }
+
+    /// Sets the TTL of an index on one field, without rebuilding it.
+    static func alterIndex(
+        database: String? = nil, collection: String, name: String, expireAfter: Int
+    ) -> Request {
+        var request = Request(.alterIndex, isWrite: true, database: database, collection: collection)
+        request.add("name", scalar: name)
+        request.add("expire_after", scalar: expireAfter)
         return request
     }
 

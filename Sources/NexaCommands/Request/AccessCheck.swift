@@ -25,10 +25,14 @@ struct AccessCheck {
     /// Refuses what this user may not do.
     @inline(never)
     func authorize(_ type: MessageType, _ session: Session) throws(DocumentError) {
-        let need = try need(of: type)
         let user = session.principal?.user
         // Only a user with rights for single databases needs the names of the databases.
         let scopes = user?.databases.isEmpty == false ? try scopes(of: type, session) : [.node]
+        try authorize(type, user, in: scopes)
+    }
+
+    func authorize(_ type: MessageType, _ user: User?, in scopes: [Scope]) throws(DocumentError) {
+        let need = try need(of: type)
         for scope in scopes {
             switch Authorization.decide(user, type, needs: need, in: scope) {
             case .allowed: continue

@@ -1,6 +1,7 @@
 import NexaDocumentModel
 import NexaStorage
 import NexaSystem
+import Synchronization
 
 /// Applies the leader's catalog changes on a follower: each arrives as the batch that the leader has committed, and changes the
 /// view as `Catalog` has changed it there. Entries that this version does not know, or cannot read, are skipped here, and
@@ -8,14 +9,14 @@ import NexaSystem
 extension Catalog {
     /// Applies a catalog change of the leader. Called in LSN order.
     func follow(_ payload: UnsafeRawBufferPointer, lsn: LSN) {
-        change { before in
-            var following = FollowedChange(before, lsn, analyzerRevision)
-            var cursor = BatchCursor(payload)
-            while let operation = try? cursor.next() { following.take(operation) }
-            let view = CatalogView(
-                table: following.table, users: following.users, nextCollectionID: following.nextCollectionID, lsn: lsn)
-            return (view, following.dropped)
-        }
+        changes.lock()
+        defer { changes.unlock() }
+        var following = FollowedChange(self, lsn)
+        var cursor = BatchCursor(payload)
+        while let operation = try? cursor.next() { following.take(operation) }
+        publish(
+            CatalogView(table: following.table, users: following.users, nextCollectionID: following.nextCollectionID, lsn: lsn))
+        if following.hasRenamed { lastRename.store(lsn, ordering: .releasing) }
     }
 }
 
@@ -24,15 +25,17 @@ private struct FollowedChange {
     var table: CollectionTable
     var users: UserTable
     var nextCollectionID: UInt32
-    var dropped: [Collection] = []
+    var hasRenamed: Bool = false
+    private var dropped: [Collection] = []
 
     /// The position of the record with the change.
     private let lsn: LSN
-    private let analyzerRevision: UInt64
+    private let catalog: Catalog
 
-    init(_ before: CatalogView, _ lsn: LSN, _ analyzerRevision: UInt64) {
+    init(_ catalog: Catalog, _ lsn: LSN) {
         self.lsn = lsn
-        self.analyzerRevision = analyzerRevision
+        self.catalog = catalog
+        let before: CatalogView = catalog.view
         table = before.table
         users = before.users
         nextCollectionID = before.nextCollectionID
@@ -77,12 +80,19 @@ private struct FollowedChange {
 
     /// Keeps the `Collection` object that readers hold already, if it is the same collection.
     private mutating func put(_ id: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        guard let collection = CatalogLoader.collection(id: id, value: value) else { return }
-        if let known = table.databases[collection.database]?[collection.name], known.id == collection.id {
+        guard let collection = CatalogLoader.collection(id: id, value: value, namedAt: 0) else { return }
+        if let known = table.byID[collection.id] {
+            if CollectionName(known) != CollectionName(collection) {
+                catalog.lastRename.store(.max, ordering: .releasing)
+                catalog.rename(known, to: CollectionName(collection), in: &table, at: lsn)
+                hasRenamed = true
+            }
+            known.setValidator(collection.validator)
             if let dimensions = collection.vectorDimensions { known.setVectorDimensions(dimensions) }
         } else {
             // A collection that replaces another one keeps its indexes.
             if let replaced = dropped.last(where: { $0.id == collection.id }) {
+                collection.setName(CollectionName(collection), at: replaced.currentName.since)
                 collection.setIndexes(replaced.indexes)
                 collection.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
                 collection.setTextIndex(replaced.textIndex)
@@ -104,7 +114,8 @@ private struct FollowedChange {
         else { return }
         var indexes = collection.indexes
         if let known = indexes.first(where: { $0.id == id }) {
-            known.setState(index.state, at: lsn)
+            if known.state != index.state { known.setState(index.state, at: lsn) }
+            known.setExpireAfter(index.expireAfter)
         } else {
             indexes.append(index)
         }
@@ -137,7 +148,7 @@ private struct FollowedChange {
             collection.setTextIndex(nil)
             return table.put(collection, droppedIndexID: id)
         }
-        guard let index = CatalogRecord.textIndex(id: key, value: value, analyzerRevision: analyzerRevision),
+        guard let index = CatalogRecord.textIndex(id: key, value: value, analyzerRevision: catalog.analyzerRevision),
             let collection = table.byID[index.collectionID]
         else { return }
         if let known = collection.textIndex, known.id == id { known.take(index) } else { collection.setTextIndex(index) }
@@ -148,6 +159,7 @@ private struct FollowedChange {
         guard let collection = table.byID[id] else { return }
         collection.setDropped()
         dropped.append(collection)
+        catalog.noteFormerName(of: collection, until: lsn)
         table.remove(collection)
     }
 }

@@ -75,6 +75,42 @@ extension Catalog {
         return try removeIndex(index, of: collection, leaving: indexes.filter { $0 !== index }, durability, note)
     }
 
+    /// Sets the TTL of an index on one field, which need not have had one. Its entries stay as they are.
+    package func setExpireAfter(
+        _ seconds: Int64, ofIndex name: String, in collectionName: CollectionName, durability: Durability = .disk,
+        note: OperationNote? = nil
+    ) throws(DocumentError) -> LSN {
+        changes.lock()
+        defer { changes.unlock() }
+        let collection: Collection = try existing(collectionName)
+        let details: [MessagePackValue.Entry] = [.init("index", .string(name))]
+        guard let index = collection.indexes.first(where: { $0.definition.name == name }) else {
+            let isOther: Bool =
+                collection.textIndex?.definition.name == name || collection.vectorIndexes.contains { $0.definition.name == name }
+            guard isOther else { throw Self.noSuchIndex(name, collection) }
+            throw DocumentError(.badRequest, "Index '\(name)' is a text or vector index, which has no TTL", details: details)
+        }
+        try IndexDefinition.check(expireAfter: seconds, index.definition.keys)
+        // After a restart, a build takes the LSN of the catalog entry for its start.
+        guard index.state == .ready else {
+            throw DocumentError(
+                .conflict, "Only the TTL of a ready index can be changed; the state of '\(name)' is \(index.state.name)",
+                details: details)
+        }
+        let definition: IndexDefinition = index.definition.with(expireAfter: seconds)
+        _ = try Self.find(definition, among: collection.indexes.filter { $0 !== index })
+        let batch = WriteBatch(reserve: 512)
+        put(index.id, CatalogRecord.indexValue(definition, of: collection.id, .ready, createdAt: index.createdAt), to: batch)
+        let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
+            let lsn = try commit(batch, durability, note)
+            index.setExpireAfter(seconds)
+            collection.setIndexes(collection.indexes)
+            return lsn
+        }
+        publish(view.putting(collection, at: lsn))
+        return lsn
+    }
+
     /// The indexes that are being built.
     package func buildingIndexes() -> [Index] {
         view.table.building.values.flatMap(\.indexes).filter { $0.state == .building }
@@ -83,7 +119,7 @@ extension Catalog {
     /// The indexes by which documents expire, with their collections.
     package func ttlIndexes() -> [(collection: Collection, index: Index)] {
         view.table.withTTL.values.flatMap { collection in
-            collection.indexes.filter { $0.isKept && $0.definition.expireAfter != nil }.map { (collection, $0) }
+            collection.indexes.filter { $0.isKept && $0.expireAfter != nil }.map { (collection, $0) }
         }
     }
 
@@ -141,11 +177,11 @@ extension Catalog {
 
     private static func find(_ definition: IndexDefinition, among indexes: [Index]) throws(DocumentError) -> Index? {
         for index in indexes {
-            if index.definition == definition { return index }
+            if index.currentDefinition == definition { return index }
             if index.definition.name == definition.name {
                 throw isTaken(definition.name)
             }
-            if index.definition.isSame(as: definition) {
+            if index.currentDefinition.isSame(as: definition) {
                 throw DocumentError(
                     .conflict, "The same index exists as '\(index.definition.name)'",
                     details: [.init("index", .string(index.definition.name))])

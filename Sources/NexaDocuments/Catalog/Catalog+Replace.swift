@@ -6,9 +6,9 @@ extension Catalog {
     /// Replaces the collection of this name, or creates it, with one record of the log that also
     /// has all documents that `fill` adds to `batch`. The new collection has the id of the old one,
     /// so a reader finds either the old content or the new one complete, whichever of the two
-    /// objects it holds and whatever position it reads. The indexes stay, and get entries of the
-    /// new content; vector indexes begin again without partitions. `fill` answers the dimensions of
-    /// the vectors.
+    /// objects it holds and whatever position it reads. The validator stays. So do the indexes,
+    /// which get entries of the new content; vector indexes begin again without partitions. `fill`
+    /// answers the dimensions of the vectors.
     func replaceCollection(
         database: String, name: String, in batch: WriteBatch, durability: Durability,
         fill: (Collection) throws(DocumentError) -> Int?
@@ -39,11 +39,13 @@ extension Catalog {
         }
         if !before.hasDatabase(database) { try addDatabase(database, before, to: batch) }
         let made = Collection(
-            id: replaced?.id ?? before.nextCollectionID, database: database, name: name, vectorDimensions: nil, createdAt: now)
+            id: replaced?.id ?? before.nextCollectionID, database: database, name: name, vectorDimensions: nil, createdAt: now,
+            namedAt: replaced?.currentName.since ?? 0)
         if let replaced {
             made.setIndexes(replaced.indexes)
             made.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
             made.setTextIndex(replaced.textIndex)
+            made.setValidator(replaced.validator)
         }
         let dimensions = try fill(made)
         if let dimensions { made.setVectorDimensions(dimensions) }

@@ -36,8 +36,11 @@ package final class Catalog: Sendable {
     private let versionCounter = Atomic<UInt64>(1)
     private let usersVersionCounter = Atomic<UInt64>(1)
     private let indexVersionCounter = Atomic<UInt64>(1)
-    /// Names of collections whose records may still be in the log.
-    let dropped = DroppedCollections()
+    /// See `renameLSN`.
+    let lastRename = Atomic<LSN>(0)
+    let formerNames = FormerNames()
+    /// `formerNames` has all drops and renames after this LSN.
+    let openedLSN: LSN
 
     init(engine: Engine, clock: WallClock, idempotency: IdempotencyTable, firstID: UInt32, analyzerRevision: UInt64)
         throws(DocumentError)
@@ -46,6 +49,7 @@ package final class Catalog: Sendable {
         self.clock = clock
         self.analyzerRevision = analyzerRevision
         self.idempotency = idempotency
+        openedLSN = engine.appliedLSN
         let stored: CatalogView = try DocumentError.mapping { () throws(StorageError) in
             try CatalogLoader.load(engine, analyzerRevision: analyzerRevision)
         }
@@ -59,8 +63,8 @@ package final class Catalog: Sendable {
     /// rights.
     package var usersVersion: UInt64 { usersVersionCounter.load(ordering: .acquiring) }
 
-    /// Grows, under all key latches, with every change of the indexes that writes have to maintain. A batch that was built before
-    /// its latches were taken has all its index entries if this is still the same under them.
+    /// Grows, under all key latches, with every change of a validator or of the indexes that writes maintain. A batch that was
+    /// built before its latches were taken is valid, and has all its index entries, if this is still the same under them.
     package var indexVersion: UInt64 { indexVersionCounter.load(ordering: .acquiring) }
 
     func noteIndexChange() { indexVersionCounter.add(1, ordering: .acquiringAndReleasing) }
@@ -115,9 +119,10 @@ package final class Catalog: Sendable {
     // MARK: Collections
 
     /// Finds or makes a collection, and its database with it. `vectorDimensions`, when given, are declared if none are yet; a
-    /// different earlier declaration is BAD_REQUEST.
+    /// different earlier declaration is BAD_REQUEST. `validator` applies only to a new collection.
     package func createCollection(
-        database: String, name: String, vectorDimensions: Int? = nil, durability: Durability = .disk, note: OperationNote? = nil
+        database: String, name: String, vectorDimensions: Int? = nil, validator: Validator? = nil,
+        durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> (collection: Collection, isNew: Bool, lsn: LSN) {
         try Self.check(database, isNameOf: "database")
         try Self.check(name, isNameOf: "collection")
@@ -135,6 +140,7 @@ package final class Catalog: Sendable {
         let collection = Collection(
             id: before.nextCollectionID, database: database, name: name, vectorDimensions: vectorDimensions,
             createdAt: clock.microseconds())
+        collection.setValidator(validator)
         put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: collection.id + 1), to: batch)
         put(collection, dimensions: vectorDimensions, to: batch)
         let lsn = try commit(batch, durability, note)
@@ -174,6 +180,12 @@ package final class Catalog: Sendable {
         DocumentError(
             .noSuchCollection, "Collection '\(name)' not found in database '\(database)'",
             details: [.init("database", .string(database)), .init("collection", .string(name))])
+    }
+
+    package static func collectionExists(_ name: String, database: String) -> DocumentError {
+        DocumentError(
+            .conflict, "Collection '\(name)' already exists in database '\(database)'",
+            details: [.init("collection", .string(name))])
     }
 
     static func check(_ name: String, isNameOf what: StaticString) throws(DocumentError) {
@@ -232,7 +244,7 @@ package final class Catalog: Sendable {
 
     func put(_ collection: Collection, dimensions: Int?, to batch: WriteBatch) {
         let value = CatalogRecord.collectionValue(
-            database: collection.database, name: collection.name, dimensions: dimensions, createdAt: collection.createdAt)
+            CollectionName(collection), dimensions: dimensions, validator: collection.validator, createdAt: collection.createdAt)
         put(CatalogRecord.key(.collection, CatalogRecord.bytes(of: collection.id)), value, to: batch)
     }
 
@@ -252,12 +264,7 @@ package final class Catalog: Sendable {
         let before = view
         let batch = WriteBatch(reserve: 256)
         let now = clock.microseconds()
-        for collection in collections {
-            addDrop(of: collection, at: now, to: batch)
-            for index in collection.indexes { Self.addDrop(of: index, to: batch) }
-            for index in collection.vectorIndexes { Self.addDrop(of: index, to: batch) }
-            if let index = collection.textIndex { Self.addDrop(of: index, to: batch) }
-        }
+        for collection in collections { addDropWithIndexes(of: collection, at: now, to: batch) }
         if let database {
             ChangeNote.drop(database: database, collection: nil, at: now).withUnsafeBytes { batch.note($0) }
             CatalogRecord.key(.database, database.utf8).withUnsafeBytes { batch.delete(key: $0) }
@@ -268,6 +275,13 @@ package final class Catalog: Sendable {
         if let database { table.removeDatabase(database) }
         publish(before.replacing(table: table, at: lsn))
         return lsn
+    }
+
+    func addDropWithIndexes(of collection: Collection, at now: Int64, to batch: WriteBatch) {
+        addDrop(of: collection, at: now, to: batch)
+        for index in collection.indexes { Self.addDrop(of: index, to: batch) }
+        for index in collection.vectorIndexes { Self.addDrop(of: index, to: batch) }
+        if let index = collection.textIndex { Self.addDrop(of: index, to: batch) }
     }
 
     func addDrop(of collection: Collection, at now: Int64, to batch: WriteBatch) {
@@ -301,9 +315,13 @@ package final class Catalog: Sendable {
             for collection in collections { collection.setDropped() }
             return lsn
         }
-        // Noted before they leave the view, so that a reader of the log finds every name in the view or in `dropped`.
-        dropped.add(collections, at: lsn, oldestLSN: engine.oldestLogLSN ?? lsn)
+        // Noted before they leave the view, so that a reader of the log finds every name in the view or in `formerNames`.
+        for collection in collections { noteFormerName(of: collection, until: lsn) }
         return lsn
+    }
+
+    func noteFormerName(of collection: Collection, until lsn: LSN) {
+        formerNames.add(collection.id, CollectionName(collection), until: lsn, oldestLSN: engine.oldestLogLSN ?? lsn)
     }
 
     /// `note`: the operation that is remembered with the change, so that a repeat of it is not executed again.
@@ -314,16 +332,6 @@ package final class Catalog: Sendable {
         return try DocumentError.mapping { () throws(StorageError) in
             try engine.commit(batch, changesCatalog: true, durability: durability)
         }
-    }
-
-    /// Replaces the view by the one that `body` makes from it; no other change runs meanwhile. `body` also answers the
-    /// collections that it has dropped.
-    func change(_ body: (CatalogView) -> (view: CatalogView, dropped: [Collection])) {
-        changes.lock()
-        defer { changes.unlock() }
-        let (view, gone) = body(view)
-        dropped.add(gone, at: view.lsn, oldestLSN: engine.oldestLogLSN ?? view.lsn)
-        publish(view)
     }
 
     func publish(_ view: CatalogView) {

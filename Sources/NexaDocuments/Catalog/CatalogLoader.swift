@@ -30,7 +30,7 @@ enum CatalogLoader {
                 nextID = id
             case .database: table.addDatabase(rest.text)
             case .collection:
-                guard let collection = collection(id: rest, value: entries.value) else {
+                guard let collection = collection(id: rest, value: entries.value, namedAt: entries.lsn) else {
                     throw damage("a collection's entry", entries.lsn)
                 }
                 collections.append(collection)
@@ -72,13 +72,20 @@ enum CatalogLoader {
         return CatalogView(table: table, users: users, nextCollectionID: nextID, lsn: lastLSN)
     }
 
-    static func collection(id: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) -> Collection? {
+    static func collection(id: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, namedAt: LSN) -> Collection? {
         guard let id = CatalogRecord.id(id), id > 0, let map = try? MessagePackValue(decoding: value),
             let database = map["database"]?.stringValue, let name = map["name"]?.stringValue,
             let createdAt = map["created_at"]?.intValue
         else { return nil }
         let dimensions = map["dimensions"]?.intValue.map { Int($0) }
-        return Collection(id: id, database: database, name: name, vectorDimensions: dimensions, createdAt: createdAt)
+        let collection = Collection(
+            id: id, database: database, name: name, vectorDimensions: dimensions, createdAt: createdAt, namedAt: namedAt)
+        do throws(DocumentError) {
+            collection.setValidator(try Validator(stored: map))
+        } catch {
+            return nil
+        }
+        return collection
     }
 
     private static func damage(_ what: String, _ lsn: LSN) -> StorageError {

@@ -6,7 +6,8 @@ import NexaWire
 ///     key                                   value
 ///     [0 0 0 0] 'n'                         [u32 BE id of the next collection]
 ///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds}
-///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?}
+///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
+///                                           validation_level?}
 ///     [0 0 0 0] 'i' [u32 BE id]             MessagePack map {collection, created_at, state, error?, name, keys, unique?,
 ///                                           sparse?, filters?, expire_after?}
 ///     [0 0 0 0] 'v' [u32 BE id]             MessagePack map {collection, created_at, name, field, dimensions, metric,
@@ -49,11 +50,12 @@ package enum CatalogRecord {
         MessagePackValue.map([.init("created_at", .int(createdAt))]).encoded()
     }
 
-    static func collectionValue(database: String, name: String, dimensions: Int?, createdAt: Int64) -> [UInt8] {
+    static func collectionValue(_ name: CollectionName, dimensions: Int?, validator: Validator?, createdAt: Int64) -> [UInt8] {
         var entries: [MessagePackValue.Entry] = [
-            .init("database", .string(database)), .init("name", .string(name)), .init("created_at", .int(createdAt)),
+            .init("database", .string(name.database)), .init("name", .string(name.collection)),
+            .init("created_at", .int(createdAt)),
         ]
         if let dimensions { entries.append(.init("dimensions", .int(Int64(dimensions)))) }
-        return MessagePackValue.map(entries).encoded()
+        return MessagePackValue.map(entries + (validator?.entries ?? [])).encoded()
     }
 }

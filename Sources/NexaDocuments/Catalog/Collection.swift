@@ -4,7 +4,8 @@ import NexaStorage
 import NexaSystem
 import Synchronization
 
-/// One collection. Its names and its id never change; the id is used again only by a collection that replaces this one.
+/// One collection. Its id never changes, and is used again only by a collection that replaces this one.
+/// A rename changes the names of this object, so that scans and index builds continue.
 ///
 /// The id prefixes every key of the collection in the engine:
 ///
@@ -15,16 +16,33 @@ import Synchronization
 package final class Collection: Sendable {
     package static let prefixByteCount = 4
 
+    /// The names of a collection, in the forms in which requests compare them.
+    private final class Naming: Sendable {
+        let name: CollectionName
+        /// Bytes of the database's name, then of the collection's.
+        let bytes: [UInt8]
+        let databaseByteCount: Int
+        let hash: UInt64
+        let since: LSN
+
+        init(_ name: CollectionName, since: LSN) {
+            self.name = name
+            self.since = since
+            bytes = Array(name.database.utf8) + Array(name.collection.utf8)
+            databaseByteCount = name.database.utf8.count
+            hash = Collection.nameHash(database: name.database, name: name.collection)
+        }
+    }
+
     package let id: UInt32
-    package let database: String
-    package let name: String
     /// Microseconds since 1970.
     package let createdAt: Int64
-    /// Bytes of the database's name, then of the collection's.
-    private let nameBytes: [UInt8]
-    private let databaseByteCount: Int
-    /// A hash of the names: a new collection with the names of a dropped one has the same.
-    package let nameHash: UInt64
+    /// Holds until `isRenamed`, and is read without a lock.
+    private let firstNaming: Naming
+    private let isRenamed = Atomic<Bool>(false)
+    nonisolated(unsafe) private var laterNaming: Naming  // guarded by `indexLock`
+    private let isValidated = Atomic<Bool>(false)
+    nonisolated(unsafe) private var currentValidator: Validator?  // guarded by `indexLock`
     /// 0: none declared yet.
     private let dimensions: Atomic<Int>
     private let dropped = Atomic<Bool>(false)
@@ -40,14 +58,11 @@ package final class Collection: Sendable {
     private let isTextIndexed = Atomic<Bool>(false)
     private let hasTTLIndex = Atomic<Bool>(false)
 
-    init(id: UInt32, database: String, name: String, vectorDimensions: Int?, createdAt: Int64) {
+    init(id: UInt32, database: String, name: String, vectorDimensions: Int?, createdAt: Int64, namedAt: LSN = 0) {
         self.id = id
-        self.database = database
-        self.name = name
         self.createdAt = createdAt
-        nameBytes = Array(database.utf8) + Array(name.utf8)
-        databaseByteCount = database.utf8.count
-        nameHash = Self.nameHash(database: database, name: name)
+        firstNaming = Naming(CollectionName(database: database, collection: name), since: namedAt)
+        laterNaming = firstNaming
         dimensions = Atomic(vectorDimensions ?? 0)
     }
 
@@ -64,6 +79,38 @@ package final class Collection: Sendable {
         }
     }
 
+    @inline(__always)
+    private var naming: Naming { isRenamed.load(ordering: .acquiring) ? indexLock.withLock { laterNaming } : firstNaming }
+
+    package var database: String { naming.name.database }
+    package var name: String { naming.name.collection }
+    /// A hash of the names: a new collection with the names of a dropped one has the same.
+    package var nameHash: UInt64 { naming.hash }
+
+    /// Both names, and an LSN since which the collection has had them: that of its last rename, or
+    /// a later one.
+    package var currentName: (name: CollectionName, since: LSN) {
+        let naming: Naming = naming
+        return (naming.name, naming.since)
+    }
+
+    func setName(_ name: CollectionName, at lsn: LSN) {
+        let naming: Naming = Naming(name, since: lsn)
+        indexLock.withLock { laterNaming = naming }
+        isRenamed.store(true, ordering: .releasing)
+    }
+
+    /// Changes under all key latches, like the lists of indexes.
+    @inline(__always)
+    var hasValidator: Bool { isValidated.load(ordering: .relaxed) }
+
+    package var validator: Validator? { hasValidator ? indexLock.withLock { currentValidator } : nil }
+
+    func setValidator(_ validator: Validator?) {
+        indexLock.withLock { currentValidator = validator }
+        isValidated.store(validator != nil, ordering: .releasing)
+    }
+
     /// Dimensions that every vector of the collection must have; nil until declared or until the first vector is stored.
     package var vectorDimensions: Int? {
         let value = dimensions.load(ordering: .acquiring)
@@ -75,8 +122,9 @@ package final class Collection: Sendable {
 
     @inline(__always)
     func isNamed(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> Bool {
-        guard database.count == databaseByteCount, database.count + name.count == nameBytes.count else { return false }
-        return nameBytes.withUnsafeBytes { bytes in
+        let naming: Naming = naming
+        guard database.count == naming.databaseByteCount, database.count + name.count == naming.bytes.count else { return false }
+        return naming.bytes.withUnsafeBytes { bytes in
             areEqual(UnsafeRawBufferPointer(rebasing: bytes[..<database.count]), database)
                 && areEqual(UnsafeRawBufferPointer(rebasing: bytes[database.count...]), name)
         }

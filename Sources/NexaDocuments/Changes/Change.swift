@@ -7,7 +7,7 @@ import NexaWire
 
 package struct Change {
     package enum Kind: String, Sendable {
-        case insert, update, delete, dropCollection, dropDatabase
+        case insert, update, delete, dropCollection, dropDatabase, renameCollection
 
         /// The operation that a subscription has to ask for to get this change; nil: every subscription gets it.
         var operation: ChangeOperations? {
@@ -15,7 +15,7 @@ package struct Change {
             case .insert: .insert
             case .update: .update
             case .delete: .delete
-            case .dropCollection, .dropDatabase: nil
+            case .dropCollection, .dropDatabase, .renameCollection: nil
             }
         }
     }
@@ -24,11 +24,13 @@ package struct Change {
     package let database: String
     /// Nil for the drop of a database.
     package let collection: String?
-    /// The document's key; empty for drops.
+    /// The document's key; empty for drops and renames.
     package let key: UnsafeRawBufferPointer
     /// The document after an insert or update.
     package let document: DocumentView?
     let note: UnsafeRawBufferPointer
+    /// Of a rename.
+    package var newName: CollectionName?
 
     /// When the change was made, in microseconds since 1970; nil: the log does not tell.
     package var microseconds: Int64? {
@@ -38,7 +40,7 @@ package struct Change {
             return TimestampFormatter.microseconds(
                 UnsafeRawBufferPointer(rebasing: document.bytes[layout.updatedAtOffset...].prefix(TimestampFormatter.byteCount)))
         case .delete: return ChangeNote.time(in: note)
-        case .dropCollection, .dropDatabase: return ChangeNote.drop(in: note)?.microseconds
+        case .dropCollection, .dropDatabase, .renameCollection: return ChangeNote.drop(in: note)?.microseconds
         }
     }
 
@@ -61,7 +63,7 @@ package struct Change {
     ) {
         let showsDocument = document != nil && parts.contains(.document)
         let describesUpdate = kind == .update && note.count > 0 && parts.contains(.description)
-        output.writeMapHeader(7 + (key.isEmpty ? 0 : 1) + (showsDocument ? 1 : 0) + (describesUpdate ? 1 : 0))
+        output.writeMapHeader(7 + (key.isEmpty && newName == nil ? 0 : 1) + (showsDocument ? 1 : 0) + (describesUpdate ? 1 : 0))
         output.writeString("operationType")
         output.writeString(kind.rawValue)
         output.writeString("ns")
@@ -71,6 +73,11 @@ package struct Change {
         if let collection {
             output.writeString("coll")
             output.writeString(collection)
+        }
+        if let newName {
+            output.writeString("to")
+            MessagePackValue.map([.init("db", .string(newName.database)), .init("coll", .string(newName.collection))])
+                .encode(into: output)
         }
         output.writeString("timestamp")
         output.writeDouble(microseconds.map { Double($0) / 1e6 } ?? now)

@@ -106,13 +106,16 @@ package struct ChangeDecoder {
         guard key.count > Collection.prefixByteCount, operation.kind != .rangeDelete, let id = KeySpace.id(of: key) else {
             return .nothing
         }
-        if id == KeySpace.catalogID { return record.isCatalog ? drop(operation).map(Look.change) ?? .nothing : .nothing }
+        if id == KeySpace.catalogID {
+            guard record.isCatalog else { return .nothing }
+            return (operation.kind == .put ? rename(operation) : drop(operation)).map(Look.change) ?? .nothing
+        }
         let name: CollectionName
         if let known = wanted[id] {
             guard let known else { return .nothing }
             name = known
         } else {
-            var space = spaces.find(id)
+            var space = spaces.find(id, at: record.position.lsn)
             // The record that creates a collection may also hold documents of it, and may be read before the catalog has the
             // collection.
             if space == nil, record.isCatalog { space = CatalogRecord.keySpace(id, madeIn: record.payload) }
@@ -144,6 +147,18 @@ package struct ChangeDecoder {
         if let needed = kind.operation, !filter.operations.contains(needed) { return nil }
         return Change(
             kind: kind, database: name.database, collection: name.collection, key: key, document: document, note: operation.note)
+    }
+
+    /// A rename concerns the subscribers of the old name and those of the new one.
+    private mutating func rename(_ operation: NexaStorage.BatchOperation) -> Change? {
+        guard let (id, old) = CatalogRecord.nameEnded(by: operation),
+            case .collection(let new)? = CatalogRecord.keySpace(madeBy: operation.key, operation.value)?.space
+        else { return nil }
+        wanted.removeValue(forKey: id)
+        guard filter.matches(old) || filter.matches(new) else { return nil }
+        return Change(
+            kind: .renameCollection, database: old.database, collection: old.collection, key: .none, document: nil,
+            note: operation.note, newName: new)
     }
 
     private func drop(_ operation: NexaStorage.BatchOperation) -> Change? {

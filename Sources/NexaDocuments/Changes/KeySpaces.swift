@@ -1,5 +1,5 @@
-/// Finds what the ids in log records stand for: in the catalog, among the collections that were dropped since the node started,
-/// or else in the drops that come later in the log. An id never gets another name, so an answer stays right.
+/// Finds what the ids in log records stand for: in the catalog, among the drops and renames since the node started,
+/// or else in those that come later in the log. An answer holds until the next rename of the collection in the log.
 ///
 /// Guarded by its lock; `find` never touches the disk, `search` does.
 
@@ -13,8 +13,8 @@ package final class KeySpaces: Sendable {
     private let engine: Engine
     private let catalog: Catalog
     private let lock = NexaLock()
-    /// The records whose drops are known. Those behind the last one that was read were noted when they were committed. Guarded by
-    /// `lock`.
+    /// The records whose drops and renames are known. Those behind the last one that was read were noted when they were
+    /// committed. Guarded by `lock`.
     nonisolated(unsafe) private var searched: ClosedRange<LSN>?
 
     package init(_ store: DocumentStore) {
@@ -22,18 +22,18 @@ package final class KeySpaces: Sendable {
         catalog = store.catalog
     }
 
-    /// What the id stands for; nil: it has to be searched for.
-    package func find(_ id: UInt32) -> KeySpace? {
+    /// What the id stands for in the record `lsn`; nil: it has to be searched for.
+    package func find(_ id: UInt32, at lsn: LSN) -> KeySpace? {
         if id == KeySpace.catalogID { return .catalog }
         if id & KeySpace.indexBit != 0 { return .index }
-        if let live: Collection = catalog.view.collection(id: id) {
-            return .collection(CollectionName(database: live.database, collection: live.name))
-        }
-        return catalog.dropped.name(of: id).map(KeySpace.collection)
+        let live: (name: CollectionName, since: LSN)? = catalog.view.collection(id: id)?.currentName
+        if let live, live.since <= lsn { return .collection(live.name) }
+        guard lsn >= catalog.openedLSN || lock.withLock({ searched?.lowerBound ?? .max }) <= lsn else { return nil }
+        return (catalog.formerNames.name(of: id, at: lsn) ?? live?.name).map(KeySpace.collection)
     }
 
-    /// What an id in the record `lsn` stands for that `find` does not know: its collection was dropped by a later record. Reads
-    /// the rest of the log, once. Nil if no drop names the id.
+    /// What an id in the record `lsn` stands for that `find` does not know: a later record may have dropped or renamed
+    /// its collection. Reads the rest of the log, once. Nil if nothing names the id.
     package func search(_ id: UInt32, from lsn: LSN) throws(StorageError) -> KeySpace? {
         let durable = engine.durableLSN
         var start = lsn
@@ -42,7 +42,7 @@ package final class KeySpaces: Sendable {
         lock.withLock {
             searched = min(lsn, searched?.lowerBound ?? lsn)...max(durable, searched?.upperBound ?? 0)
         }
-        return find(id)
+        return find(id, at: lsn)
     }
 
     private func readDrops(from lsn: LSN, to durable: LSN) throws(StorageError) {
@@ -52,17 +52,17 @@ package final class KeySpaces: Sendable {
             guard record.header.type == .ddl, let payload = expander.expand(record.stored, record.header) else { return }
             var cursor = BatchCursor(payload)
             while let operation = try? cursor.next() {
-                guard let (id, name) = CatalogRecord.dropped(by: operation) else { continue }
-                catalog.dropped.add(id, name, at: record.header.lsn, oldestLSN: oldest)
+                guard let (id, name) = CatalogRecord.nameEnded(by: operation) else { continue }
+                catalog.formerNames.add(id, name, until: record.header.lsn, oldestLSN: oldest)
             }
         }
     }
 }
 
 extension CatalogRecord {
-    /// The collection that an operation of a catalog record drops, when its note tells the name.
-    static func dropped(by operation: NexaStorage.BatchOperation) -> (id: UInt32, name: CollectionName)? {
-        guard operation.kind == .delete, kind(of: operation.key) == .collection,
+    /// The collection that an operation of a catalog record drops or renames, with the name in its note.
+    package static func nameEnded(by operation: NexaStorage.BatchOperation) -> (id: UInt32, name: CollectionName)? {
+        guard operation.kind != .rangeDelete, kind(of: operation.key) == .collection,
             let id = id(rest(of: operation.key)), let note = ChangeNote.drop(in: operation.note), let name = note.collection
         else { return nil }
         return (id, CollectionName(database: note.database, collection: name))

@@ -124,7 +124,7 @@ extension DocumentWorker {
         stamp(remembered.microseconds)
         changes.removeAll()
         incoming.collectRuns(into: &changes.splice)
-        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now)
+        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now, validates: false)
         return WriteResult(
             lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
     }

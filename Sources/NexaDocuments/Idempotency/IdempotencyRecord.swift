@@ -24,6 +24,7 @@ package enum IdempotencyRecord {
         case updateByFilter, deleteByFilter
         case createIndex, dropIndex
         case commit
+        case renameCollection, alterCollection, alterIndex
     }
 
     static let notSynced: UInt8 = 1

@@ -5,7 +5,7 @@ import NexaTable
 import NexaWire
 import Synchronization
 
-/// One index of a collection: its definition, which never changes, and its state.
+/// One index of a collection: its definition, of which only the TTL can change, and its state.
 ///
 ///     building ──► ready          it has all entries: queries use it
 ///        └───────► failed         it has no entries, and keeps the reason until it is dropped or created again
@@ -22,6 +22,7 @@ package final class Index: Sendable {
     /// In the key of every entry. Its first bit tells it from the ids of collections (`KeySpace.indexBit`).
     package let id: UInt32
     package let collectionID: UInt32
+    /// As it was created or loaded. `expireAfter` has the current TTL.
     package let definition: IndexDefinition
     /// Microseconds since 1970.
     package let createdAt: Int64
@@ -36,6 +37,7 @@ package final class Index: Sendable {
     nonisolated(unsafe) private var current: State  // guarded by `lock`
     /// The key of the last document that the build has passed, and the leadership in which this was noted. Guarded by `lock`.
     nonisolated(unsafe) private var passed: (key: [UInt8]?, epoch: Epoch)?
+    nonisolated(unsafe) private var currentExpireAfter: Int64?  // guarded by `lock`
     private let usable: Atomic<LSN>
     /// The notes that this node has committed, as bits, and above them the leadership in which it did. Within that leadership
     /// they need not be written again.
@@ -60,10 +62,17 @@ package final class Index: Sendable {
         }
         filterBounds = filter?.bounds()
         current = state
+        currentExpireAfter = definition.expireAfter
         usable = Atomic(state == .ready ? lsn : .max)
     }
 
     package var state: State { lock.withLock { current } }
+
+    package var expireAfter: Int64? { lock.withLock { currentExpireAfter } }
+    package var currentDefinition: IndexDefinition { definition.with(expireAfter: expireAfter) }
+
+    /// Takes effect with the next `Collection.setIndexes`.
+    func setExpireAfter(_ seconds: Int64?) { lock.withLock { currentExpireAfter = seconds } }
 
     /// Whether the index has entries, which every write maintains.
     var isKept: Bool {

@@ -1,7 +1,7 @@
 import NexaDocumentModel
 import NexaWire
 
-/// The definition with which an index was created: it never changes.
+/// The definition of an index, as CREATE_INDEX gives it.
 package struct IndexDefinition: Sendable {
     package static let nameByteCountMax = 255
 
@@ -25,14 +25,7 @@ package struct IndexDefinition: Sendable {
         let filter = try CompiledFilter.compile(filter).matchesEverything ? nil : Array(filter)
         if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
         if let name { try Self.check(name) }
-        if let expireAfter {
-            guard keys.count == 1 else {
-                throw Self.refusal("expire_after", "A TTL index ('expire_after') must have one field, a date")
-            }
-            guard (0...Self.expireAfterMax).contains(expireAfter) else {
-                throw Self.refusal("expire_after", "'expire_after' must be 0 to \(Self.expireAfterMax) seconds")
-            }
-        }
+        if let expireAfter { try Self.check(expireAfter: expireAfter, keys) }
         self.init(
             name: name ?? Self.name(of: keys), keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
             expireAfter: expireAfter)
@@ -73,6 +66,17 @@ package struct IndexDefinition: Sendable {
                 "filters",
                 "The filter of an index compares '\(field)' as a string in UTC: write \"\(TimestampFormatter.text(of: converted))\""
             )
+        }
+    }
+
+    func with(expireAfter: Int64?) -> IndexDefinition {
+        IndexDefinition(name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter)
+    }
+
+    static func check(expireAfter: Int64, _ keys: [SortSpec.Key]) throws(DocumentError) {
+        guard keys.count == 1 else { throw refusal("expire_after", "A TTL index ('expire_after') must have one field, a date") }
+        guard (0...expireAfterMax).contains(expireAfter) else {
+            throw refusal("expire_after", "'expire_after' must be 0 to \(expireAfterMax) seconds")
         }
     }
 

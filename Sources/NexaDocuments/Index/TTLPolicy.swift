@@ -21,7 +21,7 @@ final class TTLPolicy: Sendable {
     /// Nil if no index has `expire_after`.
     init?(_ indexes: [Index]) {
         rules = indexes.compactMap { index in
-            index.definition.expireAfter.map { Rule(path: index.definition.keys[0].path, seconds: $0, filter: index.filter) }
+            index.expireAfter.map { Rule(path: index.definition.keys[0].path, seconds: $0, filter: index.filter) }
         }
         if rules.isEmpty { return nil }
     }

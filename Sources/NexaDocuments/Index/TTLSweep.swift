@@ -24,7 +24,7 @@ package final class TTLSweep {
 
     /// Nil if the index has no `expire_after` or is not ready.
     package init?(_ worker: DocumentWorker, _ collection: Collection, _ index: Index) {
-        guard let seconds = index.definition.expireAfter, index.state == .ready else { return nil }
+        guard let seconds = index.expireAfter, index.state == .ready else { return nil }
         self.worker = worker
         self.collection = collection
         self.index = index
@@ -93,14 +93,15 @@ package final class TTLSweep {
 extension DocumentWorker {
     /// Deletes those of the documents that have expired, in one WAL record. Returns their count.
     package func purgeExpired(_ keys: [[UInt8]], of collection: Collection) throws(DocumentError) -> Int {
-        guard !keys.isEmpty, let ttl = collection.ttl else { return 0 }
+        guard !keys.isEmpty else { return 0 }
         let engineKeys = keys.map { collection.keySpace.lower + $0 }
         let hashes = engineKeys.map { $0.withUnsafeBytes { Self.hash($0) } }
         let options = WriteOptions()
         stampNow()
         return try withLatches(Set(hashes.map { KeyLatches.stripe(of: $0) }).sorted(), options) {
             () throws(DocumentError) -> Int in
-            guard !collection.isDropped else { return 0 }
+            // Read under the latches, since the TTL may have been raised.
+            guard !collection.isDropped, let ttl = collection.ttl else { return 0 }
             changes.removeAll()
             var count = 0
             var seen: Set<[UInt8]> = []

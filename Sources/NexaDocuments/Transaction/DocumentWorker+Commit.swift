@@ -128,7 +128,9 @@ extension DocumentWorker {
         try awaitTextFolds(of: collections, options)
         let stripes: [Int] = Set(writes.map { KeyLatches.stripe(of: Self.hash($0.entry.key)) }).sorted()
         return try withLatches(stripes, options) { () throws(DocumentError) in
-            if collections.contains(where: \.isDropped) { return .conflict(TransactionConflict(nil, .catalog)) }
+            if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: store.catalog) {
+                return .conflict(TransactionConflict(nil, .catalog))
+            }
             if let expired = try firstExpired(writes, since: transaction.workspace.microseconds, options) {
                 return .conflict(TransactionConflict(CollectionName(expired.collection), .document(expired.key.text)))
             }
@@ -138,6 +140,7 @@ extension DocumentWorker {
                 changes.removeAll()
                 if !transaction.skippedIndexIDs.isEmpty || transaction.indexVersion != store.catalog.indexVersion {
                     try checkNewIndexes(writes, options)
+                    try checkNewValidators(writes)
                 }
                 let writtenCount: Int = try buildRecord(writes, options)
                 if let note { withUnsafeBytes(of: UInt32(writtenCount).bigEndian) { remember(note, outcome: $0, options) } }
@@ -178,6 +181,16 @@ extension DocumentWorker {
         }
         try changes.indexes.unique.checkAdditions(mayBlock: true)
         changes.removeAll()
+    }
+
+    /// The statements have met the validators of their time, which may have changed since.
+    private func checkNewValidators(_ writes: [FinalWrite]) throws(DocumentError) {
+        for write in writes where !write.entry.isDelete {
+            guard let validator = write.collection.validator,
+                let document = DocumentView(key: write.key, value: write.entry.value, lsn: 0)
+            else { continue }
+            try validator.check(document, replacing: try stored(write.entry.key, at: .max, mayBlock: true), budget)
+        }
     }
 
     /// Returns the number of documents written. The later operation on an index entry wins, so the

@@ -41,7 +41,7 @@ package final class Transaction: @unchecked Sendable {
     package var isReadOnly: Bool { workspace.reads == nil }
     /// Collections that it has read as empty because they did not exist.
     var missing: Set<CollectionName> { lock.withLock { missingNames } }
-    /// A collection that it has used, and that was dropped after the snapshot.
+    /// A collection that it has used, and that was dropped or renamed after the snapshot.
     package var dropped: CollectionName? { lock.withLock { droppedName } }
     package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * lock.withLock { missingNames.count } }
 
@@ -50,6 +50,7 @@ package final class Transaction: @unchecked Sendable {
 
     /// Records the result of looking up a collection by name.
     package func note(_ collection: Collection?, named name: @autoclosure () -> CollectionName) {
+        if let current = collection?.currentName, current.since > lsn { lock.withLock { droppedName = current.name } }
         if let collection, !checkedCollectionIDs.insert(collection.id).inserted { return }
         let name: CollectionName = name()
         if let earlier = catalog.collection(database: name.database, name: name.collection), earlier.id != collection?.id {
@@ -57,6 +58,16 @@ package final class Transaction: @unchecked Sendable {
         } else if collection == nil, !isReadOnly {
             _ = lock.withLock { missingNames.insert(name) }
         }
+    }
+
+    /// Whether a name that it has used was given up or taken by a rename after the snapshot.
+    func hasMissedRename(in catalog: Catalog) -> Bool {
+        guard catalog.renameLSN > lsn else { return false }
+        let view: CatalogView = catalog.view
+        let used: [Collection] =
+            checkedCollectionIDs.compactMap(view.collection(id:))
+            + missing.compactMap { view.collection(database: $0.database, name: $0.collection) }
+        return used.contains { $0.currentName.since > lsn }
     }
 
     /// Whether statements maintain this index in the workspace: those that its queries may use.
@@ -76,7 +87,7 @@ package struct TransactionConflict: Sendable {
         case scanned(String)
         /// A range of the index with this name.
         case index(String)
-        /// A collection or index was dropped or has changed.
+        /// A collection or index was dropped, renamed or changed.
         case catalog
     }
 
@@ -100,5 +111,5 @@ package struct TransactionConflict: Sendable {
 }
 
 extension CollectionName {
-    package init(_ collection: Collection) { self.init(database: collection.database, collection: collection.name) }
+    package init(_ collection: Collection) { self = collection.currentName.name }
 }

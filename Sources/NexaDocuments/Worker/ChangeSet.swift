@@ -44,12 +44,12 @@ package struct ChangeSet: ~Copyable {
 
     /// Stores the spliced document and answers its place. `old` is the document that is stored under the key when the batch
     /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text. Without `addsEntries` the
-    /// caller adds the index entries.
+    /// caller adds the index entries. `validates` is false for a document that will not be committed.
     @inline(__always)
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
         at now: UnsafeRawPointer, createdAt given: UnsafeRawPointer? = nil, note: ContiguousArray<UInt8> = [],
-        addsEntries: Bool = true
+        addsEntries: Bool = true, validates: Bool = true
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
@@ -78,6 +78,7 @@ package struct ChangeSet: ~Copyable {
             splice.write(to: target, flags: flags, key: key, createdAt: createdAt, updatedAt: updatedAt)
         }
         let place = batch.byteCount - byteCount..<batch.byteCount
+        if collection.hasValidator, validates { try validate(document(at: place, engineKey), old, collection, orUndoTo: before) }
         if addsEntries, collection.hasEntries {
             do throws(DocumentError) { try indexes.put(value(at: place), key, replacing: old, in: collection, to: batch) } catch {
                 batch.truncate(to: before)
@@ -85,6 +86,16 @@ package struct ChangeSet: ~Copyable {
             }
         }
         return place
+    }
+
+    @inline(never)
+    private func validate(
+        _ document: DocumentView, _ old: DocumentView?, _ collection: Collection, orUndoTo mark: WriteBatch.Mark
+    ) throws(DocumentError) {
+        do throws(DocumentError) { try collection.validator?.check(document, replacing: old, budget) } catch {
+            batch.truncate(to: mark)
+            throw error
+        }
     }
 
     /// Stores the final version of a coalesced batch or a transaction. Without a note, readers of the log see a replacement.

@@ -56,7 +56,8 @@ extension DocumentWorker {
         changes.removeAll()
         if let note { remember(note, outcome: Self.documentKey(engineKey), options) }
         incoming.collectRuns(into: &changes.splice)
-        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now)
+        let place = try changes.put(
+            engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now, validates: !incoming.isMarker)
         if incoming.isMarker {
             return try declareByMarker(collection, incoming, changes.document(at: place, engineKey), options)
         }

@@ -45,6 +45,8 @@ package final class DocumentWorker {
     package var pendingValue = ByteArena()
     let vectorBuffer = VectorBuffer()
     private var collections = CollectionCache()
+    /// Renames up to this LSN were visible before the current request began.
+    package var settledRenameLSN: LSN = 0
     /// Documents that are looked up soon: see `+Prefetch`.
     let expected: UnsafeMutablePointer<ExpectedRead> = .allocate(capacity: prefetchCountMax)
     var expectedCount = 0

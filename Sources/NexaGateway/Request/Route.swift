@@ -31,6 +31,7 @@ package enum Route: Equatable, Sendable {
         case textSearch = "text_search"
         case hybridSearch = "hybrid_search"
         case distinct, explain, aggregate, indexes
+        case describe, alter, rename
     }
 
     case collections(database: String?)
@@ -147,7 +148,7 @@ package enum Route: Equatable, Sendable {
         case .documents: [.get, .head, .post, .put]
         case .document, .namedDocument: [.get, .head, .put, .patch, .delete]
         case .action(_, .indexes): [.get, .head, .post]
-        case .index: [.delete]
+        case .index: [.patch, .delete]
         case .action, .batch, .logIn, .newUser, .compactions: [.post]
         case .compaction, .session: [.get, .head]
         case .changes: [.get]

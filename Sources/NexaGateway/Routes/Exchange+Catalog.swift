@@ -26,7 +26,7 @@ extension Exchange {
         let map = try await optionalMap() ?? RequestMap()
         try checkTagless()
         let isNamed = try map.text("name", "collection") == target.collection
-        guard map.isEmpty || isNamed || map.value("dimensions", "vector_dimensions") != nil else {
+        guard map.isEmpty || isNamed || map.value("dimensions", "vector_dimensions", "validator") != nil else {
             throw Problem(
                 .badRequest, "This path creates a collection, but the body has no options for it: PUT a document at its own path")
         }
@@ -36,6 +36,8 @@ extension Exchange {
         } catch {
             guard error.code == ErrorCode.conflict.rawValue else { throw error }
             if onlyCreates { throw Self.preconditionFailed("The collection exists") }
+            // The validator has not been applied.
+            if map.value("validator") != nil { throw error }
             return Answer(
                 value: .map([
                     .init("status", "success"), .init("database", .string(target.database ?? database ?? "default")),
@@ -45,13 +47,51 @@ extension Exchange {
     }
 
     private func create(_ target: Target, _ map: RequestMap) async throws(Problem) -> Answer {
+        try map.check(spellingOf: ["validator", "validation_level"])
         var create = NodeRequest(.createCollection)
         create.add(target, self)
         create.add("dimensions", from: map, "dimensions", "vector_dimensions")
+        create.add("validator", from: map, "validator")
+        create.add("validation_level", from: map, "validation_level")
         try create.addWriteOptions(self)
         var answer = try await success(try await ask(create.frame(), isWrite: true), status: 201)
         answer.fields[.location] = Location.collection(target, database: self.database)
         return answer
+    }
+
+    /// POST /collections/{c}/describe
+    func describeCollection(_ target: Target) async throws(Problem) -> Answer {
+        var describe = NodeRequest(.describeCollection)
+        describe.add(target, self)
+        try describe.addReadOptions(self)
+        return try await success(try await ask(describe.frame()))
+    }
+
+    /// POST /collections/{c}/alter `{validator, validation_level}`
+    func alterCollection(_ target: Target) async throws(Problem) -> Answer {
+        let map = try await map()
+        try checkTagless()
+        try map.check(onlyHas: "validator", "validation_level")
+        var alter = NodeRequest(.alterCollection)
+        alter.add(target, self)
+        alter.add("validator", from: map, "validator")
+        alter.add("validation_level", from: map, "validation_level")
+        try alter.addWriteOptions(self)
+        return try await success(try await ask(alter.frame(), isWrite: true))
+    }
+
+    /// POST /collections/{c}/rename `{to, to_database, drop_target}`
+    func renameCollection(_ target: Target) async throws(Problem) -> Answer {
+        let map = try await map()
+        try checkTagless()
+        try map.check(onlyHas: "to", "to_database", "drop_target")
+        var rename = NodeRequest(.renameCollection)
+        rename.add(target, self)
+        rename.add("to", from: map, "to")
+        rename.add("to_database", from: map, "to_database")
+        rename.add("drop_target", from: map, "drop_target")
+        try rename.addWriteOptions(self)
+        return try await success(try await ask(rename.frame(), isWrite: true))
     }
 
     // MARK: Databases

@@ -36,6 +36,19 @@ extension Exchange {
         return try await success(try await ask(create.frame(), isWrite: true), status: 201)
     }
 
+    /// PATCH /collections/{c}/indexes/{name}
+    func alterIndex(_ target: Target, name: String) async throws(Problem) -> Answer {
+        let map = try await map()
+        try checkTagless()
+        try map.check(onlyHas: "expire_after")
+        var alter = NodeRequest(.alterIndex)
+        alter.add(target, self)
+        alter.add("name", name)
+        alter.add("expire_after", from: map, "expire_after")
+        try alter.addWriteOptions(self)
+        return try await success(try await ask(alter.frame(), isWrite: true))
+    }
+
     /// DELETE /collections/{c}/indexes/{name}
     func dropIndex(_ target: Target, name: String) async throws(Problem) -> Answer {
         try checkTagless()

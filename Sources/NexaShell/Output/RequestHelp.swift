@@ -15,6 +15,14 @@ enum RequestHelp {
             Lists the collections.
         db.createCollection("c")
             Creates a collection.
+        db.createCollection("v", {validator: {$jsonSchema: {required: ["name"]}}})
+            Creates one with a validator.
+        db.getCollectionInfos()
+            Lists the collections with their options.
+        db.runCommand({collMod: "c", validator: {}})
+            Sets or removes a validator.
+        db.c.renameCollection("d", {dropTarget: true})
+            Renames a collection.
         db.c.drop()
             Drops a collection.
         db.c.stats()
@@ -62,6 +70,8 @@ enum RequestHelp {
             Creates a TTL index.
         db.c.createIndex({embedding: "vector"}, {metric: "cosine", dimensions: 768})
             Creates a vector index.
+        db.runCommand({collMod: "c", index: {name: "at_1", expireAfterSeconds: 60}})
+            Changes a TTL.
         db.c.dropIndex("email_1")
             Drops an index, by its name or its keys.
         db.c.getIndexes()
@@ -678,6 +688,55 @@ enum RequestHelp {
                 The collection.
             dimensions?: uint
                 Declares the length of its vectors.
+            validator?: object
+                A validator.
+            validation_level?: string
+                strict (default) or moderate.
+            op_id?: bytes
+                An idempotency key of 24 bytes for retries.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "DESCRIBE_COLLECTION":
+            #"""
+            DESCRIBE_COLLECTION {"collection": "users"}
+                Returns the options of a collection.
+            collection: string
+                The collection.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
+            """#
+        case "ALTER_COLLECTION":
+            #"""
+            ALTER_COLLECTION {"collection": "users", "validator": {"$jsonSchema":
+            {"required": ["name"]}}}
+                Sets or removes the validator of a collection. Stored documents are not
+                checked.
+            collection: string
+                The collection.
+            validator?: object
+                The new validator; an empty map removes it.
+            validation_level?: string
+                strict, or moderate, which exempts stored documents that are invalid.
+            op_id?: bytes
+                An idempotency key of 24 bytes for retries.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "RENAME_COLLECTION":
+            #"""
+            RENAME_COLLECTION {"collection": "users", "to": "people"}
+                Renames a collection atomically. It keeps its documents, indexes and
+                validator.
+            collection: string
+                The collection.
+            to: string
+                The new name.
+            to_database?: string
+                Moves the collection to this database.
+            drop_target?: bool
+                Drops a collection that has the new name, instead of failing with
+                CONFLICT.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -746,6 +805,21 @@ enum RequestHelp {
                 Makes it a text index.
             wait?: bool
                 false returns at once.
+            op_id?: bytes
+                An idempotency key of 24 bytes for retries.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "ALTER_INDEX":
+            #"""
+            ALTER_INDEX {"collection": "users", "name": "age_1", "expire_after": 86400}
+                Sets the TTL of an index on one field, without rebuilding it.
+            collection: string
+                The collection.
+            name: string
+                The name of the index.
+            expire_after: uint
+                The new TTL, in seconds.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -970,7 +1044,7 @@ enum RequestHelp {
             collection?: string
                 Default: all.
             operations?: array<ChangeType>
-                Default: all. Drops are always sent.
+                Default: all. Drops and renames are always sent.
             resume_after?: bytes
                 Resumes after the event with this resume_token.
             after?: Position

@@ -16,6 +16,8 @@ package struct DumpMetadata {
     ]
 
     package private(set) var indexes: [Index] = []
+    /// The fields of the ALTER_COLLECTION that sets the validator; nil if the collection has none.
+    package private(set) var validation: MessagePackValue?
     /// What has no counterpart here, each with the reason.
     package private(set) var omissions: [String] = []
 
@@ -42,7 +44,17 @@ package struct DumpMetadata {
         guard metadata["indexes"] != nil || metadata["options"] != nil,
             let specifications = (metadata["indexes"] ?? .array([])).arrayValue
         else { return nil }
-        for option in metadata["options"]?.mapValue ?? [] where option.value != false {
+        let options: MessagePackValue = metadata["options"] ?? [:]
+        if let validator = options["validator"], validator != [:] {
+            let level: MessagePackValue = options["validationLevel"] ?? "strict"
+            if level == "off" || options["validationAction"] == "warn" {
+                omissions.append("validator: it rejects nothing (validationLevel 'off' or validationAction 'warn')")
+            } else {
+                validation = ["validator": validator, "validation_level": level]
+            }
+        }
+        let handled: [MessagePackValue] = ["validator", "validationLevel", "validationAction"]
+        for option in options.mapValue ?? [] where option.value != false && !handled.contains(option.key) {
             omissions.append("collection option '\(Self.shown(option.key))': not supported")
         }
         for specification in specifications {

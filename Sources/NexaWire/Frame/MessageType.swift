@@ -58,6 +58,10 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case getDatabaseStats = 0x43
     case createCollection = 0x44
     case buildHNSWIndex = 0x45
+    case renameCollection = 0x46
+    case alterCollection = 0x47
+    case alterIndex = 0x48
+    case describeCollection = 0x49
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -122,6 +122,21 @@ extension MessageType {
                 .collection, .dimensions, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds, .name
             ])
+        case .describeCollection:
+            MessageRow("DESCRIBE_COLLECTION", .read, .pool, fields: [
+                .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .timeoutMilliseconds
+            ])
+        case .alterCollection:
+            MessageRow("ALTER_COLLECTION", .write, .pool, isWrite: true, fields: [
+                .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ])
+        case .renameCollection:
+            MessageRow("RENAME_COLLECTION", .write, .pool, isWrite: true, fields: [
+                .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ])
         case .dropCollection:
             MessageRow("DROP_COLLECTION", .write, .pool, isWrite: true, fields: [
                 .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
@@ -141,6 +156,11 @@ extension MessageType {
             MessageRow("CREATE_INDEX", .write, .pool, isWrite: true, fields: [
                 .collection, .keys, .name, .unique, .sparse, .filters, .expireAfter, .vector, .wait, .opID, .database,
                 .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ])
+        case .alterIndex:
+            MessageRow("ALTER_INDEX", .write, .pool, isWrite: true, fields: [
+                .collection, .name, .expireAfter, .opID, .database, .durability, .writeConcern,
+                .writeTimeoutMilliseconds, .timeoutMilliseconds
             ])
         case .dropIndex:
             MessageRow("DROP_INDEX", .write, .pool, isWrite: true, fields: [

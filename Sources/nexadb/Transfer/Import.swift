@@ -94,7 +94,7 @@ struct Import: ParsableCommand {
 
     func run() throws {
         let importer = try begin()
-        let (indexes, omissions) = try guarded { try plannedIndexes(importer) }
+        let (indexes, validator, omissions) = try guarded { try plannedIndexes(importer) }
         try guarded { try importer.checkTarget() }
         let signals = StopSignals()
         if !importer.remarks.isEmpty {
@@ -116,7 +116,7 @@ struct Import: ParsableCommand {
                 return !signals.isRaised
             }
         }
-        let indexing = Result { if case .complete = summary.end, !dryRun { try make(indexes, line, importer) } }
+        let indexing = Result { if case .complete = summary.end, !dryRun { try make(indexes, validator, line, importer) } }
         line.clear()
         for warning in importer.warnings { Console.note(warning) }
         if let rejects, !dryRun, summary.progress.counts.rejected > 0, try plan().input.kind == .xlsx {
@@ -127,28 +127,37 @@ struct Import: ParsableCommand {
         try indexing.get()
     }
 
-    /// The indexes to create, checked as the node will check them, and what a dump has that is not restored.
-    private func plannedIndexes(_ importer: Importer) throws -> (indexes: [ImportIndex], omissions: [String]) {
+    /// The indexes to create, checked as the node will check them, a dump's validator, and what it has that is not restored.
+    private func plannedIndexes(
+        _ importer: Importer
+    ) throws -> (indexes: [ImportIndex], validator: ImportValidator?, omissions: [String]) {
         let rows: VectorRows? = importer.vectorRows
         let field = vectors.field ?? "vector"
         let named = index + vectors.vectorIndex.map { $0.index(dimensions: $0.field == field ? rows?.dimensions : nil) }
         for index in named {
             if let objection = index.objection { throw TransferError.unusable("index '\(index.text)': \(objection)") }
         }
-        guard try plan().input.kind == .bson, !noIndexRestore else { return (named, []) }
+        guard try plan().input.kind == .bson, !noIndexRestore else { return (named, nil, []) }
         guard let metadata = try DumpMetadata.read(beside: file) else {
             let place = DumpMetadata.paths(beside: file).first ?? ".metadata.json beside the input"
-            return (named, ["indexes: there is no \(place)"])
+            return (named, nil, ["indexes: there is no \(place)"])
         }
         let dumped = metadata.indexes.map { ImportIndex($0.name, request: $0.request) }
-        let refused = dumped.compactMap { index in index.objection.map { "index '\(index.text)': \($0)" } }
-        return (dumped.filter { $0.objection == nil } + named, metadata.omissions + refused)
+        var refused = dumped.compactMap { index in index.objection.map { "index '\(index.text)': \($0)" } }
+        var validator: ImportValidator? = metadata.validation.map(ImportValidator.init)
+        if let objection = validator?.objection(convertedTypes: ["objectId", "decimal", "regex"]) {
+            refused.append("validator: \(objection)")
+            validator = nil
+        }
+        return (dumped.filter { $0.objection == nil } + named, validator, metadata.omissions + refused)
     }
 
     /// Creates the indexes after the import: this way they are built in one pass and do not slow down the writes. An index that
     /// the node refuses does not keep the others from being built.
-    private func make(_ indexes: [ImportIndex], _ line: ProgressLine, _ importer: Importer) throws {
-        guard !indexes.isEmpty else { return }
+    private func make(
+        _ indexes: [ImportIndex], _ validator: ImportValidator?, _ line: ProgressLine, _ importer: Importer
+    ) throws {
+        guard !indexes.isEmpty || validator != nil else { return }
         try ToolExit.guarded {
             let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
             let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology.endpoints, options))
@@ -160,6 +169,10 @@ struct Import: ParsableCommand {
                     Console.complain("index '\(index.text)': \(error.description)")
                     refusal = refusal ?? error
                 }
+            }
+            if try validator?.set(database, collection, over: connection) == false {
+                line.clear()
+                Console.note("not restored: validator: the collection has another one")
             }
             if let refusal { throw ToolExit.code(for: refusal) }
         }

@@ -14,11 +14,11 @@ import Testing
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
-        .textSearch, .hybridSearch, .begin, .splitPoints,
+        .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection,
     ]
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
-        .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter,
+        .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter, .renameCollection, .alterCollection, .alterIndex,
     ]
     private static let administering: Set<MessageType> = [
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact,

@@ -266,6 +266,10 @@ builder! {
     CreateCollection, write;
     /// Declares the length of its vectors.
     dimensions(u64) = "dimensions";
+    /// A validator.
+    validator(Document) = "validator";
+    /// `strict` (default) or `moderate`.
+    validation_level(&str) = "validation_level";
 }
 
 builder! {

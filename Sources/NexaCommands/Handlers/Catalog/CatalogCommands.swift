@@ -3,8 +3,10 @@
 /// crash.
 
 import NexaAccess
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaReplication
 import NexaSettings
 import NexaSystem
 import NexaWire
@@ -114,9 +116,16 @@ extension Executor {
         return .responded(hold: lsn, commitCount: 1)
     }
 
-    func createCollection(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
+    func createCollection(
+        _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
         let (database, name) = try fields.requiredCollection(session)
         let dimensions = try fields.count(.dimensions)
+        let validator: Validator? = try CollectionOptions(
+            fields, payload, known: CollectionOptions.validatorFields, isStrict: false
+        )
+        .validator(replacing: nil)
+        if validator != nil { try replicationState.requireFeature(ReplicationFeature.collections, for: "A validator") }
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, node.durability)
         let lsn = try worker.changeCatalog(
@@ -124,12 +133,9 @@ extension Executor {
             durability: durability
         ) { note throws(DocumentError) in
             let made = try catalog.createCollection(
-                database: database, name: name, vectorDimensions: dimensions, durability: durability, note: note)
-            if !made.isNew {
-                throw DocumentError(
-                    .conflict, "Collection '\(name)' already exists in database '\(database)'",
-                    details: [.init("collection", .string(name))])
-            }
+                database: database, name: name, vectorDimensions: dimensions, validator: validator, durability: durability,
+                note: note)
+            if !made.isNew { throw Catalog.collectionExists(name, database: database) }
             return made.lsn
         }
         respondToChange(lsn, database, name, "Collection created", call, session, output)

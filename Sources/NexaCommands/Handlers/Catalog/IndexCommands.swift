@@ -215,7 +215,7 @@ extension Executor {
     /// The description of an index for clients. `newest` moves on to the position at which its entries were counted.
     private func entries(of index: Index, _ newest: inout LSN) -> [MessagePackValue.Entry] {
         let state = index.state
-        var entries = index.definition.entries + [.init("state", .string(state.name))]
+        var entries = index.currentDefinition.entries + [.init("state", .string(state.name))]
         if state == .building { entries.append(.init("documents_done", .int(Int64(node.indexes.documentsDone(by: index))))) }
         if case .failed(let reason) = state { entries.append(.init("error", .string(reason))) }
         if let (count, lsn) = engine.entryCount(under: index.id, at: newest) {

@@ -231,6 +231,21 @@ class GetDatabaseStatsBuilder extends Builder {
 /** Creates a collection. */
 class CreateCollectionBuilder extends Builder {
   dimensions(value) { this.writer.value('dimensions', value); return this; }
+  validator(value) { this.writer.value('validator', value); return this; }
+  validationLevel(value) { this.writer.value('validation_level', value); return this; }
+}
+
+/** Sets or removes the validator of a collection. */
+class AlterCollectionBuilder extends Builder {
+  validator(value) { this.writer.value('validator', value); return this; }
+  validationLevel(value) { this.writer.value('validation_level', value); return this; }
+}
+
+/** Renames a collection atomically. */
+class RenameCollectionBuilder extends Builder {
+  to(value) { this.writer.text('to', value); return this; }
+  toDatabase(value) { this.writer.value('to_database', value); return this; }
+  dropTarget(value) { this.writer.value('drop_target', value); return this; }
 }
 
 /** Returns the size of a collection. */
@@ -254,6 +269,12 @@ class CreateIndexBuilder extends Builder {
   vector(value) { this.writer.value('vector', value); return this; }
   text(value) { this.writer.value('text', value); return this; }
   wait(value) { this.writer.value('wait', value); return this; }
+}
+
+/** Sets the TTL of an index on one field, without rebuilding it. */
+class AlterIndexBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
+  expireAfter(value) { this.writer.value('expire_after', value); return this; }
 }
 
 /** Drops an index. */
@@ -368,10 +389,14 @@ const BUILDERS = {
   [Type.GET_DATABASE_STATS]: GetDatabaseStatsBuilder,
   [Type.LIST_COLLECTIONS]: Builder,
   [Type.CREATE_COLLECTION]: CreateCollectionBuilder,
+  [Type.DESCRIBE_COLLECTION]: Builder,
+  [Type.ALTER_COLLECTION]: AlterCollectionBuilder,
+  [Type.RENAME_COLLECTION]: RenameCollectionBuilder,
   [Type.DROP_COLLECTION]: Builder,
   [Type.COLLECTION_STATS]: CollectionStatsBuilder,
   [Type.SPLIT_POINTS]: SplitPointsBuilder,
   [Type.CREATE_INDEX]: CreateIndexBuilder,
+  [Type.ALTER_INDEX]: AlterIndexBuilder,
   [Type.DROP_INDEX]: DropIndexBuilder,
   [Type.LIST_INDEXES]: Builder,
   [Type.CREATE_USER]: CreateUserBuilder,

@@ -53,6 +53,10 @@ const Type = Object.freeze({
   DROP_DATABASE: 0x42,
   GET_DATABASE_STATS: 0x43,
   CREATE_COLLECTION: 0x44,
+  RENAME_COLLECTION: 0x46,
+  ALTER_COLLECTION: 0x47,
+  ALTER_INDEX: 0x48,
+  DESCRIBE_COLLECTION: 0x49,
   SUCCESS: 0x81,
   ERROR: 0x82,
   NOT_FOUND: 0x83,
@@ -67,8 +71,8 @@ const Type = Object.freeze({
 /** Writes that take an `op_id`. */
 const REPEATABLE = new Set([
   Type.CREATE, Type.UPDATE, Type.DELETE, Type.BATCH_WRITE, Type.UPDATE_BY_FILTER, Type.DELETE_BY_FILTER, Type.COMMIT,
-  Type.CREATE_DATABASE, Type.DROP_DATABASE, Type.CREATE_COLLECTION, Type.DROP_COLLECTION, Type.CREATE_INDEX,
-  Type.DROP_INDEX
+  Type.CREATE_DATABASE, Type.DROP_DATABASE, Type.CREATE_COLLECTION, Type.ALTER_COLLECTION, Type.RENAME_COLLECTION,
+  Type.DROP_COLLECTION, Type.CREATE_INDEX, Type.ALTER_INDEX, Type.DROP_INDEX
 ]);
 
 /** Requests that need no collection. */
@@ -82,7 +86,7 @@ const WITHOUT_COLLECTION = new Set([
 
 /** Requests in which the server rejects unknown fields. */
 const STRICT = new Set([
-  Type.BEGIN, Type.COMPACT
+  Type.BEGIN, Type.ALTER_COLLECTION, Type.RENAME_COLLECTION, Type.COMPACT
 ]);
 
 module.exports = { Type, REPEATABLE, WITHOUT_COLLECTION, STRICT };

@@ -125,7 +125,22 @@ request_types! {
     ];
     /// Creates a collection.
     CreateCollection = 0x44, Write, [
-        "collection" "dimensions" "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "collection" "dimensions" "validator" "validation_level" "op_id" "database" "durability" "w"
+        "wtimeout_ms" "timeout_ms"
+    ];
+    /// Returns the options of a collection.
+    DescribeCollection = 0x49, Read, [
+        "collection" "database" "after" "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
+    ];
+    /// Sets or removes the validator of a collection.
+    AlterCollection = 0x47, Write, [
+        "collection" "validator" "validation_level" "op_id" "database" "durability" "w"
+        "wtimeout_ms" "timeout_ms"
+    ];
+    /// Renames a collection atomically.
+    RenameCollection = 0x46, Write, [
+        "collection" "to" "to_database" "drop_target" "op_id" "database" "durability" "w"
+        "wtimeout_ms" "timeout_ms"
     ];
     /// Drops a collection with its documents.
     DropCollection = 0x21, Write, [
@@ -146,6 +161,11 @@ request_types! {
     CreateIndex = 0x24, Write, [
         "collection" "keys" "name" "unique" "sparse" "filters" "expire_after" "vector" "text" "wait"
         "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Sets the TTL of an index on one field, without rebuilding it.
+    AlterIndex = 0x48, Write, [
+        "collection" "name" "expire_after" "op_id" "database" "durability" "w" "wtimeout_ms"
+        "timeout_ms"
     ];
     /// Drops an index.
     DropIndex = 0x25, Write, [

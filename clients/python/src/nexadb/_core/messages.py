@@ -56,6 +56,10 @@ class Request(IntEnum):
     DROP_DATABASE = 0x42
     GET_DATABASE_STATS = 0x43
     CREATE_COLLECTION = 0x44
+    RENAME_COLLECTION = 0x46
+    ALTER_COLLECTION = 0x47
+    ALTER_INDEX = 0x48
+    DESCRIBE_COLLECTION = 0x49
 
 
 SUCCESS = 0x81
@@ -76,13 +80,14 @@ READS = frozenset({
     Request.READ, Request.QUERY, Request.VECTOR_SEARCH, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS,
     Request.LIST_INDEXES, Request.COUNT, Request.AGGREGATE, Request.EXPLAIN, Request.MULTI_READ, Request.DISTINCT,
     Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.SPLIT_POINTS, Request.LIST_DATABASES,
-    Request.GET_DATABASE_STATS
+    Request.GET_DATABASE_STATS, Request.DESCRIBE_COLLECTION
 })
 #: Writes that take an `op_id`.
 WRITES = frozenset({
     Request.CREATE, Request.UPDATE, Request.DELETE, Request.BATCH_WRITE, Request.DROP_COLLECTION, Request.CREATE_INDEX,
     Request.DROP_INDEX, Request.UPDATE_BY_FILTER, Request.DELETE_BY_FILTER, Request.COMMIT, Request.CREATE_DATABASE,
-    Request.DROP_DATABASE, Request.CREATE_COLLECTION
+    Request.DROP_DATABASE, Request.CREATE_COLLECTION, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION,
+    Request.ALTER_INDEX
 })
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
@@ -90,7 +95,7 @@ UNRETRYABLE_WRITES = frozenset({
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
-    Request.COMPACT, Request.BEGIN
+    Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION
 })
 
 #: The fields of the compact form, after the collection.

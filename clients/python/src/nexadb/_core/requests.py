@@ -292,6 +292,32 @@ if TYPE_CHECKING:
 
     CreateCollectionOptions = TypedDict("CreateCollectionOptions", {
         "dimensions": int | None,
+        "validator": Mapping[str, Any] | None,
+        "validation_level": str | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    DescribeCollectionOptions = TypedDict("DescribeCollectionOptions", {
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
+    }, total=False)
+
+    AlterCollectionOptions = TypedDict("AlterCollectionOptions", {
+        "validator": Mapping[str, Any] | None,
+        "validation_level": str | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    RenameCollectionOptions = TypedDict("RenameCollectionOptions", {
+        "to": Required[str],
+        "to_database": str | None,
+        "drop_target": bool | None,
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -329,6 +355,14 @@ if TYPE_CHECKING:
         "vector": Mapping[str, Any] | None,
         "text": Mapping[str, Any] | None,
         "wait": bool | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    AlterIndexOptions = TypedDict("AlterIndexOptions", {
+        "name": Required[str],
+        "expire_after": Required[int],
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -588,6 +622,21 @@ def create_collection(options: CreateCollectionOptions | None = None) -> Message
     return Request.CREATE_COLLECTION, (), options, ()
 
 
+def describe_collection(options: DescribeCollectionOptions | None = None) -> Message:
+    """Returns the options of a collection."""
+    return Request.DESCRIBE_COLLECTION, (), options, ()
+
+
+def alter_collection(options: AlterCollectionOptions | None = None) -> Message:
+    """Sets or removes the validator of a collection."""
+    return Request.ALTER_COLLECTION, (), options, ()
+
+
+def rename_collection(options: RenameCollectionOptions) -> Message:
+    """Renames a collection atomically."""
+    return Request.RENAME_COLLECTION, (), options, ()
+
+
 def drop_collection(options: DropCollectionOptions | None = None) -> Message:
     """Drops a collection with its documents."""
     return Request.DROP_COLLECTION, (), options, ()
@@ -606,6 +655,11 @@ def split_points(options: SplitPointsOptions) -> Message:
 def create_index(options: CreateIndexOptions) -> Message:
     """Creates an index and waits for its build."""
     return Request.CREATE_INDEX, (), options, ()
+
+
+def alter_index(options: AlterIndexOptions) -> Message:
+    """Sets the TTL of an index on one field, without rebuilding it."""
+    return Request.ALTER_INDEX, (), options, ()
 
 
 def drop_index(options: DropIndexOptions) -> Message:

@@ -85,7 +85,16 @@ public enum RequestType {
             "database wait_ms"),
     /** Creates a collection. */
     CREATE_COLLECTION(0x44, Access.RETRYABLE_WRITE, "collection",
-            "dimensions database"),
+            "dimensions validator validation_level database"),
+    /** Returns the options of a collection. */
+    DESCRIBE_COLLECTION(0x49, Access.READ, "collection",
+            "database wait_ms"),
+    /** Sets or removes the validator of a collection. */
+    ALTER_COLLECTION(0x47, Access.RETRYABLE_WRITE, "collection",
+            "validator validation_level database"),
+    /** Renames a collection atomically. */
+    RENAME_COLLECTION(0x46, Access.RETRYABLE_WRITE, "collection to",
+            "to_database drop_target database"),
     /** Drops a collection with its documents. */
     DROP_COLLECTION(0x21, Access.RETRYABLE_WRITE, "collection",
             "database"),
@@ -101,6 +110,9 @@ public enum RequestType {
     /** Creates an index and waits for its build. */
     CREATE_INDEX(0x24, Access.RETRYABLE_WRITE, "collection keys",
             "name unique sparse filters expire_after vector text wait database"),
+    /** Sets the TTL of an index on one field, without rebuilding it. */
+    ALTER_INDEX(0x48, Access.RETRYABLE_WRITE, "collection name expire_after",
+            "database"),
     /** Drops an index. */
     DROP_INDEX(0x25, Access.RETRYABLE_WRITE, "collection name",
             "database"),

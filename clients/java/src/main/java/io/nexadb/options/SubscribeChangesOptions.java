@@ -9,7 +9,7 @@ public final class SubscribeChangesOptions extends Options {
     public SubscribeChangesOptions() {
     }
 
-    /** Default: all. Drops are always sent. */
+    /** Default: all. Drops and renames are always sent. */
     public SubscribeChangesOptions operations(List<ChangeType> value) {
         set("operations", value);
         return this;

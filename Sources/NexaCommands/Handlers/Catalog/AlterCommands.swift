@@ -1,0 +1,80 @@
+/// RENAME_COLLECTION, ALTER_COLLECTION, ALTER_INDEX and DESCRIBE_COLLECTION.
+
+import NexaAccess
+import NexaCluster
+import NexaDocumentModel
+import NexaDocuments
+import NexaReplication
+import NexaSettings
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+extension Executor {
+    func alter(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
+        _ = try fields.text(.database)
+        let (database, collection): CollectionNames = fields.requestedNames(session)
+        guard !collection.isEmpty else { throw DocumentError(RequestFields.missing(.collection)) }
+        let name: CollectionName = CollectionName(database: database, collection: collection)
+        try call.applyWriteConcern(fields, node)
+        try replicationState.requireFeature(ReplicationFeature.collections, for: call.type.name)
+        func run(
+            _ kind: IdempotencyRecord.Kind, _ subject: String, _ result: CollectionName, _ message: MessagePackValue,
+            _ change: (OperationNote?) throws(DocumentError) -> LSN
+        ) throws(DocumentError) -> Reply {
+            let lsn: LSN = try worker.changeCatalog(
+                kind, database: database, collection: collection, index: subject, operation: try fields.idempotencyKey(),
+                durability: node.durability, change)
+            return Reply(
+                ["database": .string(result.database), "collection": .string(result.collection), "message": message],
+                committedAt: lsn)
+        }
+        switch call.type {
+        case .renameCollection:
+            let options: CollectionOptions = try CollectionOptions(fields, payload, known: ["to", "to_database", "drop_target"])
+            let (target, replaces): (CollectionName, Bool) = try options.renameTarget(from: database)
+            if !session.isUnlimited { try access.authorize(call.type, session.principal?.user, in: [.database(target.database)]) }
+            return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
+                try catalog.renameCollection(name, to: target, replacing: replaces, durability: node.durability, note: note)
+            }
+        case .alterCollection:
+            let options: CollectionOptions = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields)
+            if options.isEmpty { throw DocumentError(.badRequest, "Missing 'validator' field: {} removes the validator") }
+            return try run(.alterCollection, "", name, "Collection altered") { note throws(DocumentError) in
+                try catalog.alterValidator(of: name, durability: node.durability, note: note, options.validator(replacing:))
+            }
+        default:
+            guard let index = try fields.text(.name)?.text else { throw DocumentError(RequestFields.missing(.name)) }
+            guard let seconds = try fields.count(.expireAfter) else { throw DocumentError(RequestFields.missing(.expireAfter)) }
+            return try run(.alterIndex, index, name, "Index altered") { note throws(DocumentError) in
+                try catalog.setExpireAfter(Int64(seconds), ofIndex: index, in: name, durability: node.durability, note: note)
+            }
+        }
+    }
+
+    func describeCollection(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
+        _ = try readPosition(&call)
+        let options: MessagePackValue = try existingCollection(session).options
+        return Reply(options, at: catalog.view.lsn, hold: catalog.view.lsn)
+    }
+
+    /// Whether the last request has to be executed again, because it may have found its collection
+    /// on one side of a rename and read on the other: it would take a replaced collection for empty.
+    /// If the rename is not visible yet, the request waits.
+    @inline(never)
+    func hasMissedRename(_ call: inout Call) throws(DocumentError) -> Bool {
+        let (lsn, known): (LSN, LSN) = (catalog.renameLSN, worker.settledRenameLSN)
+        if lsn != .max { worker.settledRenameLSN = min(lsn, engine.visibleLSN) }
+        // A transaction notices renames itself.
+        guard collectionID != 0, worker.transaction == nil,
+            lsn == .max || catalog.view.collection(id: collectionID)?.currentName.since ?? .max > known
+        else { return false }
+        if worker.settledRenameLSN == lsn { return true }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        guard try now < fields.deadline(of: call, node) ?? .max else {
+            throw DocumentError(.timeout, "The rename of the collection has not become visible in time")
+        }
+        call.pendingWait = RequestWait(event: .time, deadline: now + 1_000_000)
+        throw .wouldBlock
+    }
+}

@@ -1,0 +1,75 @@
+import NexaDocumentModel
+import NexaWire
+
+/// The fields of CREATE_COLLECTION, ALTER_COLLECTION and RENAME_COLLECTION that the server does not
+/// index. A null counts as absent.
+package struct CollectionOptions {
+    private var values: [String: MessagePackValue] = [:]
+
+    /// `isStrict` refuses fields other than `known`.
+    package init(
+        _ fields: RequestFields, _ payload: UnsafeRawBufferPointer, known: [String], isStrict: Bool = true
+    ) throws(DocumentError) {
+        try fields.eachOther(in: payload) { (nameBytes, value) throws(DocumentError) in
+            let name: String = printable(nameBytes.text, characterCountMax: 100)
+            guard known.contains(name) else {
+                if isStrict { throw Self.refusal(name, "is not a field of this request") }
+                return
+            }
+            guard value.count <= Self.byteCountMax, let decoded = try? MessagePackValue(decoding: value) else {
+                throw Self.refusal(name, "has more than \(Self.byteCountMax) bytes, or is nested too deeply")
+            }
+            if decoded != .null { values[name] = decoded }
+        }
+    }
+
+    /// A validator is part of the catalog, and therefore always in memory.
+    private static let byteCountMax: Int = 256 << 10
+    package static let validatorFields: [String] = ["validator", "validation_level"]
+
+    package var isEmpty: Bool { values.isEmpty }
+
+    /// What these options make of a collection's validator.
+    package func validator(replacing current: Validator?) throws(DocumentError) -> Validator? {
+        let levelName: String = try text("validation_level") ?? (current?.level ?? .strict).rawValue
+        guard let level = Validator.Level(rawValue: levelName) else {
+            throw Self.refusal("validation_level", "must be \"strict\" or \"moderate\"")
+        }
+        guard let definition = values["validator"] ?? current?.definition else {
+            if level == .strict { return nil }
+            throw Self.refusal("validation_level", "needs a validator")
+        }
+        return try Validator(definition, level: level)
+    }
+
+    /// The new name of a collection in `database`, and whether it may replace another one.
+    package func renameTarget(from database: String) throws(DocumentError) -> (name: CollectionName, replaces: Bool) {
+        guard let name = try text("to") else { throw Self.refusal("to", "is missing: the new name of the collection") }
+        guard let replaces = (values["drop_target"] ?? false).boolValue else {
+            throw Self.refusal("drop_target", "must be true or false")
+        }
+        return (CollectionName(database: try text("to_database") ?? database, collection: name), replaces)
+    }
+
+    private func text(_ name: String) throws(DocumentError) -> String? {
+        guard let value = values[name] else { return nil }
+        guard let text = value.stringValue else { throw Self.refusal(name, "must be a string") }
+        return text
+    }
+
+    private static func refusal(_ name: String, _ reason: String) -> DocumentError {
+        DocumentError(.badRequest, "'\(name)' \(reason)", details: [.init("field", .string(name))])
+    }
+}
+
+extension Collection {
+    /// The fields of a CREATE_COLLECTION that would create this collection.
+    package var options: MessagePackValue {
+        let name: CollectionName = CollectionName(self)
+        var entries: [MessagePackValue.Entry] = [
+            .init("database", .string(name.database)), .init("collection", .string(name.collection)),
+        ]
+        if let vectorDimensions { entries.append(.init("dimensions", .int(Int64(vectorDimensions)))) }
+        return .map(entries + (validator?.entries ?? []))
+    }
+}

@@ -1,0 +1,40 @@
+import NexaBlockingClient
+import NexaDocumentModel
+import NexaDocuments
+import NexaWire
+
+/// The validator of a dump. It is set after the documents are imported, since those that are older
+/// than it need not meet it.
+struct ImportValidator {
+    /// The fields of ALTER_COLLECTION.
+    let fields: MessagePackValue
+
+    /// Why it is not restored; nil if it is. `convertedTypes` are the types that the import turns into others.
+    func objection(convertedTypes: [String]) -> String? {
+        let definition: MessagePackValue = fields["validator"] ?? .null
+        if let type = convertedTypes.first(where: { Self.demands($0, in: definition) }) {
+            return "it demands the type '\(type)', which the import converts"
+        }
+        do throws(DocumentError) { _ = try Validator(definition) } catch { return error.message }
+        return nil
+    }
+
+    private static func demands(_ type: String, in schema: MessagePackValue) -> Bool {
+        if let types = schema["bsonType"], (types.arrayValue ?? [types]).contains(.string(type)) { return true }
+        return (schema.mapValue?.map(\.value) ?? schema.arrayValue ?? []).contains { demands(type, in: $0) }
+    }
+
+    /// Returns false, and changes nothing, if the collection has another validator.
+    func set(_ database: String, _ collection: String, over connection: FailoverConnection) throws(ClientError) -> Bool {
+        let names: [MessagePackValue.Entry] = [.init("database", .string(database)), .init("collection", .string(collection))]
+        var type: MessageType = .alterCollection
+        do throws(ClientError) {
+            let present: MessagePackValue? = try connection.request(.describeCollection, .map(names)).payload["validator"]
+            if let present { return present == fields["validator"] }
+        } catch .refused(let refusal) where refusal.code == "NO_SUCH_COLLECTION" {
+            type = .createCollection
+        }
+        _ = try connection.request(type, .map(names + (fields.mapValue ?? [])))
+        return true
+    }
+}
