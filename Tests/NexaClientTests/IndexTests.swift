@@ -24,6 +24,22 @@ struct IndexTests {
         }
     }
 
+    @Test func aCollectionIsValidatedRenamedAndAltered() async throws {
+        try await ClientNode.run { client, _ in
+            let (old, new) = (client.collection("old"), client.collection("new"))
+            try await old.declare(validator: ["$jsonSchema": ["required": ["n"]]])
+            #expect(await failure { try await old.create(["m": 1]) } != nil)
+            try await old.createIndex([.ascending("at")])
+            try await old.alterIndex("at_1", expireAfterSeconds: 60)
+            try await new.declare()
+            try await old.rename(to: "new", dropTarget: true)
+            #expect(try await new.listIndexes().map { $0.details["expire_after"]?.intValue } == [60])
+            #expect(try await new.describe()["validation_level"] == "strict")
+            try await new.alter(validator: [:])
+            try await new.create(["m": 1])
+        }
+    }
+
     @Test func aVectorIndexIsMadeAndSearched() async throws {
         try await ClientNode.run { client, _ in
             let pictures = client.collection("pictures")

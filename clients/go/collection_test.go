@@ -115,6 +115,21 @@ func TestReads(t *testing.T) {
 	fails(t, errOf(c.Find(ctx, nil).Collect()), ErrDecode, `document "k3"`, `field "n"`)
 }
 
+func TestValidatorsRenamesAndTTLs(t *testing.T) {
+	client, database := fresh[M](t).client, WithDatabase(uniqueName())
+	a, b := NewCollection[M](client, "a", database), NewCollection[M](client, "b", database)
+	ok(t, a.Declare(ctx, WithValidator(M{"$jsonSchema": M{"required": []string{"n"}}})))
+	equal(t, asError(errOf(a.Insert(ctx, M{}))).Details["rule"], any("required"))
+	try(a.CreateIndex(ctx, Sort{"at"}))(t)
+	ok(t, a.AlterIndex(ctx, "at_1", 60))
+	ok(t, b.Declare(ctx))
+	ok(t, a.Rename(ctx, "b", WithDropTarget()))
+	equal(t, *try(b.ListIndexes(ctx))(t)[0].ExpireAfter, 60)
+	equal(t, try(b.Describe(ctx))(t).ValidationLevel, "strict")
+	ok(t, b.Alter(ctx, WithValidator(M{})))
+	try(b.Insert(ctx, M{}))(t)
+}
+
 func TestCatalog(t *testing.T) {
 	client := fresh[M](t).client
 	database := uniqueName()

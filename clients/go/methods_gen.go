@@ -95,6 +95,36 @@ func (c *Collection[T]) Declare(ctx context.Context, opts ...Option) error {
 	return err
 }
 
+// DescribeCollectionResult is the result of Describe.
+type DescribeCollectionResult struct {
+	// The length of its vectors.
+	Dimensions int64 `nexadb:"dimensions,omitempty"`
+	// Its validator.
+	Validator M `nexadb:"validator,omitempty"`
+	// strict or moderate.
+	ValidationLevel string `nexadb:"validation_level,omitempty"`
+}
+
+// Describe returns the options of a collection.
+func (c *Collection[T]) Describe(ctx context.Context, opts ...Option) (DescribeCollectionResult, error) {
+	r := c.request(CommandDescribeCollection).with(opts)
+	return result[DescribeCollectionResult](ctx, r)
+}
+
+// Alter sets or removes the validator of a collection.
+func (c *Collection[T]) Alter(ctx context.Context, opts ...Option) error {
+	r := c.request(CommandAlterCollection).with(opts)
+	_, err := r.do(ctx)
+	return err
+}
+
+// Rename renames a collection atomically.
+func (c *Collection[T]) Rename(ctx context.Context, to string, opts ...Option) error {
+	r := c.request(CommandRenameCollection).set("to", to).with(opts)
+	_, err := r.do(ctx)
+	return err
+}
+
 // Drop drops a collection with its documents.
 func (c *Collection[T]) Drop(ctx context.Context, opts ...Option) error {
 	r := c.request(CommandDropCollection).with(opts)
@@ -125,6 +155,13 @@ func (c *Collection[T]) Stats(ctx context.Context, opts ...Option) (CollectionSt
 func (c *Collection[T]) SplitPoints(ctx context.Context, count int, opts ...Option) ([]string, error) {
 	r := c.request(CommandSplitPoints).set("count", count).with(opts)
 	return resultField[[]string](ctx, r, "points")
+}
+
+// AlterIndex sets the TTL of an index on one field, without rebuilding it.
+func (c *Collection[T]) AlterIndex(ctx context.Context, name string, expireAfter int, opts ...Option) error {
+	r := c.request(CommandAlterIndex).set("name", name).set("expire_after", expireAfter).with(opts)
+	_, err := r.do(ctx)
+	return err
 }
 
 // DropIndex drops an index.

@@ -175,6 +175,28 @@ func WithScan(value bool) Option {
 	return Option{"scan", value}
 }
 
+// WithValidator sets "validator". The new validator; an empty map removes it.
+func WithValidator(value M) Option {
+	return Option{"validator", value}
+}
+
+// WithValidationLevel sets "validation_level". strict, or moderate, which exempts stored documents
+// that are invalid.
+func WithValidationLevel(value string) Option {
+	return Option{"validation_level", value}
+}
+
+// WithToDatabase sets "to_database". Moves the collection to this database.
+func WithToDatabase(value string) Option {
+	return Option{"to_database", value}
+}
+
+// WithDropTarget sets "drop_target". Drops a collection that has the new name, instead of failing
+// with CONFLICT.
+func WithDropTarget() Option {
+	return Option{"drop_target", true}
+}
+
 // WithRole sets "role". Default: read.
 func WithRole(value Role) Option {
 	return Option{"role", value}

@@ -13,8 +13,9 @@ const heartbeatInterval = 5 * time.Second
 
 // The types of events that every change stream gets, whatever WithOperations says.
 const (
-	ChangeTypeDropCollection ChangeType = "dropCollection"
-	ChangeTypeDropDatabase   ChangeType = "dropDatabase"
+	ChangeTypeDropCollection   ChangeType = "dropCollection"
+	ChangeTypeRenameCollection ChangeType = "renameCollection"
+	ChangeTypeDropDatabase     ChangeType = "dropDatabase"
 )
 
 // A Change is a committed write.
@@ -22,7 +23,9 @@ type Change[T any] struct {
 	Type       ChangeType
 	Database   string
 	Collection string
-	Key        string // empty for a drop
+	Key        string // empty for a drop or rename
+	// ToDatabase and ToCollection are the new names after a rename.
+	ToDatabase, ToCollection string
 	// Document is the result of an insert or update. It is nil if the event would exceed a frame.
 	Document      *T
 	UpdatedFields M        // the top-level fields that an update changed
@@ -41,6 +44,10 @@ type changeEvent struct {
 		Database   string `nexadb:"db"`
 		Collection string `nexadb:"coll"`
 	} `nexadb:"ns"`
+	To struct {
+		Database   string `nexadb:"db"`
+		Collection string `nexadb:"coll"`
+	} `nexadb:"to"`
 	Key struct {
 		ID string `nexadb:"_id"`
 	} `nexadb:"documentKey"`
@@ -212,6 +219,7 @@ func isResumable(e *Error) bool {
 func newChange[T any](e *changeEvent) (Change[T], error) {
 	change := Change[T]{
 		Type: e.Type, Database: e.Namespace.Database, Collection: e.Namespace.Collection, Key: e.Key.ID,
+		ToDatabase: e.To.Database, ToCollection: e.To.Collection,
 		UpdatedFields: e.Update.Updated, RemovedFields: e.Update.Removed, ResumeToken: e.Token,
 		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(), LSN: e.LSN,
 	}

@@ -333,8 +333,33 @@ class NexaClient extends EventEmitter {
     return this.#read('listCollections', Type.LIST_COLLECTIONS, undefined, options, [], () => {}, (answer) => answer.collections);
   }
 
+  /** @param {object} [options] `validator`, `validationLevel`, and the options of all writes */
   createCollection(collection, options = none) {
-    return this.#write('createCollection', Type.CREATE_COLLECTION, collection, options, [], () => {});
+    return this.#validate('createCollection', Type.CREATE_COLLECTION, collection, options);
+  }
+
+  /** Sets the `validator`, `{$jsonSchema: {...}}`, or removes it with `{}`. Stored documents are not checked. */
+  alterCollection(collection, options = none) {
+    return this.#validate('alterCollection', Type.ALTER_COLLECTION, collection, options);
+  }
+
+  #validate(name, type, collection, options) {
+    return this.#write(name, type, collection, options, ['validator', 'validationLevel'], (writer) => {
+      writer.validator(options.validator).validationLevel(options.validationLevel);
+    });
+  }
+
+  /** The options of a collection: `validator`, `validation_level` and `dimensions`, if it has them. */
+  describeCollection(collection, options = none) {
+    return this.#read('describeCollection', Type.DESCRIBE_COLLECTION, collection, options, [], () => {});
+  }
+
+  /** Renames a collection atomically. `dropTarget` replaces a collection of that name; `toDatabase` moves it. */
+  renameCollection(collection, to, options = none) {
+    return this.#write('renameCollection', Type.RENAME_COLLECTION, collection, options, ['dropTarget', 'toDatabase'], (writer) => {
+      checkName(to, 'collection');
+      writer.to(to).toDatabase(options.toDatabase).dropTarget(options.dropTarget);
+    });
   }
 
   dropCollection(collection, options = none) {
@@ -434,6 +459,11 @@ class NexaClient extends EventEmitter {
    */
   createIndex(collection, keys, options = none) {
     return this.#indexes.create(collection, keys, options);
+  }
+
+  /** Sets `options.expireAfterSeconds`, the TTL of an index on one field, without rebuilding it. */
+  alterIndex(collection, name, options = none) {
+    return this.#indexes.alter(collection, name, options);
   }
 
   dropIndex(collection, name, options = none) {

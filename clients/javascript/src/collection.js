@@ -233,6 +233,10 @@ class Collection {
     return this.#client.createIndex(this.name, keys, this.#with(options));
   }
 
+  alterIndex(name, options = {}) {
+    return this.#client.alterIndex(this.name, name, this.#with(options));
+  }
+
   dropIndex(name, options = {}) {
     return this.#client.dropIndex(this.name, name, this.#with(options));
   }
@@ -249,6 +253,19 @@ class Collection {
   /** A cursor over the results of an aggregation pipeline. */
   aggregate(pipeline, options = {}) {
     return this.#client.aggregate(this.name, pipeline, this.#with(options));
+  }
+
+  describe(options = {}) {
+    return this.#client.describeCollection(this.name, this.#with(options));
+  }
+
+  alter(options = {}) {
+    return this.#client.alterCollection(this.name, this.#with(options));
+  }
+
+  /** This object keeps the old name. */
+  rename(to, options = {}) {
+    return this.#client.renameCollection(this.name, to, this.#with(options));
   }
 
   drop(options = {}) {

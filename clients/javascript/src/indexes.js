@@ -62,6 +62,12 @@ class Indexes {
     }
   }
 
+  alter(collection, name, options) {
+    return this.#write('alterIndex', Type.ALTER_INDEX, collection, options, ['expireAfterSeconds'], (writer) => {
+      writer.name(checkText(name, 'name')).expireAfter(options.expireAfterSeconds);
+    });
+  }
+
   drop(collection, name, options) {
     return this.#write('dropIndex', Type.DROP_INDEX, collection, options, [], (writer) => {
       writer.name(checkText(name, 'name'));

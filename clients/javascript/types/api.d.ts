@@ -626,6 +626,7 @@ export class NexaClient {
 
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
   createIndex<T extends object = AnyDocument>(collection: string, keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
+  alterIndex(collection: string, name: string, options: AlterIndexOptions): Promise<AnyDocument>;
   dropIndex(collection: string, name: string, options?: WriteOptions): Promise<AnyDocument>;
   listIndexes(collection: string, options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */
@@ -643,7 +644,10 @@ export class NexaClient {
 
   listDatabases(options?: ReadOptions): Promise<string[]>;
   listCollections(options?: ReadOptions): Promise<string[]>;
-  createCollection(collection: string, options?: WriteOptions): Promise<AnyDocument>;
+  createCollection(collection: string, options?: ValidationOptions): Promise<AnyDocument>;
+  alterCollection(collection: string, options: ValidationOptions): Promise<AnyDocument>;
+  describeCollection(collection: string, options?: ReadOptions): Promise<AnyDocument>;
+  renameCollection(collection: string, to: string, options?: RenameOptions): Promise<AnyDocument>;
   dropCollection(collection: string, options?: WriteOptions): Promise<AnyDocument | null>;
   collectionStats(collection: string, options?: ReadOptions): Promise<AnyDocument>;
   createDatabase(database: string, options?: WriteOptions): Promise<AnyDocument>;
@@ -712,12 +716,16 @@ export class Collection<T extends object = AnyDocument> {
   bulk(options?: BulkOptions): BulkWriter<T>;
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
   createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
+  alterIndex(name: string, options: AlterIndexOptions): Promise<AnyDocument>;
   dropIndex(name: string, options?: WriteOptions): Promise<AnyDocument>;
   listIndexes(options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */
   explain(filter?: Filter<T>, options?: QueryOptions<T>): Promise<Explanation>;
   /** A cursor over the results of an aggregation pipeline. */
   aggregate<D extends object = AnyDocument>(pipeline: readonly AnyDocument[], options?: AggregateOptions): Cursor<D>;
+  describe(options?: ReadOptions): Promise<AnyDocument>;
+  alter(options: ValidationOptions): Promise<AnyDocument>;
+  rename(to: string, options?: RenameOptions): Promise<AnyDocument>;
   drop(options?: WriteOptions): Promise<AnyDocument | null>;
   stats(options?: ReadOptions): Promise<AnyDocument>;
 }
@@ -845,9 +853,26 @@ export interface WatchOptions {
   resumeTimeoutMS?: number;
 }
 
+export interface ValidationOptions extends WriteOptions {
+  /** `{$jsonSchema: {...}}`, or `{}` for none. */
+  validator?: AnyDocument;
+  validationLevel?: 'strict' | 'moderate';
+}
+
+export interface RenameOptions extends WriteOptions {
+  dropTarget?: boolean;
+  toDatabase?: string;
+}
+
+export interface AlterIndexOptions extends WriteOptions {
+  expireAfterSeconds: number;
+}
+
 export interface ChangeEvent<T extends object = AnyDocument> {
-  operationType: 'insert' | 'update' | 'delete' | 'dropCollection' | 'dropDatabase' | (string & {});
+  operationType: 'insert' | 'update' | 'delete' | 'dropCollection' | 'dropDatabase' | 'renameCollection' | (string & {});
   ns: { db: string; coll?: string };
+  /** Only in renameCollection events. */
+  to?: { db: string; coll: string };
   timestamp: number;
   documentKey?: { _id: string };
   /** Only in insert and update events. */

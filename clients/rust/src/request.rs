@@ -273,6 +273,29 @@ builder! {
 }
 
 builder! {
+    /// `DESCRIBE_COLLECTION`: Returns the options of a collection.
+    DescribeCollection, read;
+}
+
+builder! {
+    /// `ALTER_COLLECTION`: Sets or removes the validator of a collection.
+    AlterCollection, write;
+    /// The new validator; an empty map removes it.
+    validator(Document) = "validator";
+    /// `strict`, or `moderate`, which exempts stored documents that are invalid.
+    validation_level(&str) = "validation_level";
+}
+
+builder! {
+    /// `RENAME_COLLECTION`: Renames a collection atomically.
+    RenameCollection, write;
+    /// Moves the collection to this database.
+    to_database(&str) = "to_database";
+    /// Drops a collection that has the new name, instead of failing with `CONFLICT`.
+    drop_target(bool) = "drop_target";
+}
+
+builder! {
     /// `DROP_COLLECTION`: Drops a collection with its documents.
     DropCollection, write;
 }
@@ -294,6 +317,11 @@ builder! {
     vector(VectorIndex) = "vector";
     /// Makes it a text index.
     text(TextIndex) = "text";
+}
+
+builder! {
+    /// `ALTER_INDEX`: Sets the TTL of an index on one field, without rebuilding it.
+    AlterIndex, write;
 }
 
 builder! {

@@ -18,6 +18,7 @@ METHODS = {
     "LIST_DATABASES": "ListDatabases", "CREATE_DATABASE": "CreateDatabase", "DROP_DATABASE": "DropDatabase",
     "GET_DATABASE_STATS": "DatabaseStats", "LIST_COLLECTIONS": "ListCollections", "CREATE_COLLECTION": "Declare", "DROP_COLLECTION": "Drop",
     "COLLECTION_STATS": "Stats", "SPLIT_POINTS": "SplitPoints", "DROP_INDEX": "DropIndex", "LIST_INDEXES": "ListIndexes",
+    "DESCRIBE_COLLECTION": "Describe", "ALTER_COLLECTION": "Alter", "RENAME_COLLECTION": "Rename", "ALTER_INDEX": "AlterIndex",
     "CREATE_USER": "CreateUser", "CHANGE_PASSWORD": "ChangePassword", "DELETE_USER": "DeleteUser", "LIST_USERS": "ListUsers", "STATUS": "Status",
 }
 #: Fields of a response that only repeat the request or the result.
@@ -38,6 +39,8 @@ OPTIONS = (
     ("Name", "CREATE_INDEX", "name", "string"), ("Unique", "CREATE_INDEX", "unique", "true"), ("Sparse", "CREATE_INDEX", "sparse", "true"),
     ("VectorIndex", "CREATE_INDEX", "vector", "VectorIndex"), ("TextIndex", "CREATE_INDEX", "text", "TextIndex"),
     ("Wait", "CREATE_INDEX", "wait", "bool"), ("Dimensions", "CREATE_COLLECTION", "dimensions", "int"), ("Scan", "COLLECTION_STATS", "scan", "bool"),
+    ("Validator", "ALTER_COLLECTION", "validator", "M"), ("ValidationLevel", "ALTER_COLLECTION", "validation_level", "string"),
+    ("ToDatabase", "RENAME_COLLECTION", "to_database", "string"), ("DropTarget", "RENAME_COLLECTION", "drop_target", "true"),
     ("Role", "CREATE_USER", "role", "Role"), ("DatabaseRoles", "CREATE_USER", "databases", "map[string]DatabaseRole"),
     ("ResumeAfter", "SUBSCRIBE_CHANGES", "resume_after", "[]byte"), ("Operations", "SUBSCRIBE_CHANGES", "operations", "...ChangeType"),
 )

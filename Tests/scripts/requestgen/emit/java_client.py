@@ -18,6 +18,8 @@ ARGUMENTS = {
 }
 #: The requests that get an options class, with the optional fields that it lacks or gains.
 OPTIONS: dict[str, tuple[set[str], set[str]]] = {
+    "ALTER_COLLECTION": (set(), set()),
+    "RENAME_COLLECTION": (set(), set()),
     "UPDATE": (set(), set()),
     "DELETE": (set(), set()),
     "BATCH_WRITE": (set(), set()),

@@ -95,3 +95,5 @@ class ChangeEvent(Generic[T]):
     timestamp: float
     resume_token: bytes
     position: tuple[int, int] | None
+    #: Of `renameCollection`: the new database and collection.
+    to: tuple[str, str] | None = None

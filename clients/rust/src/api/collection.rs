@@ -9,7 +9,10 @@ use serde::Serialize;
 
 use super::call::{Call, Decoder, Reply};
 use super::scope::Scope;
-use crate::request::{Create, CreateCollection, Delete, DropCollection, MultiRead, Read, Update};
+use crate::request::{
+    AlterCollection, Create, CreateCollection, Delete, DescribeCollection, DropCollection,
+    MultiRead, Read, RenameCollection, Update,
+};
 use crate::wire::types::response;
 use crate::{Document, RequestType, Watch};
 
@@ -48,6 +51,21 @@ impl<T> Collection<T> {
     /// Creates the collection. The first write does so too.
     pub fn create(&self) -> CreateCollection<()> {
         CreateCollection(self.call(RequestType::CreateCollection, Reply::ignore))
+    }
+
+    /// Returns the options of the collection, such as `validator`.
+    pub fn describe(&self) -> DescribeCollection<Document> {
+        DescribeCollection(self.call(RequestType::DescribeCollection, Reply::value))
+    }
+
+    /// Sets or removes the validator. Stored documents are not checked.
+    pub fn alter(&self) -> AlterCollection<()> {
+        AlterCollection(self.call(RequestType::AlterCollection, Reply::ignore))
+    }
+
+    /// Renames the collection atomically. This handle keeps the old name.
+    pub fn rename(&self, to: &str) -> RenameCollection<()> {
+        RenameCollection(self.call(RequestType::RenameCollection, Reply::ignore).with("to", to))
     }
 
     /// Drops the collection with its documents.

@@ -44,6 +44,8 @@ pub enum OperationType {
     DropCollection,
     /// A database was dropped.
     DropDatabase,
+    /// A collection was renamed. Its documents have no events of their own.
+    RenameCollection,
 }
 
 /// A committed write.
@@ -56,7 +58,9 @@ pub struct ChangeEvent<T> {
     pub database: String,
     /// The collection, unless a database was dropped.
     pub collection: Option<String>,
-    /// The key of the document, unless this is a drop.
+    /// The new database and collection of a rename.
+    pub to: Option<(String, String)>,
+    /// The key of the document, unless this is a drop or a rename.
     pub key: Option<String>,
     /// The document after an insert or update, unless the event would exceed `max_frame`.
     pub document: Option<T>,
@@ -94,6 +98,7 @@ impl<T: DeserializeOwned> ChangeEvent<T> {
             operation: at(event, &["operationType"])?,
             database: at(event, &["ns", "db"])?,
             collection: at(event, &["ns", "coll"])?,
+            to: Option::zip(at(event, &["to", "db"])?, at(event, &["to", "coll"])?),
             key: at(event, &["documentKey", "_id"])?,
             document: at(event, &["fullDocument"])?,
             update: at(event, &["updateDescription"])?,

@@ -216,6 +216,23 @@ async fn indexes_and_databases_are_created_listed_and_dropped() {
 }
 
 #[tokio::test]
+async fn a_collection_is_validated_renamed_and_altered() {
+    let database = client("").database(&unique("db"));
+    let (a, b) = (database.collection::<Document>("a"), database.collection::<Document>("b"));
+    a.create().validator(doc! {"$jsonSchema": {"required": ["n"]}}).await.unwrap();
+    let error = a.insert(&doc! {}).await.unwrap_err();
+    assert_eq!(error.details()["rule"].as_str(), Some("required"));
+    a.create_index(doc! {"at": 1}).await.unwrap();
+    a.alter_index("at_1", 60).await.unwrap();
+    b.create().await.unwrap();
+    a.rename("b").drop_target(true).await.unwrap();
+    assert_eq!(b.list_indexes().await.unwrap()[0].expire_after, Some(60));
+    assert_eq!(b.describe().await.unwrap()["validation_level"].as_str(), Some("strict"));
+    b.alter().validator(doc! {}).await.unwrap();
+    b.insert(&doc! {}).await.unwrap();
+}
+
+#[tokio::test]
 async fn the_generic_call_refuses_what_it_would_ignore() {
     let client = client("");
     let send = |kind, fields| client.command::<Document>(kind, fields);

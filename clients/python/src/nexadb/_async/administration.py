@@ -83,8 +83,12 @@ class AsyncAdministration:
     async def list_collections(self, *, database: str | None = None) -> list[str]:
         return list((await self._map(requests.list_collections(), database=database))["collections"])
 
-    async def create_collection(self, name: str, *, database: str | None = None) -> None:
-        await self._map(requests.create_collection(), collection=named("collection", name), database=database)
+    async def create_collection(
+        self, name: str, *, database: str | None = None, validator: Mapping[str, Any] | None = None, validation_level: str | None = None
+    ) -> None:
+        """`validator` and `validation_level` are as in a collection's `alter`."""
+        fields: requests.CreateCollectionOptions = {"validator": validator, "validation_level": validation_level}
+        await self._map(requests.create_collection(fields), collection=named("collection", name), database=database)
 
     async def drop_collection(self, name: str, *, database: str | None = None) -> None:
         if database is not None:

@@ -200,6 +200,24 @@ class AsyncCollection(AsyncText[T]):
         call = self._runner.engine.call(requests.collection_stats(), named("collection", self.name), database=self.database)
         return document_of(await self._result(call))
 
+    async def describe(self) -> Document:
+        """The options of the collection: `validator`, `validation_level` and `dimensions`, if it has them."""
+        return document_of(await self._result(self._call(requests.describe_collection())))
+
+    async def alter(self, *, validator: Mapping[str, Any] | None = None, validation_level: str | None = None) -> None:
+        """Sets the validator, `{"$jsonSchema": {...}}`, or removes it with `{}`. Stored documents are not checked.
+
+        With `validation_level="moderate"`, stored documents that are invalid can still be updated.
+        """
+        await self._result(self._call(requests.alter_collection({"validator": validator, "validation_level": validation_level})))
+
+    async def rename(self, to: str, *, to_database: str | None = None, drop_target: bool = False) -> None:
+        """Renames the collection atomically; `drop_target` replaces a collection of that name. This object keeps the old name."""
+        if self.database is not None:
+            named("database", self.database)
+        fields: requests.RenameCollectionOptions = {"to": to, "to_database": to_database, "drop_target": drop_target}
+        await self._result(self._call(requests.rename_collection(fields)))
+
     async def drop(self) -> None:
         if self.database is not None:
             named("database", self.database)

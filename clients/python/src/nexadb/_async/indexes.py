@@ -54,6 +54,10 @@ class AsyncIndexes(AsyncByFilter[T]):
             if is_whole(index) or not wait or self._timeout_ms:
                 return index
 
+    async def alter_index(self, name: str, *, expire_after: int) -> None:
+        """Sets the TTL of an index on one field, in seconds, without rebuilding it."""
+        await self._result(self._call(requests.alter_index({"name": named("name", name), "expire_after": expire_after})))
+
     async def drop_index(self, name: str) -> None:
         await self._result(self._call(requests.drop_index({"name": named("name", name)})))
 

@@ -23,6 +23,7 @@ def event_of(body: bytes | memoryview, shape: Shape[T]) -> ChangeEvent[T]:
     token, epoch, lsn = fields.get("resume_token"), fields.get("epoch"), fields.get("lsn")
     if not isinstance(token, bytes):
         raise ProtocolError("the node sent a change event without a resume token")
+    to = map_of(fields.get("to"))
     return ChangeEvent(
         operation=str(fields.get("operationType", "")),
         database=str(namespace.get("db", "")),
@@ -33,6 +34,7 @@ def event_of(body: bytes | memoryview, shape: Shape[T]) -> ChangeEvent[T]:
         timestamp=float(fields.get("timestamp") or 0.0),
         resume_token=token,
         position=(epoch, lsn) if isinstance(epoch, int) and isinstance(lsn, int) else None,
+        to=(str(to.get("db")), str(to.get("coll"))) if to else None,
     )
 
 

@@ -84,8 +84,12 @@ class Administration:
     def list_collections(self, *, database: str | None = None) -> list[str]:
         return list((self._map(requests.list_collections(), database=database))["collections"])
 
-    def create_collection(self, name: str, *, database: str | None = None) -> None:
-        self._map(requests.create_collection(), collection=named("collection", name), database=database)
+    def create_collection(
+        self, name: str, *, database: str | None = None, validator: Mapping[str, Any] | None = None, validation_level: str | None = None
+    ) -> None:
+        """`validator` and `validation_level` are as in a collection's `alter`."""
+        fields: requests.CreateCollectionOptions = {"validator": validator, "validation_level": validation_level}
+        self._map(requests.create_collection(fields), collection=named("collection", name), database=database)
 
     def drop_collection(self, name: str, *, database: str | None = None) -> None:
         if database is not None:

@@ -4,6 +4,7 @@ import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.options.AggregateOptions;
+import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
@@ -11,6 +12,7 @@ import io.nexadb.options.DeleteOptions;
 import io.nexadb.options.HybridSearchOptions;
 import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
+import io.nexadb.options.RenameCollectionOptions;
 import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.TextSearchOptions;
@@ -366,6 +368,12 @@ public final class AsyncCollection<T> {
         });
     }
 
+    /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
+    public CompletableFuture<Void> alterIndex(String indexName, long expireAfter) {
+        return scope.run(RequestType.ALTER_INDEX,
+                () -> fields().append("name", indexName).append("expire_after", expireAfter), frame -> null);
+    }
+
     /** Drops an index. */
     public CompletableFuture<Void> dropIndex(String indexName) {
         return scope.run(RequestType.DROP_INDEX, () -> fields().append("name", indexName), frame -> null);
@@ -375,6 +383,31 @@ public final class AsyncCollection<T> {
     public CompletableFuture<List<Document>> listIndexes() {
         return scope.run(RequestType.LIST_INDEXES, this::fields,
                 frame -> Frame.list(frame.document().get("indexes"), index -> Frame.expect(index, Document.class)));
+    }
+
+    /** Creates the collection, which the first write does too. */
+    public CompletableFuture<Void> declare(AlterCollectionOptions options) {
+        return scope.run(RequestType.CREATE_COLLECTION, () -> fields(options), frame -> null);
+    }
+
+    /** Returns the options of the collection, such as {@code validator}. */
+    public CompletableFuture<Document> describe() {
+        return scope.run(RequestType.DESCRIBE_COLLECTION, this::fields, Frame::document);
+    }
+
+    /** Sets or removes the validator. Stored documents are not checked. */
+    public CompletableFuture<Void> alter(AlterCollectionOptions options) {
+        return scope.run(RequestType.ALTER_COLLECTION, () -> fields(options), frame -> null);
+    }
+
+    /** Renames the collection atomically. This object keeps the old name. */
+    public CompletableFuture<Void> rename(String to) {
+        return rename(to, new RenameCollectionOptions());
+    }
+
+    /** Renames the collection atomically, for example in place of another one. */
+    public CompletableFuture<Void> rename(String to, RenameCollectionOptions options) {
+        return scope.run(RequestType.RENAME_COLLECTION, () -> fields(options).append("to", to), frame -> null);
     }
 
     /** Drops the collection with its documents and indexes. */

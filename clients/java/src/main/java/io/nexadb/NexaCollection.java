@@ -3,12 +3,14 @@ package io.nexadb;
 import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.options.AggregateOptions;
+import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.DeleteOptions;
 import io.nexadb.options.HybridSearchOptions;
 import io.nexadb.options.QueryOptions;
+import io.nexadb.options.RenameCollectionOptions;
 import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.TextSearchOptions;
@@ -303,6 +305,11 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.createIndex(keys, options));
     }
 
+    /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
+    public void alterIndex(String indexName, long expireAfter) {
+        Futures.await(() -> async.alterIndex(indexName, expireAfter));
+    }
+
     /** Drops an index. */
     public void dropIndex(String indexName) {
         Futures.await(() -> async.dropIndex(indexName));
@@ -311,6 +318,31 @@ public final class NexaCollection<T> {
     /** Returns the indexes with their options, state and statistics. */
     public List<Document> listIndexes() {
         return Futures.await(() -> async.listIndexes());
+    }
+
+    /** Creates the collection, which the first write does too. */
+    public void declare(AlterCollectionOptions options) {
+        Futures.await(() -> async.declare(options));
+    }
+
+    /** Returns the options of the collection, such as {@code validator}. */
+    public Document describe() {
+        return Futures.await(() -> async.describe());
+    }
+
+    /** Sets or removes the validator. Stored documents are not checked. */
+    public void alter(AlterCollectionOptions options) {
+        Futures.await(() -> async.alter(options));
+    }
+
+    /** Renames the collection atomically. This object keeps the old name. */
+    public void rename(String to) {
+        Futures.await(() -> async.rename(to));
+    }
+
+    /** Renames the collection atomically, for example in place of another one. */
+    public void rename(String to, RenameCollectionOptions options) {
+        Futures.await(() -> async.rename(to, options));
     }
 
     /** Drops the collection with its documents and indexes. */

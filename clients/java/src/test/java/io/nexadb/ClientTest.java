@@ -13,11 +13,13 @@ import io.nexadb.errors.ConflictException;
 import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.errors.MappingException;
+import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.ServerException;
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.errors.TransactionAbortedException;
 import io.nexadb.errors.ValidationException;
+import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.ChangeType;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteOptions;
@@ -25,6 +27,7 @@ import io.nexadb.options.HybridSearchOptions;
 import io.nexadb.options.Metric;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.ReadPreference;
+import io.nexadb.options.RenameCollectionOptions;
 import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.TextIndex;
@@ -245,6 +248,21 @@ public class ClientTest {
         assertEquals(Set.of("text", "vector", "highlights"), hit.details().keySet());
         c.dropIndex("words");
         assertEquals(2, c.listIndexes().size());
+    }
+
+    @Test
+    public void collectionsAreValidatedAlteredAndRenamed() {
+        Document rules = Document.of("$jsonSchema", Document.of("required", List.of("n")));
+        c.declare(new AlterCollectionOptions().validator(rules));
+        assertEquals("strict", c.describe().get("validation_level"));
+        assertThrows(NexaException.class, () -> c.insert(new Document()));
+        c.alter(new AlterCollectionOptions().validator(new Document()));
+        c.insert(new Document());
+        c.createIndex(Sort.asc("at"), new CreateIndexOptions());
+        c.alterIndex("at_1", 60);
+        assertEquals(60, ((Number) c.listIndexes().get(0).get("expire_after")).intValue());
+        c.rename(c.name() + "_new", new RenameCollectionOptions().dropTarget(true));
+        assertEquals(0, c.count(Filters.all()));
     }
 
     @Test
