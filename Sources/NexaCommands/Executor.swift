@@ -7,6 +7,7 @@
 /// `Dispatch.swift` lists the handlers.
 
 import NexaAccess
+import NexaAggregation
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
@@ -54,6 +55,7 @@ package final class Executor {
         self.mayBlock = mayBlock
         worker = node.store.makeWorker()
         worker.context.mode = .inline
+        worker.updateFields.pipelineCompiler = UpdateStageCompiler(node.store)
         finder = ValueFinder(node.engine)
         metrics = node.makeMetrics()
         engine = node.engine

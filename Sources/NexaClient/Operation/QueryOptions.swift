@@ -14,6 +14,8 @@ public struct QueryOptions: Sendable {
         case including([String])
         /// All except these.
         case excluding([String])
+        /// Any projection of the query language, such as `["tags": ["$slice": 3]]`.
+        case document(Document)
     }
 
     public var sort: [Order]
@@ -68,6 +70,7 @@ extension QueryOptions.Projection {
         switch self {
         case .including(let fields): .document(Document(fields.map { ($0, 1) }))
         case .excluding(let fields): .document(Document(fields.map { ($0, 0) }))
+        case .document(let projection): .document(projection)
         }
     }
 }

@@ -3,7 +3,7 @@ import NexaWire
 
 /// The fields of an UPDATE, prepared for a shallow merge: listed by name, each used at most once. An update made of operators is
 /// a program instead (see `UpdateProgram`), with the same steps, unless it only sets whole fields and adds to them
-/// (`+Operators`).
+/// (`+Operators`). An array is a pipeline (`+Pipeline`).
 ///
 /// A stored field whose name is listed takes the new value in its old place; listed fields that the document lacks are appended
 /// in the order of the request. `_id` may be repeated but not changed; the timestamps are the server's and ignored.
@@ -21,16 +21,23 @@ package struct UpdateFields {
 
     var fields: ContiguousArray<Field> = []
     /// Open addressing over `fields`: index + 1, 0 is empty. Only for more than `linearCountMax` fields.
-    private var slots: ContiguousArray<Int32> = []
+    var slots: ContiguousArray<Int32> = []
     /// Random per list, so that clients cannot choose names that collide.
     private var seed: UInt64 = 0
     package private(set) var vectorValue = UnsafeRawBufferPointer.none
     /// Which of the merged document's fields came from the update, for the log: see `ChangeNote`.
-    package private(set) var note = ContiguousArray<UInt8>()
+    package internal(set) var note = ContiguousArray<UInt8>()
     private var setsOwnID = false
-    /// The updates are in `program`, which can be applied to any number of documents. Listed fields can be merged into only one.
-    package private(set) var usesOperators = false
-    private var program: UpdateProgram
+    /// The updates are in `program` or `pipeline`, which can be applied to any number of documents.
+    /// Listed fields can be merged into only one.
+    package internal(set) var usesOperators = false
+    var program: UpdateProgram
+    /// Set only together with `usesOperators`.
+    var pipeline: LoadedPipeline?
+    /// Nil: pipelines are refused.
+    package var pipelineCompiler: (any UpdatePipelineCompiler)?
+    /// `$$NOW` in microseconds since 1970; nil: the time of `load`.
+    package var pipelineTime: Int64?
     /// The operators whose fields are listed in `fields`; no bytes: there are none.
     private var listedOperators = UnsafeRawBufferPointer.none
     /// The new numbers of `$inc`.
@@ -44,6 +51,7 @@ package struct UpdateFields {
         slots.removeAll(keepingCapacity: slots.capacity <= 4096)
         note.removeAll(keepingCapacity: note.capacity <= 4096)
         program.trim()
+        pipeline = nil
     }
 
     /// Lists the fields of the map `updates` for the document of `key`, or compiles its operators. BAD_UPDATE for fields beside
@@ -56,11 +64,10 @@ package struct UpdateFields {
         if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none
         setsOwnID = false
+        if usesOperators { pipeline = nil }
         usesOperators = false
         listedOperators = .none
-        guard var walk = FieldWalk(updates) else {
-            throw DocumentError(.badUpdate, "'updates' must be an object of fields to set")
-        }
+        guard var walk = FieldWalk(updates) else { return try loadPipeline(updates, key, usesIDField) }
         if walk.fieldCount > 256 {
             // Each field has up to four slots, and two runs in the splice.
             try program.budget.reserve(.program, walk.fieldCount * (MemoryLayout<Field>.stride + 48))
@@ -99,6 +106,7 @@ package struct UpdateFields {
     private mutating func loadOperators(
         _ updates: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, _ usesIDField: Bool, _ filter: UnsafeRawBufferPointer
     ) throws(DocumentError) {
+        if let stages = Self.stages(of: updates) { return try loadPipeline(stages, key, usesIDField) }
         try program.compile(updates, key: key, usesIDField: usesIDField, filter: filter)
         vectorValue = program.newVector
         usesOperators = true
@@ -114,6 +122,7 @@ package struct UpdateFields {
     ) throws(DocumentError) {
         if isNew, !listedOperators.isEmpty { try loadListed() }
         if usesOperators {
+            if pipeline != nil { return try mergePipeline(into: document, splice: &splice) }
             return try program.apply(to: document, isNew: isNew, at: microseconds, splice: &splice, note: &note)
         }
         if !listedOperators.isEmpty { sums.removeAll() }
@@ -159,6 +168,10 @@ package struct UpdateFields {
     /// Lists the runs of a new document (upsert).
     package mutating func collectRuns(at microseconds: Int64, into splice: inout DocumentSplice) throws(DocumentError) {
         if !listedOperators.isEmpty { try loadListed() }
+        if let key: UnsafeRawBufferPointer = pipeline?.key {
+            _ = try runPipeline(onNew: nil, key: key)
+            return try collectResult(key: key, into: &splice)
+        }
         if usesOperators { return try program.apply(to: nil, isNew: true, at: microseconds, splice: &splice, note: &note) }
         splice.begin()
         for field in fields { splice.append(field.entry, fieldCount: 1) }
@@ -189,7 +202,7 @@ package struct UpdateFields {
         return nil
     }
 
-    private mutating func buildSlots() {
+    mutating func buildSlots() {
         seed = UInt64.random(in: .min ... .max)
         var capacity = 16
         while capacity < fields.count * 2 { capacity *= 2 }

@@ -1,7 +1,8 @@
+import CSupport
 import NexaWire
 
-/// What the filter of a request asks of the elements of one array: `$` in a path of the update stands for the first that meets
-/// it.
+/// What the filter of a request asks of the elements of one array: `$` in a path of an update or projection
+/// stands for the first that meets it.
 ///
 ///     filter {"kind": 1, "items.sku": "a"}                      path "items.$.count"    elements that match {"sku": "a"}
 ///     filter {"items": {"$elemMatch": {"sku": "a", "n": 0}}}    path "items.$.count"    elements that match {"sku": "a", "n": 0}
@@ -9,7 +10,7 @@ import NexaWire
 ///
 /// Where the filter has several conditions on the array, one element has to meet them all. Conditions within `$or` and `$nor` do
 /// not count: they may not be what made the document match.
-struct PositionalCondition {
+package struct PositionalCondition {
     /// The elements that can meet a condition.
     private enum Kinds {
         case any, maps, mapsAndArrays
@@ -28,7 +29,7 @@ struct PositionalCondition {
     private var conditions: [(filter: CompiledFilter, kinds: Kinds)] = []
 
     /// Nil if the filter has no condition on elements of the array at `path`.
-    init?(_ filter: UnsafeRawBufferPointer, onElementsAt path: UnsafeRawBufferPointer) throws(DocumentError) {
+    package init?(_ filter: UnsafeRawBufferPointer, onElementsAt path: UnsafeRawBufferPointer) throws(DocumentError) {
         try collect(filter, path, depth: 0)
         if conditions.isEmpty { return nil }
     }
@@ -36,12 +37,20 @@ struct PositionalCondition {
     /// The number of instructions of its regular expressions.
     var patternSize: Int { conditions.reduce(0) { $0 + $1.filter.patternSize } }
 
+    /// The work of a search for each byte of the array, at worst.
+    package var weight: Int { conditions.reduce(0) { $0 + Int($1.filter.program.node_count) + 4 * $1.filter.patternSize } }
+
+    /// The memory of the compiled conditions.
+    package var byteCount: Int { conditions.reduce(0) { $0 + $1.filter.byteCount } }
+
     /// The index of the first element that meets the conditions.
-    func firstMatch(in array: UnsafeRawBufferPointer) -> Int? {
+    func firstMatch(in array: UnsafeRawBufferPointer) -> Int? { firstElement(in: array)?.index }
+
+    package func firstElement(in array: UnsafeRawBufferPointer) -> (index: Int, value: UnsafeRawBufferPointer)? {
         var reader = MessagePackReader(array)
         for index in 0..<((try? reader.readArrayHeader()) ?? 0) {
             guard let element = try? reader.readRawValue() else { return nil }
-            if conditions.allSatisfy({ $0.kinds.contains(element) && $0.filter.matches(element) }) { return index }
+            if conditions.allSatisfy({ $0.kinds.contains(element) && $0.filter.matches(element) }) { return (index, element) }
         }
         return nil
     }

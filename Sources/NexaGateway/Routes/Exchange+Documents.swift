@@ -137,7 +137,7 @@ extension Exchange {
 
     // MARK: PATCH, DELETE
 
-    /// Updates a document: the body holds fields to replace, or update operators if its type says so.
+    /// Updates a document: the body holds fields to replace, or update operators or a pipeline if its type says so.
     func update(_ target: Target, id: String) async throws(Problem) -> Answer {
         let text = try await body()
         let ifMatch = try writeCondition()
@@ -162,6 +162,9 @@ extension Exchange {
         let usesOperators = request.headers[.contentType].map(MediaType.essence) == MediaType.operators
         try update.add("updates") { output throws(Problem) in
             let start = output.byteCount
+            if usesOperators, text.readableBytesView.first(where: { $0 > 0x20 }) == UInt8(ascii: "[") {
+                return try Exchange.parse(text, into: output)
+            }
             try NodeRequest.write(document: text, into: output)
             try Self.checkUpdates(UnsafeRawBufferPointer(rebasing: output.bytes[start...]), usesOperators)
         }

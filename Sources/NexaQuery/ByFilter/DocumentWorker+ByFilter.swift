@@ -107,7 +107,7 @@ extension DocumentWorker {
         switch spec.action {
         case .delete: return nil
         case .update:
-            let vector = try request.withUpdates(of: key, budget) { (updates) throws(DocumentError) in updates.vectorValue }
+            let vector = try request.withUpdates(of: key, self) { (updates) throws(DocumentError) in updates.vectorValue }
             return try checkVector(vector, in: request.collection, spec.options)
         case .replace:
             let incoming = try IncomingDocument(spec.body, usesIDField: false)
@@ -157,7 +157,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> Bool {
         let spec = request.spec
         try budget.spend(stored.bytes.count >> 10)
-        if spec.answer == .before { try keep(stored, in: &progress) }
+        if spec.answer == .before { try keep(stored, for: request, in: &progress) }
         let flags: DocumentFlags
         var note = ContiguousArray<UInt8>()
         switch spec.action {
@@ -165,7 +165,7 @@ extension DocumentWorker {
             try changes.delete(engineKey, in: request.collection, stored, at: nowMicroseconds)
             return true
         case .update:
-            (flags, note) = try request.withUpdates(of: stored.key, budget) { (updates) throws(DocumentError) in
+            (flags, note) = try request.withUpdates(of: stored.key, self) { (updates) throws(DocumentError) in
                 try updates.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
                 return (updates.flags(merging: stored.flags), updates.note)
             }
@@ -177,18 +177,22 @@ extension DocumentWorker {
             flags = incoming.flags
         }
         if changes.splice.isBody(of: stored) {
-            if spec.answer == .after { try keep(stored, in: &progress) }
+            if spec.answer == .after { try keep(stored, for: request, in: &progress) }
             return false
         }
         let place = try changes.put(engineKey, in: request.collection, replacing: stored, flags: flags, at: now, note: note)
         if spec.answer == .after {
             try budget.reserve(.versions, place.count)
+            try request.projection?.check(changes.document(at: place, engineKey))
             progress.keep(changes.value(at: place))
         }
         return true
     }
 
-    private func keep(_ document: DocumentView, in progress: inout FilterChangeProgress) throws(DocumentError) {
+    private func keep(_ document: DocumentView, for request: FilterChange, in progress: inout FilterChangeProgress)
+        throws(DocumentError)
+    {
+        try request.projection?.check(document)
         try budget.reserve(.versions, document.bytes.count)
         progress.keep(document)
     }

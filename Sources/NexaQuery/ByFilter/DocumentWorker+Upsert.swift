@@ -35,7 +35,7 @@ extension DocumentWorker {
         let spec = request.spec
         stampNow()
         let engineKey: UnsafeRawBufferPointer
-        if let key = try seed.newKey(spec) {
+        if let key = spec.isPipeline ? try runPipeline(spec, seed) : try seed.newKey(spec) {
             engineKey = try key.span.withUnsafeBytes { key throws(DocumentError) in
                 try IncomingDocument.checkKey(key)
                 return self.engineKey(request.collection, key)
@@ -48,6 +48,7 @@ extension DocumentWorker {
         changes.removeAll()
         let place = try putNew(request, seed, engineKey)
         let document = changes.document(at: place, engineKey)
+        if spec.answer == .after { try request.projection?.check(document) }
         if document.flags.contains(.vector), let vector = findValue("vector", in: document.bytes),
             let dimensions = try checkVector(vector, in: request.collection, spec.options)
         {
@@ -100,11 +101,36 @@ extension DocumentWorker {
             incoming.collectRuns(into: &changes.splice)
             return try changes.put(engineKey, in: request.collection, replacing: nil, flags: incoming.flags, at: now)
         }
+        if spec.isPipeline {
+            try seed.update.span.withUnsafeBytes { update throws(DocumentError) in
+                let vector: UnsafeRawBufferPointer? = findValue("$set", in: update).flatMap { findValue("vector", in: $0) }
+                try updateFields.collectResult(
+                    key: Self.documentKey(engineKey), seedVector: vector ?? .none, into: &changes.splice)
+            }
+            return try changes.put(
+                engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: []), at: now)
+        }
         let base = try document(of: seed, Self.documentKey(engineKey))
         try updateFields.load(spec.body, key: base.key, usesIDField: spec.options.usesIDField, filter: spec.filter)
         try updateFields.merge(into: base, isNew: true, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(
             engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: base.flags), at: now)
+    }
+
+    /// Runs a pipeline on the fields from the filter, for `putNew`. Returns the key of the new document:
+    /// the filter's, else the one that the pipeline makes; nil: none.
+    private func runPipeline(_ spec: FilterChangeSpec, _ seed: UpsertSeed) throws(DocumentError) -> [UInt8]? {
+        let named: [UInt8]? = try seed.newKey(spec)
+        let key: [UInt8] = named ?? [UInt8(ascii: "-")]
+        return try key.span.withUnsafeBytes { key throws(DocumentError) -> [UInt8]? in
+            try IncomingDocument.checkKey(key)
+            let base: DocumentView = try document(of: seed, key)
+            try updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField)
+            let result: UnsafeRawBufferPointer = try updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
+            if let named { return named }
+            let made: UnsafeRawBufferPointer = try IncomingDocument(result, usesIDField: spec.options.usesIDField).givenKey()
+            return made.isEmpty ? nil : Array(made)
+        }
     }
 
     /// A document that has only the fields from the filter. Its bytes are in `pendingValue`.

@@ -41,6 +41,8 @@ package final class FilterChange {
     /// The body of an update. A program that is the same for every document is compiled once in each step.
     private var updates: UpdateFields?
     private let isSameForAll: Bool
+    /// `$$NOW` of a pipeline, which is the same in all steps.
+    private let startTime: Int64?
     private var isRead = false
     private let startKey: [UInt8]
     private var search: MatchSearch?
@@ -60,8 +62,18 @@ package final class FilterChange {
         self.collection = collection
         var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
         filter = try CompiledFilter.compile(given.filter, shape: given.shape, text: collection, reserving: &filterMemory)
+        projection = try Projection.compile(given.projection, shape: given.shape, filter: given.filter)
+        if let projection {
+            guard !projection.hasPositional || given.answer != .after else {
+                throw DocumentError(
+                    .badRequest, "'projection' takes the positional '$' only for the document before the change",
+                    details: [.init("field", "projection")])
+            }
+            if projection.isCostly, !given.options.mayBlock { throw .wouldBlock }
+            try filterMemory.grow(to: filterMemory.byteCount + projection.byteCount)
+        }
         self.filterMemory = filterMemory
-        projection = try Projection.compile(given.projection, shape: given.shape)
+        startTime = given.isPipeline ? WallClock.system.microseconds() : nil
         sort = try SortSpec(given.sort)
         var spec = given
         let filterCopy = RequestCopy(given.filter)
@@ -81,8 +93,9 @@ package final class FilterChange {
             note = nil
         }
         isSameForAll =
-            given.action == .update && FilterCompiler.beginsWithOperator(given.body)
-            && UpsertSeed.key(ofUpdate: given.body, usesIDField: true) == nil
+            startTime != nil
+            || (given.action == .update && FilterCompiler.beginsWithOperator(given.body)
+                && UpsertSeed.key(ofUpdate: given.body, usesIDField: true) == nil)
         startKey = Array(given.startAfter)
         progress.lastKey = startKey
         spec.startAfter = .none
@@ -206,9 +219,14 @@ package final class FilterChange {
 
     /// Runs `body` with the updates, compiled for the document with this key.
     func withUpdates<Result>(
-        of key: UnsafeRawBufferPointer, _ budget: WriteBudget, _ body: (inout UpdateFields) throws(DocumentError) -> Result
+        of key: UnsafeRawBufferPointer, _ worker: DocumentWorker, _ body: (inout UpdateFields) throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
-        if updates == nil { (updates, isRead) = (UpdateFields(budget), false) }
+        if updates == nil {
+            (updates, isRead) = (UpdateFields(worker.budget), false)
+            if let startTime {
+                (updates!.pipelineCompiler, updates!.pipelineTime) = (worker.updateFields.pipelineCompiler, startTime)
+            }
+        }
         if !isRead {
             try updates!.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
         }
@@ -342,7 +360,12 @@ package final class FilterChange {
             document.withUnsafeBytes { value in
                 guard let view = DocumentView(key: key, value: value, lsn: revision) else { return output.writeNil() }
                 if let projection {
-                    projection.append(view, to: output, shape: spec.shape)
+                    // The document was checked before the write, unless a repeat has another projection.
+                    do throws(DocumentError) { try projection.append(view, to: output, shape: spec.shape) } catch {
+                        output.writeMapHeader(1)
+                        output.writeString("_id")
+                        output.writeString(bytes: key)
+                    }
                 } else {
                     view.append(to: output, shape: spec.shape)
                 }

@@ -8,7 +8,7 @@ import NexaWire
 /// absent.
 package struct FilterChangeSpec {
     package enum Action: UInt8, Sendable {
-        /// `body` is a map of fields to set, or of operators.
+        /// `body` is a map of fields to set or of operators, or an array of stages.
         case update
         /// `body` is the document that replaces the one found.
         case replace
@@ -40,6 +40,8 @@ package struct FilterChangeSpec {
     /// In `MonotonicClock`.
     package var deadline: UInt64?
     package var operation: OperationID?
+
+    var isPipeline: Bool { action == .update && UpdateFields.stages(of: body) != nil }
 
     package init(_ action: Action) { self.action = action }
 

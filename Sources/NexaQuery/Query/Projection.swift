@@ -8,10 +8,11 @@ import NexaWire
 ///     {"address": {"city": 1}}             as "address.city"
 ///     {"secret": 0}                         exclude:  root ─ secret
 ///     ["name", "age"]                       as include
+///     {"tags": {"$slice": 3}}               see `ProjectionOperators`
 ///
 /// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements are left out when
 /// including and kept when excluding.
-package final class Projection: Sendable {
+package final class Projection {
     static let pathCountMax = 1000
     private static let parentByteCountMax = 1024
 
@@ -21,31 +22,45 @@ package final class Projection: Sendable {
     private let allowsID: Bool
     /// The computed fields that are included by name.
     private let named: ComputedFields
+    private let operators: ProjectionOperators?
+
+    /// The memory of the conditions of `$elemMatch` and `$`.
+    package var byteCount: Int { operators?.byteCount ?? 0 }
+    var hasPositional: Bool { operators?.hasPositional == true }
+    /// Whether its conditions may take too long for an event loop.
+    package var isCostly: Bool { operators?.weight ?? 0 > 32 }
 
     /// Nil if `bytes` ask for no projection. If `shape` leaves out `vector`, an excluding projection does so, too.
-    package static func compile(_ bytes: UnsafeRawBufferPointer, shape: DocumentShape) throws(DocumentError) -> Projection? {
+    /// `filter` is the request's, already checked, which the positional `$` needs. No bytes are kept.
+    package static func compile(
+        _ bytes: UnsafeRawBufferPointer, shape: DocumentShape, filter: UnsafeRawBufferPointer
+    ) throws(DocumentError) -> Projection? {
         var reader = MessagePackReader(bytes)
         switch reader.nextKind {
         case nil, .null:
             return nil
         case .array:
-            let paths = try readList(&reader)
-            return paths.isEmpty ? nil : try Projection(including: paths, keepsID: true)
+            var entries: Entries = Entries(filter: filter)
+            try readList(&reader, into: &entries)
+            try entries.operators?.seal()
+            let paths: [FieldPath] = entries.flags.map(\.path) + (entries.operators?.paths ?? [])
+            return paths.isEmpty ? nil : try Projection(including: paths, keepsID: true, entries.operators)
         case .map:
-            return try compileMap(&reader, shape)
+            return try compileMap(&reader, shape, filter)
         default:
             throw malformed()
         }
     }
 
-    private static func compileMap(_ reader: inout MessagePackReader, _ shape: DocumentShape) throws(DocumentError) -> Projection?
-    {
+    private static func compileMap(
+        _ reader: inout MessagePackReader, _ shape: DocumentShape, _ filter: UnsafeRawBufferPointer
+    ) throws(DocumentError) -> Projection? {
         var included: [FieldPath] = []
         var excluded: [FieldPath] = []
         var keepsID: Bool?
-        var flags: [(path: FieldPath, isWanted: Bool)] = []
-        try readFlags(&reader, below: nil, into: &flags)
-        for (path, isWanted) in flags {
+        var entries: Entries = Entries(filter: filter)
+        try readEntries(&reader, below: nil, into: &entries)
+        for (path, isWanted) in entries.flags {
             if path.text.elementsEqual("_id".utf8) {
                 keepsID = isWanted
             } else if isWanted {
@@ -54,19 +69,25 @@ package final class Projection: Sendable {
                 excluded.append(path)
             }
         }
-        guard included.isEmpty || excluded.isEmpty else {
+        let operators: ProjectionOperators? = entries.operators
+        try operators?.seal()
+        let includes: Bool = !included.isEmpty || operators?.hasPositional == true
+        guard !includes || excluded.isEmpty else {
             throw DocumentError(
                 .badRequest, "'projection' cannot mix inclusion and exclusion, except for '_id'",
                 details: [.init("field", "projection")])
         }
-        if !included.isEmpty || (excluded.isEmpty && keepsID == true) {
-            return try Projection(including: included, keepsID: keepsID ?? true)
+        // Where no field decides, `$slice` keeps the other fields and `$elemMatch` drops them.
+        if includes || (excluded.isEmpty && (keepsID == true || operators?.hasSlice == false)) {
+            operators?.moveMatchesToEnd()
+            return try Projection(including: included + (operators?.paths ?? []), keepsID: keepsID ?? true, operators)
         }
-        if excluded.isEmpty && keepsID == nil { return nil }
-        return try Projection(excluding: excluded, keepsID: keepsID ?? true, shape: shape)
+        if excluded.isEmpty && keepsID == nil && operators == nil { return nil }
+        return try Projection(excluding: excluded, keepsID: keepsID ?? true, shape: shape, operators)
     }
 
-    private init(including paths: [FieldPath], keepsID: Bool) throws(DocumentError) {
+    private init(including paths: [FieldPath], keepsID: Bool, _ operators: ProjectionOperators?) throws(DocumentError) {
+        self.operators = operators
         var root = ProjectionLevel()
         if keepsID { root.append("_id") }
         for path in paths where !(keepsID && path.text == Array("_id".utf8)) { try root.insert(path) }
@@ -77,11 +98,21 @@ package final class Projection: Sendable {
         allowsID = keepsID || named.contains(.id)
     }
 
-    private init(excluding paths: [FieldPath], keepsID: Bool, shape: DocumentShape) throws(DocumentError) {
+    private init(excluding paths: [FieldPath], keepsID: Bool, shape: DocumentShape, _ operators: ProjectionOperators?)
+        throws(DocumentError)
+    {
+        self.operators = operators
         var root = ProjectionLevel()
         if !keepsID { root.append("_id") }
         for path in paths { try root.insert(path) }
-        if shape.contains(.dropsVector) { root.append("vector") }
+        var namesVector: Bool = false
+        if let operators {
+            // Only to find paths that overlap.
+            var all: ProjectionLevel = root
+            for path in operators.paths { try all.insert(path) }
+            namesVector = operators.paths.contains { $0.text.elementsEqual("vector".utf8) }
+        }
+        if shape.contains(.dropsVector), !namesVector { root.append("vector") }
         root.seal()
         self.root = root
         isIncluding = false
@@ -91,8 +122,30 @@ package final class Projection: Sendable {
 
     // MARK: Application
 
-    /// Appends the projected document as one map.
-    package func append(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
+    /// Appends the projected document as one map. Only operators throw, and then nothing is appended.
+    @inline(__always)
+    package func append(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) throws(DocumentError) {
+        guard let operators else { return appendMap(document, to: output, shape: shape) }
+        try append(document, operators, to: output, shape: shape)
+    }
+
+    @inline(never)
+    private func append(
+        _ document: DocumentView, _ operators: ProjectionOperators, to output: OutputBytes, shape: DocumentShape
+    ) throws(DocumentError) {
+        do throws(DocumentError) {
+            try operators.apply(to: document) { appendMap($0, to: output, shape: shape) }
+        } catch {
+            throw DocumentError(error.code, error.message, details: error.details + [.init("id", .string(document.key.text))])
+        }
+    }
+
+    /// Throws what `append` would throw.
+    func check(_ document: DocumentView) throws(DocumentError) {
+        if let operators, operators.weight > 0 { try operators.apply(to: document) { _ in } }
+    }
+
+    private func appendMap(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
         guard let walk = FieldWalk(document.bytes) else { return output.append(document.bytes) }
         let addsID = allowsID && shape.contains(.addsID) && !document.flags.contains(.ownID)
         let addsRevision =
@@ -168,42 +221,80 @@ package final class Projection: Sendable {
 
     // MARK: Reading the request
 
-    private static func readList(_ reader: inout MessagePackReader) throws(DocumentError) -> [FieldPath] {
-        guard let count = try? reader.readArrayHeader() else { throw malformed() }
-        guard count <= pathCountMax else { throw tooMany() }
-        var paths: [FieldPath] = []
-        for _ in 0..<count {
-            guard let name = try? reader.readStringBytes() else { throw malformed() }
-            paths.append(try makePath(name, below: nil))
+    /// The paths of a request, with nested maps flattened.
+    private struct Entries {
+        let filter: UnsafeRawBufferPointer
+        var flags: [(path: FieldPath, isWanted: Bool)] = []
+        var operators: ProjectionOperators?
+        var count: Int = 0
+
+        mutating func makeOperators() -> ProjectionOperators {
+            if operators == nil { operators = ProjectionOperators() }
+            return operators!
         }
-        return paths
+
+        mutating func add(_ path: FieldPath, isWanted: Bool) throws(DocumentError) {
+            guard isPositional(path) else { return flags.append((path, isWanted)) }
+            guard isWanted, let array = path.text.dropLast(2).withUnsafeBytes({ FieldPath($0) }) else {
+                throw refusal("cannot exclude with the positional '$'", at: path)
+            }
+            try makeOperators().addPositional(at: array, filter: filter)
+        }
     }
 
-    /// Flattens nested maps into dotted paths. The limit on the segments of a path bounds the recursion.
-    private static func readFlags(
-        _ reader: inout MessagePackReader, below parent: FieldPath?, into flags: inout [(path: FieldPath, isWanted: Bool)]
+    private static func readList(_ reader: inout MessagePackReader, into entries: inout Entries) throws(DocumentError) {
+        guard let count = try? reader.readArrayHeader() else { throw malformed() }
+        guard count <= pathCountMax else { throw tooMany() }
+        for _ in 0..<count {
+            guard let name = try? reader.readStringBytes() else { throw malformed() }
+            try entries.add(try makePath(name, below: nil), isWanted: true)
+        }
+    }
+
+    /// The limit on the segments of a path bounds the recursion.
+    private static func readEntries(
+        _ reader: inout MessagePackReader, below parent: FieldPath?, into entries: inout Entries
     ) throws(DocumentError) {
         guard let count = try? reader.readMapHeader() else { throw malformed() }
         if let parent, count == 0 { throw refusal("takes 1 or 0 for a field, not an empty object", at: parent) }
         for _ in 0..<count {
-            guard flags.count < pathCountMax else { throw tooMany() }
+            guard entries.count < pathCountMax else { throw tooMany() }
             guard let name = try? reader.readStringBytes() else { throw malformed() }
-            if parent != nil, name.elementsEqual("$meta".utf8) { throw .noMeta(in: "projection") }
             if let parent, name.first == UInt8(ascii: "$") {
-                throw refusal(
-                    "takes 1 or 0 for a field, no operators such as \(printable(name.text, characterCountMax: 100))", at: parent)
+                try readOperator(name.text, &reader, isAlone: count == 1, at: parent, into: &entries)
+                continue
             }
             let path = try makePath(name, below: parent)
-            if reader.nextKind == .map {
-                try readFlags(&reader, below: path, into: &flags)
-            } else if let flag = try? reader.readBool() {
-                flags.append((path, flag))
-            } else if let number = try? reader.readDouble() {
-                flags.append((path, number != 0))
-            } else {
+            if reader.nextKind == .map, !isPositional(path) {
+                try readEntries(&reader, below: path, into: &entries)
+                continue
+            }
+            guard let flag: Bool = (try? reader.readBool()) ?? (try? reader.readDouble()).map({ $0 != 0 }) else {
                 throw refusal("takes 1 or 0 for a field, no expressions", at: path)
             }
+            entries.count += 1
+            try entries.add(path, isWanted: flag)
         }
+    }
+
+    private static func readOperator(
+        _ name: String, _ reader: inout MessagePackReader, isAlone: Bool, at path: FieldPath, into entries: inout Entries
+    ) throws(DocumentError) {
+        if name == "$meta" { throw .noMeta(in: "projection") }
+        guard name == "$slice" || name == "$elemMatch" else {
+            throw refusal(
+                "takes $slice and $elemMatch, but no operators such as \(printable(name, characterCountMax: 100))", at: path)
+        }
+        guard isAlone, let operand = try? reader.readRawValue() else {
+            throw refusal("takes \(name) only as the single field of its object", at: path)
+        }
+        entries.count += 1
+        let operators: ProjectionOperators = entries.makeOperators()
+        try name == "$slice" ? operators.addSlice(operand, at: path) : operators.addElemMatch(operand, at: path)
+    }
+
+    private static func isPositional(_ path: FieldPath) -> Bool {
+        path.segmentCount > 1 && path.name(path.segmentCount - 1).elementsEqual("$".utf8)
     }
 
     private static func makePath(_ name: UnsafeRawBufferPointer, below parent: FieldPath?) throws(DocumentError) -> FieldPath {
@@ -220,13 +311,13 @@ package final class Projection: Sendable {
         } else {
             path = try FieldPath(request: name, field: "projection")
         }
-        guard !(1..<path.segmentCount).contains(where: { path.name($0).elementsEqual("$".utf8) }) else {
-            throw refusal("does not support the positional operator '$': use $filter in an aggregation", at: path)
+        guard !(1..<path.segmentCount).dropLast().contains(where: { path.name($0).elementsEqual("$".utf8) }) else {
+            throw refusal("takes the positional '$' only at the end of a path", at: path)
         }
         return path
     }
 
-    private static func refusal(_ reason: String, at path: FieldPath) -> DocumentError {
+    static func refusal(_ reason: String, at path: FieldPath) -> DocumentError {
         let text = printable(String(decoding: path.text, as: UTF8.self), characterCountMax: 100)
         return DocumentError(.badRequest, "'projection' \(reason)", details: [.init("path", .string(text))])
     }

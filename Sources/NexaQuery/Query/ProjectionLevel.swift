@@ -11,6 +11,8 @@ struct ProjectionLevel: Sendable {
     struct Node: Sendable {
         let name: [UInt8]
         var children = ProjectionLevel()
+        /// What `insert` was given for a leaf.
+        var number: Int = 0
 
         var isLeaf: Bool { children.nodes.isEmpty }
     }
@@ -33,7 +35,7 @@ struct ProjectionLevel: Sendable {
     }
 
     /// Adds a path. BAD_REQUEST if the tree has it already, or has a path that begins with it or that it begins with.
-    mutating func insert(_ path: FieldPath, from segment: Int = 0) throws(DocumentError) {
+    mutating func insert(_ path: FieldPath, number: Int = 0, from segment: Int = 0) throws(DocumentError) {
         let name = Array(path.name(segment))
         let isLast = segment == path.segmentCount - 1
         if let index = nodes.firstIndex(where: { $0.name == name }) {
@@ -42,10 +44,10 @@ struct ProjectionLevel: Sendable {
                     .badRequest, "'projection' names a field twice or a field and a part of it",
                     details: [.init("path", .string(String(decoding: path.text, as: UTF8.self)))])
             }
-            try nodes[index].children.insert(path, from: segment + 1)
+            try nodes[index].children.insert(path, number: number, from: segment + 1)
         } else {
-            var node = Node(name: name)
-            if !isLast { try node.children.insert(path, from: segment + 1) }
+            var node = Node(name: name, number: number)
+            if !isLast { try node.children.insert(path, number: number, from: segment + 1) }
             nodes.append(node)
         }
     }

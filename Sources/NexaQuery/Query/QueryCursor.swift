@@ -77,7 +77,8 @@ package final class QueryCursor {
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
         var memory = MemoryReservation(context, for: "The filter")
         let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
-        projection = try Projection.compile(spec.projection, shape: spec.shape)
+        projection = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
+        if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
         shape = spec.shape
         deadline = spec.deadline
         limit = spec.limit ?? .max
@@ -114,6 +115,7 @@ package final class QueryCursor {
 
     /// Whether an index leads to only a few documents, as far as that can be told before the query runs.
     package func isShort() throws(DocumentError) -> Bool {
+        if projection?.isCostly == true { return false }
         // Only if the matcher does not run, whose time grows with the documents.
         if case .textIndex = matches.plan.access {
             return matches.filter.text == nil && matches.plan.estimate ?? .max <= Self.shortCountMax
@@ -216,7 +218,7 @@ package final class QueryCursor {
     ) throws(DocumentError) -> StepOutcome {
         guard returnedCount < limit || isPage else { return .done }
         let room = OutputRoom(budget, output, returnedCount)
-        return try eachMatch(&clock) { view in
+        return try eachMatch(&clock) { (view) throws(DocumentError) in
             if skip > 0 {
                 skip -= 1
                 return nil
@@ -226,7 +228,7 @@ package final class QueryCursor {
                 nextPage = endToken
                 return .done
             }
-            emit(view, to: output)
+            try emit(view, to: output)
             if returnedCount == limit {
                 guard isPage else { return .done }
                 endToken = PagePosition.token(fingerprint, behind: view, sortKeys)
@@ -266,7 +268,7 @@ package final class QueryCursor {
         guard try resume(sorter, &clock) else { return .paused }
         let room = OutputRoom(budget, output, returnedCount)
         while returnedCount < limit, let record = sorter.current {
-            if skip > 0 { skip -= 1 } else { emit(record.document, to: output) }
+            if skip > 0 { skip -= 1 } else { try emit(record.document, to: output) }
             if isPage, returnedCount == limit {
                 endToken = PagePosition.token(fingerprint, key: record.key, valueCount: record.valueCount, record.value)
             }
@@ -280,9 +282,9 @@ package final class QueryCursor {
     }
 
     @inline(__always)
-    private func emit(_ view: DocumentView, to output: OutputBytes) {
+    private func emit(_ view: DocumentView, to output: OutputBytes) throws(DocumentError) {
         if let projection {
-            projection.append(view, to: output, shape: shape)
+            try projection.append(view, to: output, shape: shape)
         } else {
             view.append(to: output, shape: shape)
         }

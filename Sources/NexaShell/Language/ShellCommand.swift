@@ -43,6 +43,7 @@ package enum ShellCommand: Equatable {
     case delete(collection: String, key: String, options: MessagePackValue? = nil)
     /// UPDATE_BY_FILTER or DELETE_BY_FILTER, with the payload except for the database.
     case byFilter(MessageType, MessagePackValue)
+    case bulkWrite(BulkWrite)
     case count(Find)
     case distinct(collection: String, field: String, filters: MessagePackValue? = nil)
     case createIndex(collection: String, keys: MessagePackValue, options: MessagePackValue? = nil)

@@ -10,6 +10,7 @@ extension ShellParser {
     func changeByFilter(
         _ method: String, _ collection: String, _ arguments: Arguments
     ) throws(TextProblem) -> ShellCommand? {
+        if method == "bulkWrite" { return try bulkWrite(collection, arguments) }
         let isDelete = method == "deleteOne" || method == "deleteMany" || method == "findOneAndDelete"
         let replaces = method == "replaceOne" || method == "findOneAndReplace"
         guard isDelete || replaces || ["updateOne", "updateMany", "findOneAndUpdate"].contains(method) else { return nil }
@@ -57,7 +58,10 @@ extension ShellParser {
 
     /// Moves the option `arrayFilters` into the update, where the node expects it.
     static func updates(_ updates: MessagePackValue, _ options: MessagePackValue?) -> MessagePackValue {
-        guard let filters = options?["arrayFilters"], let entries = updates.mapValue else { return updates }
+        guard let filters = options?["arrayFilters"] else { return updates }
+        // The node refuses them in a pipeline.
+        if let stages = updates.arrayValue { return .array(stages + [["$arrayFilters": filters]]) }
+        guard let entries = updates.mapValue else { return updates }
         return .map(entries + [.init("$arrayFilters", filters)])
     }
 

@@ -13,7 +13,8 @@ package enum ShellWords {
         "compact", "createCollection", "currentOp", "dropDatabase", "getCollection", "getCollectionNames", "killOp", "stats",
     ]
     package static let collectionMethods = [
-        "aggregate", "compact", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne", "distinct", "drop",
+        "aggregate", "bulkWrite", "compact", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne",
+        "distinct", "drop",
         "dropIndex", "find", "findOne", "findOneAndDelete", "findOneAndReplace", "findOneAndUpdate", "get", "getIndexes",
         "hybridSearch", "insert", "insertMany", "insertOne", "put", "remove", "replaceOne", "stats", "textSearch", "update",
         "updateMany", "updateOne", "vectorSearch",

@@ -49,6 +49,9 @@ enum RequestHelp {
             Updates the first match; updateMany updates all.
         db.c.replaceOne({n: 1}, {n: 2})
             Replaces the first match.
+        db.c.bulkWrite([{updateMany: {filter: {n: 2}, update: {$inc: {n: 1}}}}],
+        {ordered: false})
+            Runs a list of writes.
         db.c.findOneAndUpdate({}, {n: 2}, {returnDocument: "after", sort: {n: 1}})
             Also returns the document, by default the old one; likewise
             findOneAndReplace.
@@ -196,8 +199,8 @@ enum RequestHelp {
                 The collection.
             key: key
                 The _id of the document.
-            updates: object
-                Fields to set, or update operators.
+            updates: object | array<object>
+                Fields to set, update operators or a pipeline.
             upsert?: bool
                 Inserts the document if it is missing.
             if_match?: uint
@@ -285,8 +288,8 @@ enum RequestHelp {
                 Inserts a document if none matches.
             hint?: string
                 The name of the index to use, or none for a collection scan.
-            updates?: object
-                Fields to set, or update operators.
+            updates?: object | array<object>
+                Fields to set, update operators or a pipeline.
             data?: document
                 A replacement for the matched document.
             return?: string

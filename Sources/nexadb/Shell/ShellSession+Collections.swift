@@ -70,6 +70,7 @@ extension ShellSession {
         case .delete(let collection, let key, let options):
             return try show(try send(.delete, Self.name(collection, key), options))
         case .byFilter(let type, let fields): return try change(type, fields)
+        case .bulkWrite(let bulk): return try runBulkWrite(bulk)
         case .createIndex(let collection, let keys, let options): return try createIndex(collection, keys, options)
         case .dropIndex(let collection, let name):
             return try show(try send(.dropIndex, Self.name(collection) + [.init("name", .string(name))]))
@@ -90,39 +91,55 @@ extension ShellSession {
         }
     }
 
-    /// Updates or deletes documents by a filter. For very many documents this takes several requests, each of which continues
-    /// where the previous one stopped.
+    static var cancelled: ClientError { .refused(Refusal(payload: ["code": "CANCELLED", "error": "The request was cancelled"])) }
+
     private func change(_ type: MessageType, _ request: MessagePackValue) throws -> Int {
-        var next: MessagePackValue?
         var totals: [String: Int64] = [:]
+        let last: MessagePackValue = try change(type, request, adding: &totals)
+        if request["return"] != nil, let document = last["document"] { return try show(document) }
+        var shown: [MessagePackValue.Entry] = ["matched", "modified", "deleted"].compactMap { name in
+            totals[name].map { .init(key: .string(name), value: .int($0)) }
+        }
+        if let id = last["upserted_id"] { shown.append(.init("upserted_id", id)) }
+        if last["next"] == nil { return try show(.map(shown)) }
+        _ = try show(.map(shown + [.init("done", .bool(false))]))
+        throw Self.cancelled
+    }
+
+    /// Updates or deletes documents by a filter. For very many documents this takes several requests,
+    /// each of which continues where the previous one stopped. Returns the last response, which has
+    /// `next` if the change was cancelled.
+    func change(_ type: MessageType, _ request: MessagePackValue, adding totals: inout [String: Int64]) throws -> MessagePackValue
+    {
+        var next: MessagePackValue?
+        var hasMatched: Bool = false
+        func count(_ response: MessagePackValue) {
+            for name in ["matched", "modified", "deleted"] {
+                if let count = response[name]?.intValue { totals[name, default: 0] += count }
+            }
+        }
         while true {
             // What matched in an earlier request may be all that matches: then nothing is inserted.
-            let hasMatched = totals["matched", default: 0] > 0
             let fields = (request.mapValue ?? []).filter {
                 (next == nil || $0.key != "start_after") && !(hasMatched && $0.key == "upsert")
             }
             let answer: MessagePackValue
-            do { answer = try send(type, fields + (next.map { [.init("start_after", $0)] } ?? [])) } catch ClientError.refused(
-                let refusal) where refusal.code == "UNKNOWN_TYPE"
-            {
+            do {
+                answer = try send(type, fields + (next.map { [.init("start_after", $0)] } ?? []))
+            } catch ClientError.refused(let refusal) {
+                guard refusal.code == "UNKNOWN_TYPE" else {
+                    // The batches before the failure were written.
+                    if type == .updateByFilter { count(refusal.payload) }
+                    throw ClientError.refused(refusal)
+                }
                 throw Failure.usage(
                     "the node is older than changes by filter: it changes one document by its key, as in update(\"KEY\", ...)")
             }
-            if request["return"] != nil, let document = answer["document"] { return try show(document) }
-            var shown: [MessagePackValue.Entry] = []
-            for name in ["matched", "modified", "deleted"] {
-                guard let count = answer[name]?.intValue else { continue }
-                totals[name, default: 0] += count
-                shown.append(.init(key: .string(name), value: .int(totals[name] ?? 0)))
-            }
-            if let id = answer["upserted_id"] { shown.append(.init("upserted_id", id)) }
+            count(answer)
+            hasMatched = hasMatched || answer["matched"]?.intValue ?? 0 > 0
             next = answer["next"]
-            if next == nil { return try show(.map(shown)) }
             // The node responds to CANCEL with its progress, as it does at its time limit.
-            if connection.isCancelled {
-                _ = try show(.map(shown + [.init("done", .bool(false))]))
-                throw ClientError.refused(Refusal(payload: ["code": "CANCELLED", "error": "The request was cancelled"]))
-            }
+            if next == nil || connection.isCancelled { return answer }
         }
     }
 

@@ -62,7 +62,7 @@ struct ProjectionTests {
 
     @Test(
         arguments: [
-            7, "a", ["a": 1, "b": 0], ["a": ["$slice": 1]], ["a": nil], ["a.b": 1, "a": 1], ["a": 1, "a.b": 1], ["": 1],
+            7, "a", ["a": 1, "b": 0], ["a": ["$size": 1]], ["a": nil], ["a.b": 1, "a": 1], ["a": 1, "a.b": 1], ["": 1],
             ["a..b": 1], [7],
         ] as [MessagePackValue])
     func refuses(projection: MessagePackValue) throws {

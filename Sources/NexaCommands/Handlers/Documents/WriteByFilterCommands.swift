@@ -61,7 +61,7 @@ extension Executor {
         spec.answer = try returnOption(call.type)
         spec.options = try writeOptions(call, session)
         if call.type == .updateByFilter {
-            switch (try fields.mapBytes(.updates), try fields.mapBytes(.data)) {
+            switch (try fields.updates(), try fields.mapBytes(.data)) {
             case (let updates?, nil): (spec.action, spec.body) = (.update, updates)
             case (nil, let data?): (spec.action, spec.body) = (.replace, data)
             case (nil, nil): throw DocumentError.badField(.updates, "Missing 'updates' or 'data' field")

@@ -35,7 +35,7 @@ extension Executor {
     func update(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
         let key = try fields.requiredKey("Missing 'collection', 'key', or 'updates' field")
-        guard let updates = try fields.mapBytes(.updates) else {
+        guard let updates = try fields.updates() else {
             throw DocumentError(
                 .badRequest, "Missing 'collection', 'key', or 'updates' field", details: [.init("field", "updates")])
         }
@@ -106,5 +106,14 @@ extension Executor {
             }
         }
         end(mark, session, output)
+    }
+}
+
+extension RequestFields {
+    /// The field `updates`: a map, or the array of a pipeline.
+    @inline(__always)
+    func updates() throws(DocumentError) -> Bytes? {
+        if let value: Bytes = raw(.updates), value[0] & 0xF0 == 0x80 || value.kind == .array { return value }
+        return try mapBytes(.updates)
     }
 }

@@ -97,7 +97,9 @@ struct SearchBuilder {
     {
         var results: SearchResults = SearchResults(search: search, shape: shape)
         if let options: TextHighlight.Options = own.highlight { results.highlighter = (query, options) }
-        if let bytes: Bytes = fields.raw(.projection) { results.projection = try Projection.compile(bytes, shape: shape) }
+        if let bytes: Bytes = fields.raw(.projection) {
+            results.projection = try Projection.compile(bytes, shape: shape, filter: fields.raw(.filters) ?? .none)
+        }
         return results
     }
 

@@ -17,7 +17,7 @@ struct SearchResults {
     var shape: DocumentShape = []
 
     /// Appends `{id, score, text?, vector?, document, highlights?}`.
-    func appendResult(at index: Int, to output: OutputBytes) {
+    func appendResult(at index: Int, to output: OutputBytes) throws(DocumentError) {
         let document: DocumentView = search.document(at: index)
         output.writeMapHeader(3 + (hybrid == nil ? 0 : 2) + (highlighter == nil ? 0 : 1))
         output.writeString("id")
@@ -27,7 +27,7 @@ struct SearchResults {
         appendRankings(at: index, to: output)
         output.writeString("document")
         if let projection {
-            projection.append(document, to: output, shape: shape)
+            try projection.append(document, to: output, shape: shape)
         } else {
             document.append(to: output, shape: shape)
         }
@@ -112,7 +112,7 @@ package final class SearchResponse {
             encodedCount = 0
         }
         while let index: Int = encodedCount, index < results.search.resultCount {
-            results.appendResult(at: index, to: encoded)
+            try results.appendResult(at: index, to: encoded)
             encodedCount = index + 1
             guard encoded.byteCount <= byteCountMax else { throw DocumentError.resultTooLarge(byteCountMax) }
             // The results exist twice while they are copied to the response.

@@ -29,7 +29,9 @@ extension Executor {
             return .work(LongWork(.textSearch(response, collection: collection)))
         }
         let (search, results) = try builder.makeText(collection, session)
-        guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortTextSearchNanoseconds)) == .done else {
+        guard search.isShort, results.projection?.isCostly != true,
+            try search.step(budget: StepBudget(nanoseconds: Self.shortTextSearchNanoseconds)) == .done
+        else {
             throw .wouldBlock
         }
         let indices: Range<Int> = 0..<search.resultCount
@@ -37,8 +39,8 @@ extension Executor {
         guard byteCount <= (results.highlighter == nil ? Self.shortResultByteCountMax : Self.shortHighlightByteCountMax) else {
             throw .wouldBlock
         }
-        try respond(with: search, collection, call, session, output) {
-            for index in indices { results.appendResult(at: index, to: output) }
+        try respond(with: search, collection, call, session, output) { () throws(DocumentError) in
+            for index in indices { try results.appendResult(at: index, to: output) }
         }
         return .responded(hold: search.lsn, commitCount: 0)
     }
@@ -83,12 +85,12 @@ extension Executor {
     @inline(__always)
     func respond(
         with search: some RankedSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes,
-        appendResults: () -> Void
+        appendResults: () throws(DocumentError) -> Void
     ) throws(DocumentError) {
         let mark: FrameMark = begin(.success, call, lsn: search.lsn, output)
         session.writer.beginArray("results", collection.names, output)
         output.writeArrayHeader(search.resultCount)
-        appendResults()
+        try appendResults()
         session.writer.endArray(count: search.resultCount, output)
         try checkSize(mark, output)
         end(mark, session, output)

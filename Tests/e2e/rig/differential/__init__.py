@@ -40,7 +40,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines")
+FAMILIES = ("queries", "updates", "pipelines", "reshaping")
 NEW_KEY = "(new key)"
 
 

@@ -206,7 +206,7 @@ EXEMPTIONS = [
     by_entries("sparse unique index on an array of maps", has_element_without_field, only_sparse=True),
     by_entries("index on several arrays", has_several_arrays),
     by_entries("a field named like an array index", has_numeric_name),
-    nexadb_refuses("operators and expressions in a projection", "positional operator", "no operators", "no expressions", when=computes),
+    nexadb_refuses("expressions in a projection", "no operators", "no expressions", when=computes),
     mongodb_refuses("a name that begins with `$` in a sort or projection", "FieldPath field names may not start with '$'"),
     nexadb_refuses("an empty name in a path", "has an empty segment", when=lambda operation: any("" in name.split(".") for name, _ in entries(operation))),
     nexadb_refuses("operators beside fields in a condition", "mixes operators and fields"),

@@ -151,7 +151,7 @@ def well_formed(candidate: dict, original: dict) -> bool:
     """Whether both servers still get the same request, with a specified result."""
     if any(type(value) is not type(original[name]) for name, value in candidate.items()):
         return False
-    if "update" in candidate and not (candidate["update"] and all(name.startswith("$") for name in candidate["update"])):
+    if isinstance(candidate.get("update"), dict) and not (candidate["update"] and all(name.startswith("$") for name in candidate["update"])):
         return False
     if any(not isinstance(each, dict) for name in ("pipeline", "indexes") for each in candidate.get(name, [])):
         return False

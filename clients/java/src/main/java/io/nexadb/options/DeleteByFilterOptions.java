@@ -23,7 +23,7 @@ public final class DeleteByFilterOptions extends Options {
     }
 
     /** The fields to include or exclude. */
-    public DeleteByFilterOptions projection(Map<String, Integer> value) {
+    public DeleteByFilterOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }

@@ -97,7 +97,7 @@ public final class HybridSearchOptions extends Options {
     }
 
     /** The fields to include or exclude. */
-    public HybridSearchOptions projection(Map<String, Integer> value) {
+    public HybridSearchOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }

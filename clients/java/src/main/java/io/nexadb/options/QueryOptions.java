@@ -29,7 +29,7 @@ public final class QueryOptions extends Options {
     }
 
     /** The fields to include or exclude. */
-    public QueryOptions projection(Map<String, Integer> value) {
+    public QueryOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }

@@ -53,7 +53,7 @@ public final class TextSearchOptions extends Options {
     }
 
     /** The fields to include or exclude. */
-    public TextSearchOptions projection(Map<String, Integer> value) {
+    public TextSearchOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }

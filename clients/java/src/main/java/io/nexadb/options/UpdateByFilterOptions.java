@@ -29,7 +29,7 @@ public final class UpdateByFilterOptions extends Options {
     }
 
     /** The fields to include or exclude. */
-    public UpdateByFilterOptions projection(Map<String, Integer> value) {
+    public UpdateByFilterOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }
