@@ -14,6 +14,7 @@ from ._async.transaction import AsyncTransaction
 from ._async.watch import AsyncChangeStream
 from ._core.batching import BulkItemError, BulkResult
 from ._core.tracing import trace_context
+from ._core.writes import BulkWriteResult, DeleteMany, DeleteOne, InsertOne, ReplaceOne, UpdateMany, UpdateOne
 from ._sync.bulk import BulkWriter
 from ._sync.client import NexaClient
 from ._sync.collection import Collection
@@ -74,6 +75,7 @@ __all__ = [
     "BulkItemError",
     "BulkResult",
     "BulkWriteError",
+    "BulkWriteResult",
     "BulkWriter",
     "CancelledError",
     "ChangeEvent",
@@ -88,6 +90,8 @@ __all__ = [
     "ConnectionEvent",
     "ConnectionString",
     "Cursor",
+    "DeleteMany",
+    "DeleteOne",
     "Document",
     "DuplicateKeyError",
     "Highlight",
@@ -95,6 +99,7 @@ __all__ = [
     "Hit",
     "HybridHit",
     "IncompleteWriteError",
+    "InsertOne",
     "Listener",
     "NexaClient",
     "NexaError",
@@ -107,6 +112,7 @@ __all__ = [
     "QueueFullError",
     "Ranking",
     "ReadOnlyError",
+    "ReplaceOne",
     "SchemaError",
     "ServerError",
     "ServerSelectionError",
@@ -122,6 +128,8 @@ __all__ = [
     "TransactionTimeoutError",
     "TransactionTooLargeError",
     "UnknownOutcomeError",
+    "UpdateMany",
+    "UpdateOne",
     "UpdateResult",
     "ValidationError",
     "Vector",

@@ -11,7 +11,9 @@ T = TypeVar("T")
 Document = dict[str, Any]
 Filter = Mapping[str, Any]
 Sort = Union[str, Mapping[str, int], Sequence[tuple[str, int]]]
-Projection = Union[Mapping[str, int], Sequence[str]]
+Projection = Union[Mapping[str, Any], Sequence[str]]
+#: Fields to set, operators, or the stages of a pipeline.
+Update = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 
 
 @dataclass(frozen=True)

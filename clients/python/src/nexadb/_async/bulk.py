@@ -15,7 +15,7 @@ from .._core.codec import encode
 from .._core.conditions import packed_conditions
 from .._core.engine import clock
 from ..errors import BulkWriteError, ClosedError
-from ..types import Filter
+from ..types import Filter, Update
 from .beside import Beside, Lock
 from .runner import Runner
 
@@ -78,7 +78,7 @@ class AsyncBulkWriter(Generic[T]):
         await self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
     async def update(
-        self, key: str, updates: Mapping[str, Any], *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None
+        self, key: str, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None
     ) -> None:
         item = encode({"op": "update", "key": checked_key(key), "updates": updates, "upsert": upsert})
         await self._add(self._guarded(item, filters, if_match))

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Iterable
 from typing import Any, Literal, TypeVar
 
 from .._core import requests
-from .._core.arguments import document_of, packed_document, packed_filter, row_of
+from .._core.arguments import document_of, packed_document, packed_filter, packed_update, row_of
 from .._core.by_filter import Progress, no_pages, packed_target, page_of, returned
+from .._core.calls import array_header
 from .._core.codec import decode, encode
 from .._core.engine import clock
 from .._core.messages import SUCCESS
+from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, steps_of
 from ..errors import NexaError
-from ..types import Filter, Page, Projection, Sort, UpdateResult
+from ..types import Filter, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import AsyncCollectionBase
 from .connection import Expired
 
@@ -20,17 +22,19 @@ T = TypeVar("T")
 
 
 class AsyncByFilter(AsyncCollectionBase[T]):
+    _is_transactional = False
+
     # One document: the first match in the order of `sort`
 
     async def update_one(
-        self, filters: Filter, updates: Mapping[str, Any], *, sort: Sort | None = None, upsert: bool = False, hint: str | None = None
+        self, filters: Filter, updates: Update, *, sort: Sort | None = None, upsert: bool = False, hint: str | None = None
     ) -> UpdateResult:
-        """Changes the first matching document: new values for fields, or operators like `{"$inc": {"n": 1}}`.
+        """Changes the first matching document: new values for fields, operators like `{"$inc": {"n": 1}}`, or a list of stages.
 
         With `upsert`, if no document matches, one is created from the equality conditions of the filter and the updates.
         """
         options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint}
-        return await self._change_one(requests.update_by_filter(packed_target(filters), packed_document(updates), options))
+        return await self._change_one(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
 
     async def replace_one(
         self, filters: Filter, document: T, *, sort: Sort | None = None, upsert: bool = False, hint: str | None = None
@@ -47,7 +51,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     async def find_one_and_update(
         self,
         filters: Filter,
-        updates: Mapping[str, Any],
+        updates: Update,
         *,
         return_document: Literal["before", "after"] = "before",
         sort: Sort | None = None,
@@ -57,7 +61,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     ) -> T | None:
         """Same as `update_one`, but returns the document before or after the change; None if there is none."""
         options = _find_options(return_document, sort, projection, upsert, hint)
-        return await self._find_and_change(requests.update_by_filter(packed_target(filters), packed_document(updates), options))
+        return await self._find_and_change(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
 
     async def find_one_and_replace(
         self,
@@ -84,7 +88,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     # All matching documents
 
     async def update_many(
-        self, filters: Filter, updates: Mapping[str, Any], *, upsert: bool = False, start_after: str | None = None, hint: str | None = None
+        self, filters: Filter, updates: Update, *, upsert: bool = False, start_after: str | None = None, hint: str | None = None
     ) -> UpdateResult:
         """Changes all documents that match; `{}` matches all.
 
@@ -92,12 +96,38 @@ class AsyncByFilter(AsyncCollectionBase[T]):
         time limit passes before the end, IncompleteWriteError contains the progress, and a call with `start_after` continues
         there.
         """
-        message = requests.update_by_filter(packed_target(filters), packed_document(updates), {"upsert": upsert or None, "hint": hint})
+        message = requests.update_by_filter(packed_target(filters), packed_update(updates), {"upsert": upsert or None, "hint": hint})
         return await self._change_many(message, start_after)
 
     async def delete_many(self, filters: Filter, *, start_after: str | None = None, hint: str | None = None) -> int:
         """Deletes all matching documents in batches, like `update_many`, and returns their number; `{}` matches all."""
         return (await self._change_many(requests.delete_by_filter(packed_target(filters), {"hint": hint}), start_after)).matched
+
+    # Several writes
+
+    async def bulk_write(self, operations: Iterable[Write], *, ordered: bool = True) -> BulkWriteResult:
+        """Runs `InsertOne`, `UpdateOne`, `UpdateMany`, `ReplaceOne`, `DeleteOne` and `DeleteMany` operations in order.
+
+        The first failure ends the list, unless `ordered` is False. Failures raise a BulkWriteError with the result; the other
+        writes remain. Consecutive inserts share a request, and every other operation is one of its own.
+        """
+        result = BulkWriteResult()
+        for step in steps_of(operations):
+            try:
+                if isinstance(step, Change):
+                    change = self._change_many(step.message, None) if step.is_many else self._change_one(step.message)
+                    add_change(result, step, await change)
+                else:
+                    options: requests.BatchWriteOptions = {"atomic": self._is_transactional, "ordered": ordered}
+                    call = self._call(requests.batch_write(array_header(len(step)) + b"".join(step), options))
+                    result.take(len(step), await self._result(call), ordered)
+            except NexaError as error:
+                if self._is_transactional:
+                    raise
+                add_failure(result, step, error)
+            if ordered and result.errors:
+                break
+        return checked(result)
 
     # Reading
 

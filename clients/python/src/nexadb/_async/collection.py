@@ -16,11 +16,12 @@ from .._core.arguments import (
     packed_filter,
     packed_key,
     packed_keys,
+    packed_update,
     row_of,
 )
 from .._core.messages import NOT_FOUND
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort
+from ..types import Document, Filter, Projection, Sort, Update
 from .bulk import AsyncBulkWriter
 from .cursor import AsyncCursor
 from .text import AsyncText
@@ -67,10 +68,10 @@ class AsyncCollection(AsyncText[T]):
         call = batch_call(self._runner, self.name, documents, None, self._write, self.database)
         return list(document_of(await self._result(call))["ids"])
 
-    async def update(self, key: str, updates: Mapping[str, Any], *, upsert: bool = False, if_match: int | None = None) -> T | None:
+    async def update(self, key: str, updates: Update, *, upsert: bool = False, if_match: int | None = None) -> T | None:
         """Replaces the given fields and returns the updated document, or None if it does not exist (without `upsert`)."""
         options: requests.UpdateOptions = {"upsert": upsert or None, "if_match": if_match}
-        reply = await self._runner.run(self._call(requests.update(packed_key(key), packed_document(updates), options)), self._timeout_ms)
+        reply = await self._runner.run(self._call(requests.update(packed_key(key), packed_update(updates), options)), self._timeout_ms)
         return None if reply[0] == NOT_FOUND else self._shape.of(document_of(self._runner.engine.result(reply)))
 
     async def put(self, key: str, document: T) -> None:

@@ -14,13 +14,14 @@ from .._core.arguments import (
     packed_filter,
     packed_key,
     packed_keys,
+    packed_update,
 )
 from .._core.codec import decode
 from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort
+from ..types import Document, Filter, Projection, Sort, Update
 from .collection import AsyncCollection
 from .cursor import AsyncCursor
 from .runner import Runner
@@ -94,7 +95,7 @@ class AsyncDocuments:
         self,
         collection: str,
         key: str,
-        updates: Mapping[str, Any],
+        updates: Update,
         *,
         upsert: bool = False,
         if_match: int | None = None,
@@ -112,7 +113,7 @@ class AsyncDocuments:
             "wtimeout_ms": wtimeout_ms,
             "durability": durability,
         }
-        call = self._runner.call(requests.update(packed_key(key), packed_document(updates), options), collection, database=database)
+        call = self._runner.call(requests.update(packed_key(key), packed_update(updates), options), collection, database=database)
         reply = await self._runner.run(call, timeout_ms)
         return None if reply[0] == NOT_FOUND else document_of(self._engine.result(reply))
 

@@ -49,6 +49,7 @@ def _guarded(write: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class TransactionCollection(AsyncCollection[Any]):
+    _is_transactional = True
     bulk_writer = _refusal("a bulk writer")
     watch = _refusal("a change stream")
 
@@ -71,7 +72,10 @@ class AsyncTransaction(AsyncDocuments):
 
 for _class in (AsyncTransaction, TransactionCollection):
     for _name in dir(_class):
-        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name == "create":
+        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name in (
+            "create",
+            "bulk_write",
+        ):
             setattr(_class, _name, _guarded(getattr(_class, _name)))
 
 

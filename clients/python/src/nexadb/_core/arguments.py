@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import fields
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
 from ..options import DEFAULT_PORT, ClientOptions
@@ -24,6 +24,11 @@ def packed_document(data: object) -> bytes:
     if not (0x80 <= packed[0] <= 0x8F or packed[0] in (0xDE, 0xDF)):
         raise invalid(f"a document is a map, not a {type(data).__name__}", "data")
     return packed
+
+
+def packed_update(updates: object) -> bytes:
+    """Encodes fields or operators, or the stages of a pipeline."""
+    return encode(cast("object", updates)) if isinstance(updates, (list, tuple)) else packed_document(updates)
 
 
 def packed_key(key: object) -> bytes:

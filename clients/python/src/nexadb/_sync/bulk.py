@@ -16,7 +16,7 @@ from .._core.codec import encode
 from .._core.conditions import packed_conditions
 from .._core.engine import clock
 from ..errors import BulkWriteError, ClosedError
-from ..types import Filter
+from ..types import Filter, Update
 from .beside import Beside, Lock
 from .runner import Runner
 
@@ -78,9 +78,7 @@ class BulkWriter(Generic[T]):
         fields = _PUT + packed_key(key) + _DATA + packed_document(document)
         self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
-    def update(
-        self, key: str, updates: Mapping[str, Any], *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None
-    ) -> None:
+    def update(self, key: str, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:
         item = encode({"op": "update", "key": checked_key(key), "updates": updates, "upsert": upsert})
         self._add(self._guarded(item, filters, if_match))
 

@@ -50,6 +50,7 @@ def _guarded(write: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class TransactionCollection(Collection[Any]):
+    _is_transactional = True
     bulk_writer = _refusal("a bulk writer")
     watch = _refusal("a change stream")
 
@@ -72,7 +73,10 @@ class Transaction(Documents):
 
 for _class in (Transaction, TransactionCollection):
     for _name in dir(_class):
-        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name == "create":
+        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name in (
+            "create",
+            "bulk_write",
+        ):
             setattr(_class, _name, _guarded(getattr(_class, _name)))
 
 

@@ -1,0 +1,159 @@
+"""The operations of `bulk_write`, the requests that they become, and their result. Does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple, Union
+
+from ..errors import BulkWriteError, IncompleteWriteError, NexaError, ServerError, invalid
+from ..types import Filter, Sort, Update, UpdateResult
+from . import requests
+from .arguments import packed_document, packed_update
+from .batching import BulkItemError, BulkResult
+from .by_filter import packed_target
+
+_INSERT_COUNT_MAX = 1000
+_INSERT_BYTES_MAX = 1 << 20
+#: Errors that concern one operation, after which an unordered list continues.
+_OPERATION_ERRORS = frozenset({"BAD_FILTER", "BAD_REQUEST", "BAD_UPDATE", "CONFLICT", "DUPLICATE", "NO_SUCH_INDEX", "TOO_LARGE"})
+
+
+@dataclass(frozen=True)
+class InsertOne:
+    document: object
+
+
+@dataclass(frozen=True)
+class UpdateOne:
+    filters: Filter
+    updates: Update
+    upsert: bool = False
+    hint: str | None = None
+    sort: Sort | None = None
+
+
+@dataclass(frozen=True)
+class UpdateMany:
+    filters: Filter
+    updates: Update
+    upsert: bool = False
+    hint: str | None = None
+
+
+@dataclass(frozen=True)
+class ReplaceOne:
+    filters: Filter
+    document: object
+    upsert: bool = False
+    hint: str | None = None
+    sort: Sort | None = None
+
+
+@dataclass(frozen=True)
+class DeleteOne:
+    filters: Filter
+    hint: str | None = None
+
+
+@dataclass(frozen=True)
+class DeleteMany:
+    filters: Filter
+    hint: str | None = None
+
+
+Write = Union[InsertOne, UpdateOne, UpdateMany, ReplaceOne, DeleteOne, DeleteMany]
+
+
+class Change(NamedTuple):
+    """An update or delete by filter."""
+
+    message: requests.Message
+    is_many: bool = False
+    is_delete: bool = False
+
+
+def steps_of(operations: Iterable[object]) -> list[Change | list[bytes]]:
+    """Encodes all operations, so that an invalid one stops the list before its first write. Consecutive inserts share a step."""
+    steps: list[Change | list[bytes]] = []
+    size = 0
+    for operation in operations:
+        if not isinstance(operation, InsertOne):
+            steps.append(_change_of(operation))
+            continue
+        document = packed_document(operation.document)
+        size += len(document)
+        if steps and isinstance(last := steps[-1], list) and len(last) < _INSERT_COUNT_MAX and size <= _INSERT_BYTES_MAX:
+            last.append(document)
+        else:
+            steps.append([document])
+            size = len(document)
+    return steps
+
+
+def _change_of(write: object) -> Change:
+    if isinstance(write, (DeleteOne, DeleteMany)):
+        message = requests.delete_by_filter(packed_target(write.filters), {"hint": write.hint})
+        return Change(message, isinstance(write, DeleteMany), is_delete=True)
+    if not isinstance(write, (UpdateOne, UpdateMany, ReplaceOne)):
+        raise invalid(f"an operation is an InsertOne, UpdateOne, DeleteMany or the like, not a {type(write).__name__}", "operations")
+    sort = None if isinstance(write, UpdateMany) else write.sort
+    options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint}
+    if isinstance(write, ReplaceOne):
+        return Change(requests.update_by_filter_data(packed_target(write.filters), packed_document(write.document), options))
+    message = requests.update_by_filter(packed_target(write.filters), packed_update(write.updates), options)
+    return Change(message, isinstance(write, UpdateMany))
+
+
+@dataclass
+class BulkWriteResult(BulkResult):
+    """`ids[n]` is the key of the document that operation n inserted or upserted, or None; `count` is their number."""
+
+    matched: int = 0
+    modified: int = 0
+    deleted: int = 0
+    #: The keys that upserts created, by the number of the operation.
+    upserted_ids: dict[int, str] = field(default_factory=dict[int, str])
+
+    @property
+    def inserted(self) -> int:
+        return self.count - len(self.upserted_ids)
+
+
+def add_change(result: BulkWriteResult, change: Change, done: UpdateResult) -> None:
+    _add_counts(result, change, done.matched, done.modified)
+    if done.upserted_id is not None:
+        result.upserted_ids[result.acknowledged] = done.upserted_id
+    result.ids.append(done.upserted_id)
+    result.acknowledged += 1
+
+
+def add_failure(result: BulkWriteResult, step: Change | list[bytes], error: NexaError) -> None:
+    """Records the error of an operation. Raises any other error, as the cause of a BulkWriteError if something was written."""
+    cause: BaseException | None = error
+    if isinstance(step, Change) and isinstance(error, IncompleteWriteError):
+        _add_counts(result, step, error.matched, error.modified)
+        cause = error.__cause__
+    if isinstance(step, Change) and isinstance(cause, ServerError) and cause.code in _OPERATION_ERRORS:
+        result.errors.append(BulkItemError(result.acknowledged, cause.code, str(cause)))
+        result.ids.append(None)
+        result.acknowledged += 1
+    elif result.acknowledged == 0:
+        raise error
+    else:
+        raise BulkWriteError(f"the writes stopped at operation {result.acknowledged}: {error}", result) from error
+
+
+def checked(result: BulkWriteResult) -> BulkWriteResult:
+    if not result.errors:
+        return result
+    first = result.errors[0]
+    raise BulkWriteError(f"{len(result.errors)} of the operations failed, first {first.index} with {first.code}: {first.message}", result)
+
+
+def _add_counts(result: BulkWriteResult, change: Change, matched: int, modified: int) -> None:
+    if change.is_delete:
+        result.deleted += matched
+    else:
+        result.matched += matched
+        result.modified += modified
