@@ -70,7 +70,7 @@ class ByFilter {
         if (this.isTransaction) throw error;
         // If the update is invalid for a document, the error contains the number of documents that were changed before.
         if (error.details?.next !== undefined) count(error.details);
-        throw midway(error, total.matched, part.startAfter);
+        throw midway(error, total, part.startAfter);
       }
     }
   }
@@ -126,11 +126,11 @@ class ByFilter {
 }
 
 /** Adds to an error how many documents were changed before it. */
-function midway(error, count, place) {
+function midway(error, { matched: count, modified }, place) {
   if (!(error instanceof NexaError) || (count === 0 && error.outcome === 'none')) return error;
   error.message += `; ${error.outcome === 'none' ? '' : 'at least '}${count} documents were changed before that`;
   error.outcome = 'unknown';
-  if (count > 0) Object.assign(error, { changedCount: count, startAfter: place });
+  if (count > 0) Object.assign(error, { changedCount: count, modifiedCount: modified, startAfter: place });
   return error;
 }
 

@@ -8,11 +8,11 @@
  */
 
 const { types } = require('node:util');
-const { ValidationError } = require('./errors');
 const { checkName, checkMap, checkKey } = require('./names');
-const { checkFilter, checkTarget, checkUpdate, keyOf } = require('./filter');
-const { noOptions, readOptions, writeOptions, checkOptions, checkObject } = require('./request');
+const { checkFilter, checkTarget, checkUpdate, updatesOf, keyOf } = require('./filter');
+const { readOptions, writeOptions, checkOptions, checkObject } = require('./request');
 const { withKey } = require('./batch');
+const { toWrite, isByKey, toItem, writeEach } = require('./bulkwrite');
 const { tooOld } = require('./byfilter');
 const { FindFirst, refusedByAll } = require('./findfirst');
 
@@ -127,7 +127,7 @@ class Collection {
     return { insertedIds: ids, insertedCount: count };
   }
 
-  /** Updates by fields, or by operators: `{$inc: {visits: 1}, $push: {tags: 'new'}}`. */
+  /** Updates by fields, by operators (`{$inc: {visits: 1}, $push: {tags: 'new'}}`), or by an array of stages. */
   async updateOne(filter, update, options = {}) {
     filter = checkTarget(filter, 'updateOne', options);
     const updates = updatesOf(update);
@@ -211,14 +211,15 @@ class Collection {
   }
 
   /**
-   * Executes operations `{insertOne: {document}}`, `{updateOne: {filter: {_id}, update}}`,
-   * `{replaceOne: {filter: {_id}, replacement}}`, `{deleteOne: {filter: {_id}}}`. Further conditions in a filter are a guard.
+   * Executes `insertOne`, `updateOne`, `updateMany`, `replaceOne`, `deleteOne` and `deleteMany` operations. If all name their
+   * document by `_id`, and without `byFilter`, they are one batch, in which further conditions are a guard.
    */
   async bulkWrite(operations, options = {}) {
-    checkOptions(options, writeOptions, ['ordered']);
-    const { ordered = true, ...common } = options;
-    const items = operations.map((operation) => toItem(operation, options));
-    return this.#client.batchWrite(this.name, items, this.#with({ ...common, operations: true, atomic: false, ordered }));
+    checkOptions(options, writeOptions, ['ordered', 'byFilter']);
+    const { ordered = true, byFilter = false, ...common } = this.#with(options);
+    const writes = operations.map((operation) => toWrite(operation, options));
+    if (byFilter || !writes.every(isByKey)) return writeEach(this.#client, this.#byFilter, this.name, writes, ordered, common);
+    return this.#client.batchWrite(this.name, writes.map(toItem), { ...common, operations: true, atomic: false, ordered });
   }
 
   /** A writer that sends many documents in batches. */
@@ -307,24 +308,6 @@ class Collection {
   }
 }
 
-/**
- * The fields to replace, or the operators. `{$set: fields}` without other operators is sent as fields, which old nodes also
- * support.
- */
-function updatesOf(given) {
-  checkMap(given, 'An update');
-  const update = types.isMap(given) ? Object.fromEntries(given) : given;
-  const names = Object.keys(update);
-  const count = names.filter((name) => name.startsWith('$')).length;
-  if (count === 0) return update;
-  if (count < names.length) {
-    throw new ValidationError(`An update is all operators or all fields to set, not both: ${names.join(', ')}`);
-  }
-  if ('$set' in update) checkMap(update.$set, 'The $set of an update');
-  const isPlain = count === 1 && '$set' in update && !Object.keys(update.$set).some((name) => name.includes('.'));
-  return isPlain ? update.$set : update;
-}
-
 /** The result of changing one document. */
 function resultOf({ matched, modified, upserted_id: upsertedId = null }) {
   return withModified({ matchedCount: matched, upsertedId }, modified);
@@ -333,37 +316,6 @@ function resultOf({ matched, modified, upserted_id: upsertedId = null }) {
 /** `modifiedCount` is not enumerable, so that comparing a result with an object without it still succeeds. */
 function withModified(result, modifiedCount) {
   return Object.defineProperty(result, 'modifiedCount', { value: modifiedCount });
-}
-
-function toItem(operation, options) {
-  const [[name, argument] = [], ...more] = Object.entries(operation);
-  /** The key and the guard of the operation, whose other fields are `known`. */
-  const target = (...known) => {
-    checkOptions(argument, noOptions, ['filter', ...known]);
-    const { _id: key, ...filters } = checkTarget(argument.filter, name, options);
-    if (typeof key !== 'string') throw new ValidationError(`${name} in bulkWrite finds its document by {_id: key}`);
-    return Object.keys(filters).length === 0 ? { key } : { key, filters };
-  };
-  if (more.length === 0) {
-    switch (name) {
-      case 'insertOne':
-        checkOptions(argument, noOptions, ['document']);
-        return { op: 'create', data: argument.document };
-      case 'updateOne':
-        return { op: 'update', ...target('update', 'upsert'), updates: updatesOf(argument.update), upsert: argument.upsert };
-      case 'replaceOne': {
-        const { key, ...guard } = target('replacement', 'upsert');
-        const data = withKey(checkMap(argument.replacement, 'The replacement of replaceOne'), key);
-        return { op: 'put', data, upsert: argument.upsert ?? false, ...guard };
-      }
-      case 'deleteOne':
-        return { op: 'delete', ...target() };
-      default:
-    }
-  }
-  throw new ValidationError(
-    `bulkWrite knows insertOne, updateOne, replaceOne and deleteOne, one in each entry: ${Object.keys(operation).join(', ')}`,
-  );
 }
 
 module.exports = { Collection };

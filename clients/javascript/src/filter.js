@@ -38,13 +38,38 @@ function checkTarget(filter, method, options) {
 
 /** Checks an update. The operands of `$pull` and `$arrayFilters` are filters on array elements. */
 function checkUpdate(update, ignoreUndefined) {
+  if (Array.isArray(update)) return checkStages(update, ignoreUndefined);
   checkMap(update, 'An update');
   const isMap = update.constructor !== Object && types.isMap(update);
-  for (const name of ['$pull', '$arrayFilters']) {
+  for (const name of ['$pull', '$arrayFilters', '$pipeline']) {
     const operand = isMap ? update.get(name) : update[name];
     if (operand !== undefined) visit(operand, [name], ignoreUndefined, 'An update');
   }
   return update;
+}
+
+function checkStages(stages, ignoreUndefined) {
+  for (const stage of stages) checkMap(stage, 'A stage of an update');
+  return checkConditions(stages, ignoreUndefined, 'An update');
+}
+
+/**
+ * The fields to replace, the operators or the stages. `{$set: fields}` without other operators is sent as fields, which
+ * old nodes also support.
+ */
+function updatesOf(given) {
+  if (Array.isArray(given)) return given;
+  checkMap(given, 'An update');
+  const update = types.isMap(given) ? Object.fromEntries(given) : given;
+  const names = Object.keys(update);
+  const count = names.filter((name) => name.startsWith('$')).length;
+  if (count === 0) return update;
+  if (count < names.length) {
+    throw new ValidationError(`An update is all operators or all fields to set, not both: ${names.join(', ')}`);
+  }
+  if ('$set' in update) checkMap(update.$set, 'The $set of an update');
+  const isPlain = count === 1 && '$set' in update && !Object.keys(update.$set).some((name) => name.includes('.'));
+  return isPlain ? update.$set : update;
 }
 
 /** Checks a value of any shape that contains conditions, and returns it. */
@@ -101,4 +126,4 @@ function keyOf(filter) {
   return names.length === 1 && names[0] === '_id' && typeof filter._id === 'string' ? filter._id : undefined;
 }
 
-module.exports = { checkFilter, checkTarget, checkUpdate, checkConditions, keyOf };
+module.exports = { checkFilter, checkTarget, checkUpdate, checkConditions, updatesOf, keyOf };

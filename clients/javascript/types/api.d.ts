@@ -145,16 +145,18 @@ export interface UpdateOperators<T = AnyDocument> {
   $arrayFilters?: readonly AnyDocument[];
 }
 
-/** New values for fields, or operators. */
+/** New values for fields, operators, or the stages of a pipeline. */
 export type Update<T = AnyDocument> = (string extends keyof T ? AnyDocument : Partial<Omit<T, '_id' | 'id'>> & NoOperators)
-  | UpdateOperators<T> & (string extends keyof T ? unknown : { [P in keyof T]?: never });
+  | UpdateOperators<T> & (string extends keyof T ? unknown : { [P in keyof T]?: never })
+  | readonly AnyDocument[];
 
 export type Fields<T = AnyDocument> = string extends keyof T ? AnyDocument : Partial<Omit<T, '_id' | 'id'>>;
 
 export type Direction = 1 | -1;
 type SortName<T> = string extends keyof T ? string : Path<T> | keyof Stored;
 export type Sort<T = AnyDocument> = SortName<T> | `-${SortName<T>}` | { [P in SortName<T>]?: Direction } | readonly (readonly [SortName<T>, Direction])[];
-export type Projection<T = AnyDocument> = readonly SortName<T>[] | { [P in SortName<T>]?: 0 | 1 };
+export type Projection<T = AnyDocument> = readonly SortName<T>[]
+  | { [P in SortName<T> | `${SortName<T>}.$`]?: 0 | 1 | { $slice: number | readonly [skip: number, count: number] } | { $elemMatch: AnyDocument } };
 
 // ------------------------------------------------------------------------------------------------------------------- options
 
@@ -712,7 +714,7 @@ export class Collection<T extends object = AnyDocument> {
   findOneAndUpdate(filter: Filter<T>, update: Update<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
   findOneAndReplace(filter: Filter<T>, document: NewDocument<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
   findOneAndDelete(filter: Filter<T>, options?: Omit<FindAndChangeOptions<T>, 'upsert' | 'returnDocument'>): Promise<WithId<T> | null>;
-  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean }): Promise<BatchResult>;
+  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: boolean }): Promise<BulkWriteResult>;
   bulk(options?: BulkOptions): BulkWriter<T>;
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
   createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
@@ -769,14 +771,26 @@ export interface UpdateManyResult {
 type DistinctValue<T, P extends string> = string extends keyof T ? any
   : PathValue<WithId<T>, P> extends readonly (infer Element)[] ? Element : PathValue<WithId<T>, P>;
 
-/** Conditions besides `_id` are a guard. */
-type ByKey<T> = { filter: { _id: string } & Filter<T> };
+type Target<T> = { filter: Filter<T>; hint?: string };
+
+/** The counts are absent if the operations were sent as one batch by key. Otherwise `ids` are those of the inserts. */
+export interface BulkWriteResult extends BatchResult {
+  insertedCount?: number;
+  matchedCount?: number;
+  modifiedCount?: number;
+  deletedCount?: number;
+  upsertedCount?: number;
+  /** By the index of the operation. */
+  upsertedIds?: Record<number, string>;
+}
 
 export type BulkWriteOperation<T = AnyDocument> =
   | { insertOne: { document: NewDocument<T> } }
-  | { updateOne: ByKey<T> & { update: Update<T>; upsert?: boolean } }
-  | { replaceOne: ByKey<T> & { replacement: NewDocument<T>; upsert?: boolean } }
-  | { deleteOne: ByKey<T> };
+  | { updateOne: Target<T> & { update: Update<T>; upsert?: boolean; sort?: Sort<T> } }
+  | { updateMany: Target<T> & { update: Update<T>; upsert?: boolean } }
+  | { replaceOne: Target<T> & { replacement: NewDocument<T>; upsert?: boolean; sort?: Sort<T> } }
+  | { deleteOne: Target<T> }
+  | { deleteMany: Target<T> };
 
 /** Returns documents one by one; the node sends more only as they are read. `break` in a loop closes the cursor. */
 export class Cursor<D = AnyDocument> implements AsyncIterable<D> {
@@ -945,6 +959,8 @@ export class NexaError extends Error {
   /** If `updateMany` or `deleteMany` stopped before the end: the number of changed documents, and the key of the last one. */
   readonly changedCount?: number;
   readonly startAfter?: string;
+  /** How many of `changedCount` differ from before. */
+  readonly modifiedCount?: number;
 }
 export class ConnectionError extends NexaError {}
 export class ProtocolError extends ConnectionError {}

@@ -63,6 +63,7 @@ declare namespace NexaClient {
   export import TransactionOptions = api.TransactionOptions;
   export import UpdateResult = api.UpdateResult;
   export import BulkWriteOperation = api.BulkWriteOperation;
+  export import BulkWriteResult = api.BulkWriteResult;
   export import Cursor = api.Cursor;
   export import BulkOptions = api.BulkOptions;
   export import BulkItemError = api.BulkItemError;

@@ -67,7 +67,7 @@ users.distinct('nome');
 db.get('users', 3);
 // @ts-expect-error it may be null
 users.findOne({ _id: 'x' }).then((user) => user.name);
-// @ts-expect-error operations by name only in bulkWrite
-users.bulkWrite([{ updateOne: { filter: { name: 'x' }, update: { age: 1 } } }]);
+// @ts-expect-error an operation of bulkWrite needs a filter
+users.bulkWrite([{ updateMany: { update: { age: 1 } } }]);
 // @ts-expect-error an event that is never told
 db.on('error', () => {});

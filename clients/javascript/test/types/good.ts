@@ -59,6 +59,9 @@ async function main(): Promise<void> {
   (await users.explain({ age: 3 }, { hint: index.name, sort: '-age' })).documents_examined.toFixed();
   for await (const { total } of users.aggregate<{ total: number }>([{ $group: { _id: null, total: { $sum: '$age' } } }])) total.toFixed();
   await users.countDocuments({ age: 3 }, { hint: 'none' }) + (await db.dropIndex('users', index.name)).name;
+  await users.bulkWrite([{ updateMany: { filter: { name: 'x' }, update: [{ $set: { age: { $add: ['$age', 1] } } }] } }]);
+  await users.findOne({}, { projection: { tags: { $slice: [1, 2] } } });
+  await users.findOne({ tags: 'a' }, { projection: { 'tags.$': 1 } });
   await users.bulkWrite([{ insertOne: { document: list[0]! } }, { updateOne: { filter: { _id: id }, update: { age: count } } }, { deleteOne: { filter: { _id: 'x' } } }]);
   await db.batchWrite([{ op: 'create', collection: 'a', data: {} }, { op: 'delete', collection: 'b', key: 'k' }], { atomic: false });
   const hits = await users.vectorSearch(new Float32Array(3), { limit: 3, filters: { age: { $gt: 3 } } });

@@ -1,0 +1,99 @@
+'use strict';
+
+/** Lists of writes by filter, updates by pipeline and projection operators. */
+
+const { describe, it, before, after } = require('node:test');
+const assert = require('node:assert/strict');
+const { NexaClient, ValidationError } = require('..');
+const { Node } = require('./support/node');
+const { scripted, clientOf } = require('./support/scene');
+
+let node;
+let db;
+before(async () => {
+  node = await new Node('--durability', 'os').start();
+  db = new NexaClient({ host: '127.0.0.1', port: node.port });
+});
+after(async () => {
+  await db?.disconnect();
+  await node?.remove();
+});
+
+const double = [{ $set: { n: { $multiply: ['$n', 2] } } }];
+const writes = [
+  { insertOne: { document: { _id: 'a', n: 1 } } },
+  { insertOne: { document: { _id: 'b', n: 1 } } },
+  { updateMany: { filter: { n: 1 }, update: double } },
+  { insertOne: { document: { _id: 'c', n: 'text' } } },
+  { insertOne: { document: { _id: 'a' } } },
+  { updateOne: { filter: { n: 'text' }, update: { $inc: { n: 1 } } } },
+  { updateOne: { filter: { _id: 'd' }, update: { $inc: { n: 5 } }, upsert: true } },
+  { replaceOne: { filter: { n: 2 }, replacement: { n: 7 }, sort: { _id: -1 } } },
+  { deleteOne: { filter: { _id: 'none' } } },
+  { deleteMany: { filter: { n: 2 } } },
+];
+const stored = async (name) => Object.fromEntries((await db.query(name, {})).map(({ _id, n }) => [_id, n]));
+const counts = (result) => ['inserted', 'matched', 'modified', 'deleted', 'upserted'].map((name) => result[`${name}Count`]);
+const failures = ({ errors }) => errors.map(({ index, code }) => `${index} ${code}`);
+
+describe('bulkWrite by filter', () => {
+  it('stops at the first failure', async () => {
+    const result = await db.collection('ordered').bulkWrite(writes);
+    assert.deepEqual([counts(result), failures(result)], [[3, 2, 2, 0, 0], ['4 DUPLICATE']]);
+    assert.deepEqual(await stored('ordered'), { a: 2, b: 2, c: 'text' });
+  });
+
+  it('continues if it is not ordered', async () => {
+    const result = await db.collection('unordered').bulkWrite(writes, { ordered: false });
+    assert.deepEqual([counts(result), failures(result)], [[3, 3, 3, 1, 1], ['4 DUPLICATE', '5 BAD_UPDATE']]);
+    assert.deepEqual([result.upsertedIds, result.ids, result.count], [{ 6: 'd' }, ['a', 'b', 'c'], 8]);
+    assert.deepEqual(await stored('unordered'), { b: 7, c: 'text', d: 5 });
+  });
+
+  it('takes operations by key with byFilter, where a missing document is no error', async () => {
+    const result = await db.collection('keys').bulkWrite([writes[8], writes[6]], { byFilter: true });
+    assert.deepEqual([counts(result), result.errors], [[0, 0, 0, 0, 1], undefined]);
+  });
+
+  it('checks all operations before the first write', async () => {
+    for (const mistake of [{ deleteMany: {} }, { deleteMany: { filter: { n: undefined } } }, { updateMany: { filter: {} } }]) {
+      await assert.rejects(db.collection('checked').bulkWrite([writes[0], mistake]), ValidationError);
+    }
+    assert.deepEqual(await stored('checked'), {});
+  });
+
+  it('ends with its progress at an error of the node', async () => {
+    const failing = await scripted((request) => {
+      if (failing.requests.length === 1) failing.success(request, { deleted: 2, done: true });
+      else failing.error(request, 'READ_ONLY');
+    });
+    const ended = clientOf(failing, 20_000).collection('c').bulkWrite([writes[9], writes[9], writes[9]], { ordered: false });
+    await assert.rejects(ended, (error) => error.code === 'READ_ONLY' && error.index === 1 && error.result.deletedCount === 2);
+  });
+
+  it('writes all or nothing in a transaction', async () => {
+    await db.create('atomic', { _id: 'z', n: 0 });
+    await assert.rejects(db.transaction((each) => each.collection('atomic').bulkWrite(writes)), { code: 'DUPLICATE' });
+    assert.deepEqual(await stored('atomic'), { z: 0 });
+    await db.transaction((each) => each.collection('atomic').bulkWrite(writes.slice(0, 3)));
+    assert.deepEqual(await stored('atomic'), { a: 2, b: 2, z: 0 });
+  });
+});
+
+describe('a pipeline', () => {
+  it('is taken by every update', async () => {
+    const things = db.collection('things');
+    await things.insertOne({ _id: 'a', n: 1, l: [1, 2, 3] });
+    await db.update('things', 'a', double);
+    await things.updateOne({ _id: 'a' }, double);
+    await things.updateOne({}, double);
+    await things.updateMany({}, double);
+    await things.bulkWrite([{ updateOne: { filter: { _id: 'a' }, update: double } }]);
+    const changed = await things.findOneAndUpdate({}, double, { returnDocument: 'after', projection: { l: { $slice: -1 } } });
+    assert.deepEqual([changed.n, changed.l], [64, [3]]);
+  });
+
+  it('must not lose an undefined value', async () => {
+    await assert.rejects(db.collection('things').updateMany({}, [{ $project: { n: undefined, l: 1 } }]), ValidationError);
+  });
+});
