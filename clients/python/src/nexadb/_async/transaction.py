@@ -70,12 +70,10 @@ class AsyncTransaction(AsyncDocuments):
             return _refusal("another transaction" if name == "transaction" else name)
 
 
+_OTHER_WRITES = ("create", "batch_write", "bulk_write")
 for _class in (AsyncTransaction, TransactionCollection):
     for _name in dir(_class):
-        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and", "batch_write")) or _name in (
-            "create",
-            "bulk_write",
-        ):
+        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and")) or _name in _OTHER_WRITES:
             setattr(_class, _name, _guarded(getattr(_class, _name)))
 
 
