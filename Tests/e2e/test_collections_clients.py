@@ -1,8 +1,10 @@
 """Renames, validators and changes of a TTL through the Python and JavaScript clients and the shell."""
+import json
+
 import pytest
 
 from rig import manual
-from rig.node import ROOT
+from rig.node import ROOT, tool
 
 PYTHON = '''
 from nexadb import NexaClient, NexaError
@@ -56,3 +58,32 @@ def node(make_node):
 def test_a_client_validates_renames_and_alters(node, tmp_path, client):
     block = manual.Block("python", PYTHON, None) if client == "python" else manual.Block("sh", f"node -e '{JAVASCRIPT}'", None)
     assert manual.run(block, node, tmp_path).splitlines() == ["n required", f"{client} b", "60 moderate", "k"]
+
+
+def test_the_shell_takes_the_statements_of_mongosh(node):
+    def shell(statement):
+        return tool("shell", "--port", str(node.port), "--mode", "jsonl", "-e", statement)
+
+    def rows(statement):
+        ran = shell(statement)
+        assert ran.returncode == 0, ran
+        return [json.loads(line) for line in ran.stdout.splitlines()]
+
+    rows("""db.createCollection("a", {validator: {$jsonSchema: {required: ["n"]}}, validationLevel: "moderate", validationAction: "error"})
+            db.createCollection("b")
+            db.createCollection("c")
+            db.a.createIndex({at: 1})
+            db.runCommand({collMod: "a", index: {keyPattern: {at: 1}, expireAfterSeconds: 60}})""")
+    for statement, words in [("db.a.insertOne({})", "'n' is missing"), ('db.a.renameCollection("b")', "already exists"),
+                             ('db.a.renameCollection("b", {droptarget: true})', "did you mean dropTarget"), ("db.runCommand({ping: 1})", "only {collMod"),
+                             ('db.runCommand({collMod: "a", validationAction: "warn"})', "validationAction"),
+                             ('db.runCommand({collMod: "a", index: {name: "at_1", hidden: true}})', "'hidden'")]:
+        ran = shell(statement)
+        assert ran.returncode != 0 and words in ran.stderr, ran
+    rows('db.a.renameCollection("b", true)')
+    assert rows("db.b.getIndexes()")[0]["expire_after"] == 60
+    assert rows("db.getCollectionInfos()") == [
+        {"database": "default", "collection": "b", "validator": {"$jsonSchema": {"required": ["n"]}}, "validation_level": "moderate"},
+        {"database": "default", "collection": "c"}]
+    rows('db.runCommand({collMod: "b", validator: {}})')
+    assert rows('db.getCollectionInfos({name: "b"})') == [{"database": "default", "collection": "b"}]

@@ -29,6 +29,10 @@ package enum ShellCommand: Equatable {
     /// Sends a message by its name, with the given payload.
     case raw(MessageType, MessagePackValue)
     case createCollection(String, MessagePackValue?)
+    /// RENAME_COLLECTION, ALTER_COLLECTION or ALTER_INDEX, with the payload except for the database.
+    case alter(MessageType, MessagePackValue)
+    /// The options of a collection, or with nil of all in the current database.
+    case describe(collection: String?)
     case dropDatabase(options: MessagePackValue? = nil)
     case databaseStats
     case find(Find)

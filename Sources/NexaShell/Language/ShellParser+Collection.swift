@@ -42,6 +42,7 @@ extension ShellParser {
         case "compact":
             try expectAtMost(0, arguments, of: method)
             return .compact(collection: collection)
+        case "renameCollection": return try renameCollection(collection, arguments)
         case "drop":
             try expectNoName(arguments, "db.\(collection).drop()", "the collection \(collection)")
             return .drop(collection: collection, options: try options(arguments, 0, of: method, Self.writeOptions))

@@ -1,3 +1,5 @@
+import NexaWire
+
 /// Parses statements that begin with `db`: calls on the database, and the name of a collection.
 extension ShellParser {
     mutating func database() throws(TextProblem) -> ShellCommand {
@@ -15,10 +17,16 @@ extension ShellParser {
         if scanner.next != UInt8(ascii: "(") { return try collectionCall(try restOfName(word)) }
         let arguments = try arguments()
         switch word {
-        case "createCollection":
-            return .createCollection(
-                try text(arguments, 0, "the name of the collection"),
-                try options(arguments, 1, of: word, Self.writeOptions + ["dimensions"]))
+        case "createCollection": return try createCollection(arguments)
+        case "runCommand": return try runCommand(arguments)
+        case "getCollectionInfos":
+            try expectAtMost(1, arguments, of: word)
+            try expectKnown(arguments.value(0) ?? [:], "filter of \(word)", among: ["name"], at: arguments.offset)
+            guard let filter = arguments.value(0), filter != [:] else { return .describe(collection: nil) }
+            guard let name = filter["name"]?.stringValue else {
+                throw scanner.problem("the filter of \(word) is {name: \"COLLECTION\"}", at: arguments.offset)
+            }
+            return .describe(collection: name)
         case "getCollection":
             try expectAtMost(1, arguments, of: word)
             return try collectionCall(try text(arguments, 0, "the name of the collection"))

@@ -10,13 +10,15 @@ package enum ShellWords {
         "exit", "help", "max_staleness", "mode", "output", "quit", "read", "read_concern", "timer",
     ]
     package static let databaseMethods = [
-        "compact", "createCollection", "currentOp", "dropDatabase", "getCollection", "getCollectionNames", "killOp", "stats",
+        "compact", "createCollection", "currentOp", "dropDatabase", "getCollection", "getCollectionInfos",
+        "getCollectionNames", "killOp", "runCommand", "stats",
     ]
     package static let collectionMethods = [
         "aggregate", "bulkWrite", "compact", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne",
         "distinct", "drop",
         "dropIndex", "find", "findOne", "findOneAndDelete", "findOneAndReplace", "findOneAndUpdate", "get", "getIndexes",
-        "hybridSearch", "insert", "insertMany", "insertOne", "put", "remove", "replaceOne", "stats", "textSearch", "update",
+        "hybridSearch", "insert", "insertMany", "insertOne", "put", "remove", "renameCollection", "replaceOne", "stats",
+        "textSearch", "update",
         "updateMany", "updateOne", "vectorSearch",
     ]
     /// The options of `put` that belong to its operation, not to the request.

@@ -79,6 +79,12 @@ extension ShellSession {
             let fields = Self.name(collection) + [.init("pipeline", pipeline)] + readFields
             return try query(payload(fields, options), type: .aggregate)
         case .drop(let collection, let options): return try show(try send(.dropCollection, Self.name(collection), options))
+        case .alter(let type, let fields): return try show(try send(type, [], fields))
+        case .describe(let collection):
+            let names: [MessagePackValue] =
+                try collection.map { [.string($0)] } ?? send(.listCollections)["collections"]?.arrayValue ?? []
+            let described: [MessagePackValue] = try names.map { try send(.describeCollection, [.init("collection", $0)]) }
+            return try results.write { writer in for row in described { writer.add(row) } }
         case .stats(let collection): return try show(try send(.collectionStats, Self.name(collection)))
         case .vectorSearch(let collection, let vector, let options):
             return try show(try send(.vectorSearch, Self.search(collection, vector) + readFields, options))

@@ -17,6 +17,7 @@ Operations (`?`: optional):
     {"op": "delete", "filter", "many"?}
     {"op": "insert", "indexes"}                      inserts each document; returns the stored ids
     {"op": "createIndex", "indexes"}                 builds the indexes on the documents
+    {"op": "validate", "schema"}                     inserts under a validator; returns the stored ids
 
 An update or delete with "return": "before" or "after" is a findAndModify, and takes "sort" and
 "projection". An index is {"keys", "unique"?, "sparse"?, "filters"?}. MongoDB gets only the unique
@@ -40,7 +41,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "reshaping")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping")
 NEW_KEY = "(new key)"
 
 

@@ -167,8 +167,8 @@ class MongoDB:
     def run(self, case: Case) -> dict:
         operation = case.operation
         try:
-            if operation["op"] == "insert":
-                self.load([], operation["indexes"])
+            if operation["op"] in ("insert", "validate"):
+                self.load([], operation.get("indexes", []))
             else:
                 self.load(case.documents, [index for index in case.indexes if index.get("unique")])
             outcome = {"result": getattr(self, operation["op"])(operation, case.documents)}
@@ -246,6 +246,13 @@ class MongoDB:
         if documents:
             self.command({"insert": "c", "documents": documents, "ordered": False}, partial=True)
         return [document["_id"] for document in self.rows({"find": "c", "sort": {"_id": 1}})]
+
+    def validate(self, operation, documents):
+        self.command({"collMod": "c", "validator": {"$jsonSchema": operation["schema"]}})
+        try:
+            return self.insert(operation, documents)
+        finally:
+            self.command({"collMod": "c", "validator": {}})
 
     def createIndex(self, operation, _):
         self.create_indexes(operation["indexes"])

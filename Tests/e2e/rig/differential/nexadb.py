@@ -88,6 +88,8 @@ class NexaDB:
         operation = case.operation
         if operation["op"] in ("insert", "createIndex"):
             return {"scan": self.constrain(case)}
+        if operation["op"] == "validate":
+            return {"scan": self.validate(case)}
         unique = [index for index in case.indexes if index.get("unique")]
         ways = {"scan": ("plain", {"hint": "none"} if unique else {})}
         refused = self.load("plain", case.documents, unique)
@@ -155,6 +157,15 @@ class NexaDB:
         if undo:
             response = self.ask(wire.BATCH_WRITE, database, operations=undo)
             assert response.type == wire.SUCCESS, response.value
+
+    def validate(self, case: Case) -> dict:
+        self.drops += 1
+        self.ask(wire.DROP_COLLECTION, "validated")
+        response = self.ask(wire.CREATE_COLLECTION, "validated", validator={"$jsonSchema": case.operation["schema"]})
+        if response.type != wire.SUCCESS:
+            return refusal(response)
+        self.ask(wire.BATCH_WRITE, "validated", documents=case.documents, atomic=False, ordered=False)
+        return {"result": [document["_id"] for document in self.ask(wire.QUERY, "validated").value["documents"]]}
 
     def constrain(self, case: Case) -> dict:
         indexes, inserts = case.operation["indexes"], case.operation["op"] == "insert"
