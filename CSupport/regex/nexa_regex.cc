@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <re2/re2.h>
 
@@ -26,7 +27,7 @@ void *nexa_regex_compile(
         settings.set_log_errors(false);
         settings.set_case_sensitive((options & NEXA_REGEX_IGNORE_CASE) == 0);
         settings.set_dot_nl((options & NEXA_REGEX_DOT_ALL) != 0);
-        settings.set_never_capture(true);
+        settings.set_never_capture((options & NEXA_REGEX_CAPTURE) == 0);
         const std::string text = ((options & NEXA_REGEX_MULTI_LINE) != 0 ? multi_line : "") + std::string(pattern, len);
         std::unique_ptr<RE2> regex(new RE2(text, settings));
         if (!regex->ok()) {
@@ -45,6 +46,20 @@ void *nexa_regex_compile(
 bool nexa_regex_matches(const void *regex, const uint8_t *text, size_t len) {
     const re2::StringPiece piece(reinterpret_cast<const char *>(text), len);
     return static_cast<const RE2 *>(regex)->Match(piece, 0, len, RE2::UNANCHORED, nullptr, 0);
+}
+
+size_t nexa_regex_group_count(const void *regex) {
+    return static_cast<size_t>(static_cast<const RE2 *>(regex)->NumberOfCapturingGroups());
+}
+
+bool nexa_regex_find(const void *regex, const uint8_t *text, size_t len, size_t from, nexa_regex_span *spans, size_t span_count) {
+    const re2::StringPiece piece(reinterpret_cast<const char *>(text), len);
+    std::vector<re2::StringPiece> found(span_count);
+    if (!static_cast<const RE2 *>(regex)->Match(piece, from, len, RE2::UNANCHORED, found.data(), static_cast<int>(span_count))) {
+        return false;
+    }
+    for (size_t i = 0; i < span_count; i++) spans[i] = {reinterpret_cast<const uint8_t *>(found[i].data()), found[i].size()};
+    return true;
 }
 
 size_t nexa_regex_size(const void *regex) {

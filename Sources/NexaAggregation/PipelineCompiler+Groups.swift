@@ -36,37 +36,44 @@ extension PipelineCompiler {
         case .count:
             guard walk.value.isMap, FieldWalk(walk.value)?.fieldCount == 0 else { throw refuse(op, "needs an empty object") }
             return Accumulator(operation: .count, name: nameValue, argument: expressions.constant(program.single.null))
-        case .percentile: return try percentile(nameValue, walk.value)
-        case .sum where walk.value.isArray, .avg where walk.value.isArray, .stdDevPop where walk.value.isArray,
-            .min where walk.value.isArray, .max where walk.value.isArray:
+        case .percentile, .median:
+            let values = try expressions.named(
+                op, operation == .median ? ["input", "method"] : ["input", "p", "method"], required: operation == .median ? 1 : 2,
+                walk.value)
+            let shares = try expressions.shares(op, operation == .median ? nil : values[1], method: values[values.count - 1])
+            return Accumulator(
+                operation: operation, name: nameValue, argument: try expressions.compile(values[0]!), shares: shares)
+        case .firstN, .lastN, .minN, .maxN, .top, .topN, .bottom, .bottomN: return try selecting(operation, nameValue, walk.value)
+        case .first, .last, .push, .addToSet: break
+        default:
             // The expression of the same name takes an array of operands. Here it would be one value.
-            throw refuse(op, "takes one expression as an accumulator, not an array of operands")
-        default: return Accumulator(operation: operation, name: nameValue, argument: try expressions.compile(walk.value))
+            if walk.value.isArray { throw refuse(op, "takes one expression as an accumulator, not an array of operands") }
         }
+        return Accumulator(operation: operation, name: nameValue, argument: try expressions.compile(walk.value), stage: number)
     }
 
-    private mutating func percentile(_ name: [UInt8], _ value: ValueBytes) throws(DocumentError) -> Accumulator {
-        let op = "$percentile"
-        guard var walk = FieldWalk(value) else { throw refuse(op, "needs an object with 'input' and 'p'") }
-        var input: Int32?
-        var shares: [Double] = []
-        while walk.next() {
-            if walk.isNamed("input") {
-                input = try expressions.compile(walk.value)
-            } else if walk.isNamed("p") {
-                var elements = ElementWalk(walk.value)
-                while let element = elements.next() {
-                    guard let share = UpdateNumber(element)?.asDouble, (0...1).contains(share) else {
-                        throw refuse(op, "needs an array of numbers from 0 to 1 as 'p'")
-                    }
-                    shares.append(share)
-                }
-            } else if !walk.isNamed("method") || walk.value.textBytes?.text != "approximate" {
-                throw refuse(op, "takes 'input', 'p' and the method 'approximate'; '\(walk.name.text)' is invalid")
+    /// `{input, n}`, `{output, sortBy}` or `{output, sortBy, n}`.
+    private mutating func selecting(_ operation: Accumulator.Operation, _ name: [UInt8], _ value: ValueBytes)
+        throws(DocumentError) -> Accumulator
+    {
+        let op: String = operation.rawValue
+        let names: [StaticString] =
+            switch operation {
+            case .top, .bottom: ["output", "sortBy"]
+            case .topN, .bottomN: ["output", "sortBy", "n"]
+            default: ["input", "n"]
             }
+        let values = try expressions.named(op, names, required: names.count, value)
+        var argument: Int32 = try expressions.compile(values[0]!)
+        var order: SortSpec?
+        if let sortBy = findValue("sortBy", in: value) {
+            let index: Int32 = try expressions.order(op, sortBy)
+            order = program.orders[Int(index)]
+            argument = expressions.append(.init(op: .ranked, first: index), [argument])
         }
-        guard let input, !shares.isEmpty else { throw refuse(op, "needs 'input' and 'p', an array of numbers from 0 to 1") }
-        return Accumulator(operation: .percentile, name: name, argument: input, shares: shares)
+        let limit: Int32 = try expressions.compile(findValue("n", in: value) ?? program.single[1])
+        let selection = try Selection(operation, order: order, limit: limit, program, stage: number)
+        return Accumulator(operation: operation, name: name, argument: argument, selection: selection)
     }
 
     /// `$sortByCount`: a `$group` by the expression with a `count`, then a `$sort` with the largest count first.

@@ -13,7 +13,7 @@ struct ExpressionCompiler {
     /// The stage that is being compiled, for messages.
     var stage = 0
     /// The variables that are in scope at this point of the expression, and their numbers in the program.
-    private var variables: [(name: String, number: Int32)] = []
+    var variables: [(name: String, number: Int32)] = []
     /// `$$NOW`, in microseconds since 1970.
     private let now: Int64
 
@@ -157,6 +157,13 @@ struct ExpressionCompiler {
             throw refuse(name, name == "$meta" ? "is not known: after a search stage, the score is \"$_score\"" : "is not known")
         }
         if op == .choose { return try choose(value) }
+        if op == .rand {
+            guard FieldWalk(value)?.fieldCount == 0 || value.isEmptyArray else { throw refuse(name, "needs an empty object") }
+            return append(.init(op: .rand), [])
+        }
+        if op == .getField, !isMapOfNames(value) {
+            return append(.init(op: .getField), [try compile(value), append(.init(op: .path), [])])
+        }
         if let (names, required) = op.operandNames, op.needsNames || isMapOfNames(value) {
             return try namedOperation(op, names, required, value)
         }
@@ -181,7 +188,7 @@ struct ExpressionCompiler {
     }
 
     /// The values of `map` under `names`, nil where it has none. Any other name in it makes the request an error.
-    private func named(
+    func named(
         _ op: String, _ names: [StaticString], required: Int, _ map: ValueBytes
     ) throws(DocumentError) -> [ValueBytes?] {
         guard var walk = FieldWalk(map) else { throw refuse(op, "needs an object with '\(names[0])'") }
@@ -201,33 +208,32 @@ struct ExpressionCompiler {
     ) throws(DocumentError) -> Int32 {
         let values = try named(op.rawValue, names, required: required, map)
         switch op {
-        case .filter, .map: return try eachElement(op, values)
+        case .bind: return try bind(values[0]!, in: values[1]!)
+        case .filter, .map, .reduce: return try loop(op, values)
         case .regexMatch: return try regexMatch(values)
-        default:
-            var operands: [Int32] = []
-            for value in values { operands.append(try value.map { value throws(DocumentError) in try compile(value) } ?? -1) }
-            return append(.init(op: op), operands)
+        case .regexFind, .regexFindAll: return try regexFind(op, values)
+        case .zip: return try zip(values)
+        case .sortArray, .top, .topN, .bottom, .bottomN: return try sorting(op, values)
+        case .median, .percentile:
+            let shares = try shares(op.rawValue, op == .median ? nil : values[1], method: values[values.count - 1])
+            let list: [UInt8] = MessagePackValue.array(shares.map { .double($0) }).encoded()
+            return append(.init(op: op), [try compile(values[0]!), list.withUnsafeBytes { constant($0) }])
+        case .dateFromParts:
+            let isISO: Bool = values[3] != nil
+            guard isISO || values[0] != nil, values[isISO ? 0..<3 : 3..<6].allSatisfy({ $0 == nil }) else {
+                throw refuse(op.rawValue, "needs either 'year' with 'month' and 'day', or 'isoWeekYear' with its week and day")
+            }
+        default: break
         }
+        var operands: [Int32] = []
+        for value in values { operands.append(try compile(optional: value)) }
+        return append(.init(op: op), operands)
     }
 
-    private mutating func eachElement(_ op: ExpressionOperator, _ values: [ValueBytes?]) throws(DocumentError) -> Int32 {
-        let input = try compile(values[0]!)
-        var name = "this"
-        if let given = values[2] {
-            guard let text = given.textBytes, let first = text.first, first != UInt8(ascii: "$"),
-                !text.contains(UInt8(ascii: "."))
-            else {
-                throw refuse(op.rawValue, "needs the name of a variable as 'as'")
-            }
-            name = text.text
-        }
-        let limit = values.count > 3 ? try values[3].map { value throws(DocumentError) in try compile(value) } ?? -1 : -1
-        let number = Int32(program.variables.count)
-        program.variables.append(.none)
-        variables.append((name, number))
-        let body = try compile(values[1]!)
-        variables.removeLast()
-        return append(.init(op: op, variable: number), [input, body, limit])
+    /// -1 for an operand that is not given.
+    mutating func compile(optional value: ValueBytes?) throws(DocumentError) -> Int32 {
+        guard let value else { return -1 }
+        return try compile(value)
     }
 
     /// The pattern is a constant: it is compiled once.
@@ -265,7 +271,7 @@ struct ExpressionCompiler {
         while let branch = branches.next() {
             for value in try named("$switch", ["case", "then"], required: 2, branch) { operands.append(try compile(value!)) }
         }
-        operands.append(try values[1].map { value throws(DocumentError) in try compile(value) } ?? -1)
+        operands.append(try compile(optional: values[1]))
         return append(.init(op: .choose), operands)
     }
 

@@ -126,9 +126,9 @@ extension ExpressionProgram {
         defer { popStack(to: begin) }
         var count = 0
         var elements = ElementWalk(array)
+        let length: Int = elements.remaining
         while count < limit, let element = elements.next() {
-            try work.note(element.count)
-            variables[Int(node.variable)] = element
+            try enter(element, at: length - elements.remaining - 1, node)
             let value = try operand(1, node, row)
             if node.op == .filter, !value.isTrue { continue }
             try push(node.op == .filter ? element : value.count > 0 ? value : single.null, from: begin)
@@ -137,58 +137,59 @@ extension ExpressionProgram {
         return try arrayOfStack(from: begin, count: count)
     }
 
-    /// `$mergeObjects`: a field of a later map replaces the field of the same name in an earlier one, and takes its position.
-    /// A single operand may be an array of the maps.
-    func merge(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
-        let begin = parts.count
-        var names: GroupTable?
-        defer {
-            parts.removeLast(parts.count - begin)
-            // A copy frees the capacity that `names` has reserved.
-            if names != nil, parts.capacity > 2 * begin + 4096 { parts = ContiguousArray(parts.lazy.map { $0 }) }
+    /// `[start, end]` or `[start, end, step]`, of 32 bits each.
+    func range(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        func bound(_ index: Int) throws(DocumentError) -> Int {
+            guard let number = try operand(index, node, row).wholeNumber.flatMap({ Int32(exactly: $0) }) else {
+                throw failure(.range, "needs integers of at most 32 bits")
+            }
+            return Int(number)
         }
-        for index in 0..<Int(node.operandCount) {
+        let (start, end, step): (Int, Int, Int) = (try bound(0), try bound(1), hasOperand(2, node) ? try bound(2) : 1)
+        guard step != 0 else { throw failure(.range, "needs a step other than 0") }
+        let count: Int = max(0, (end - start + step - step.signum()) / step)
+        // No element takes more than five bytes.
+        let memory = try scratch.allocate(5 + 5 * count)
+        var byteCount: Int = ContainerHeader.write(0x90, count, to: memory)
+        for index in 0..<count {
+            try work.note()
+            byteCount += UpdateNumber.integer(Int128(start + index * step)).write(to: memory + byteCount)
+        }
+        return ValueBytes(start: memory, count: byteCount)
+    }
+
+    /// The operands are `count` arrays and, if the longest one decides the length, a default for each.
+    func zipArrays(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        let (begin, width): (Int, Int) = (parts.count, Int(node.count))
+        defer { parts.removeLast(parts.count - begin) }
+        var (shortest, longest): (Int, Int) = (.max, 0)
+        // `parts` holds the remaining elements of each array, and then the defaults.
+        for index in 0..<width {
+            let array = try operand(index, node, row)
+            if array.isNullOrMissing { return single.null }
+            guard array.isArray else { throw wrongType(.zip, "arrays as 'inputs'", array) }
+            let elements = ElementWalk(array)
+            (shortest, longest) = (min(shortest, elements.remaining), max(longest, elements.remaining))
+            parts.append(elements.rest(of: array))
+        }
+        let count: Int = node.operandCount > width ? longest : shortest
+        for index in width..<Int(node.operandCount) where shortest < longest {
             let value = try operand(index, node, row)
-            if node.operandCount == 1, value.isArray {
-                var elements = ElementWalk(value)
-                while let element = elements.next() { try mergeFields(of: element, from: begin, &names) }
-            } else {
-                try mergeFields(of: value, from: begin, &names)
+            parts.append(value.count > 0 ? value : single.null)
+        }
+        let start: Int = stack.byteCount
+        defer { popStack(to: start) }
+        for _ in 0..<count {
+            try reserveStack(0, from: start)
+            stack.output.writeArrayHeader(width)
+            for place in begin..<begin + width {
+                var reader = MessagePackReader(parts[place])
+                let element: ValueBytes = (try? reader.readRawValue()) ?? parts[place + width]
+                parts[place] = ValueBytes(rebasing: parts[place][reader.position...])
+                try work.note(element.count)
+                try push(element, from: start)
             }
         }
-        return try join(from: begin, tag: 0x80, count: (parts.count - begin) / 2)
-    }
-
-    /// From `begin` on, `parts` holds in turn a name with its MessagePack header, and its value. Once there are many, `names` has
-    /// the position of each.
-    private func mergeFields(of map: ValueBytes, from begin: Int, _ names: inout GroupTable?) throws(DocumentError) {
-        try work.note()
-        if map.isNullOrMissing { return }
-        guard var walk = FieldWalk(map) else { throw wrongType(.mergeObjects, "objects", map) }
-        let end = parts.count
-        if names == nil, end - begin + 2 * walk.fieldCount > 128 {
-            names = GroupTable([], for: "$mergeObjects", work)
-            for place in stride(from: begin, to: end, by: 2) { _ = try position(of: parts[place], in: names!, ifNew: place) }
-        }
-        while walk.next() {
-            try work.note(walk.entry.count)
-            let name = ValueBytes(start: walk.entry.baseAddress, count: walk.entry.count - walk.value.count)
-            let place: Int =
-                if let names { try position(of: name, in: names, ifNew: parts.count) } else {
-                    stride(from: begin, to: end, by: 2).first { areEqual(parts[$0], name) } ?? end
-                }
-            if place < end { parts[place + 1] = walk.value } else { parts += [name, walk.value] }
-        }
-    }
-
-    private func position(of name: ValueBytes, in names: GroupTable, ifNew place: Int) throws(DocumentError) -> Int {
-        let count = names.count
-        let group = try names.group(name)
-        if names.count > count {
-            // Its two entries in `parts`, which grows by doubling.
-            try names.memory.charge(4 * MemoryLayout<ValueBytes>.stride)
-            group.pointee.ordinal = UInt64(place)
-        }
-        return Int(group.pointee.ordinal)
+        return try arrayOfStack(from: start, count: count)
     }
 }

@@ -22,11 +22,15 @@ extension ExpressionProgram {
         case .hour: return try self.value(time.hour)
         case .minute: return try self.value(time.minute)
         case .second: return try self.value(time.second)
+        case .week: return try self.value(time.week)
+        case .isoWeek: return try self.value(time.isoWeek.week)
+        case .isoWeekYear: return try self.value(time.isoWeek.year)
+        case .isoDayOfWeek: return try self.value(time.isoWeekday)
         default: return try self.value(time.millisecond)
         }
     }
 
-    private func instant(_ value: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) -> Timestamp {
+    func instant(_ value: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) -> Timestamp {
         guard let date = value.date else { throw wrongType(op, "a date or an ISO 8601 string", value) }
         return date
     }
@@ -54,7 +58,7 @@ extension ExpressionProgram {
     }
 
     /// The zone that operand `index` names; UTC without one, nil if it is null.
-    private func zone(_ index: Int, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> TimeZone? {
+    func zone(_ index: Int, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> TimeZone? {
         guard hasOperand(index, node) else { return utc }
         let value = try operand(index, node, row)
         if value.isNullOrMissing { return nil }
@@ -85,27 +89,12 @@ extension ExpressionProgram {
 
     // MARK: $dateTrunc
 
-    private static let weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"]
-
     private func truncate(_ value: ValueBytes, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let name = try operand(1, node, row)
         let size = hasOperand(2, node) ? try operand(2, node, row) : single[1]
         if name.isNullOrMissing || size.isNullOrMissing { return single.null }
-        guard let unit = unit(named: name) else {
-            throw failure(
-                .dateTrunc,
-                "takes 'year', 'quarter', 'month', 'week', 'day', 'hour', 'minute', 'second' or 'millisecond' as 'unit'")
-        }
-        var firstWeekday = 0
-        if unit == .week, hasOperand(4, node) {
-            let day = try operand(4, node, row)
-            if day.isNullOrMissing { return single.null }
-            let name = day.textBytes?.text.lowercased() ?? ""
-            guard let index = Self.weekdays.firstIndex(where: { $0 == name || $0.prefix(3) == name }) else {
-                throw failure(.dateTrunc, "needs the name of a day as 'startOfWeek'")
-            }
-            firstWeekday = index
-        }
+        let unit = try unit(named: name, .dateTrunc)
+        guard let firstWeekday = unit == .week ? try firstWeekday(4, node, row) : 0 else { return single.null }
         guard let count = hasOperand(2, node) ? size.wholeNumber : 1, count > 0 else {
             throw failure(.dateTrunc, "needs a 'binSize' of 1 or more")
         }
@@ -117,17 +106,29 @@ extension ExpressionProgram {
         return try self.value(start)
     }
 
-    private func unit(named name: ValueBytes) -> DateBins.Unit? {
+    func unit(named name: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) -> DateBins.Unit {
         if let lastUnit, lastUnit.name.withUnsafeBytes({ areEqual($0, name) }) { return lastUnit.unit }
-        lastUnit = DateBins.Unit(rawValue: name.textBytes?.text ?? "").map { (Array(name), $0) }
-        return lastUnit?.unit
+        guard let unit = DateBins.Unit(rawValue: name.textBytes?.text ?? "") else {
+            throw failure(
+                op, "takes 'year', 'quarter', 'month', 'week', 'day', 'hour', 'minute', 'second' or 'millisecond' as 'unit'")
+        }
+        lastUnit = (Array(name), unit)
+        return unit
+    }
+
+    /// The day that operand `index` names, 0 for Sunday; Sunday without one, nil if it is null.
+    func firstWeekday(_ index: Int, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> Int? {
+        guard hasOperand(index, node) else { return 0 }
+        let day = try operand(index, node, row)
+        if day.isNullOrMissing { return nil }
+        let name = day.textBytes?.text.lowercased() ?? ""
+        guard let weekday = CalendarTime.weekdayNames.firstIndex(where: { $0 == name || $0.prefix(3) == name }) else {
+            throw failure(node.op, "needs the name of a day as 'startOfWeek'")
+        }
+        return weekday
     }
 
     // MARK: $dateToString
-
-    private static let months = [
-        "January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December",
-    ]
 
     private func format(_ value: ValueBytes, _ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         guard let zone = try zone(2, node, row) else { return single.null }
@@ -172,12 +173,12 @@ extension ExpressionProgram {
             case "L": put(time.millisecond, 3)
             case "j": put(time.dayOfYear, 3)
             case "w": put(time.weekday + 1, 1)
-            case "u": put((time.weekday + 6) % 7 + 1, 1)
+            case "u": put(time.isoWeekday, 1)
             case "G": put(time.isoWeek.year, 4)
             case "V": put(time.isoWeek.week, 2)
-            case "U": put((time.dayOfYear + 6 - time.weekday) / 7, 2)
-            case "b": result += Self.months[time.month - 1].utf8.prefix(3)
-            case "B": result += Self.months[time.month - 1].utf8
+            case "U": put(time.week, 2)
+            case "b": result += CalendarTime.monthNames[time.month - 1].utf8.prefix(3)
+            case "B": result += CalendarTime.monthNames[time.month - 1].utf8
             case "Z": put(Int(offset / 60), 1)
             case "z":
                 result.append(UInt8(ascii: offset < 0 ? "-" : "+"))

@@ -105,7 +105,7 @@ extension ExpressionProgram {
         }
     }
 
-    /// `$sum`, `$avg`, `$min`, `$max` as expressions: over all operands, or over the elements of the only one if it is an array.
+    /// `$sum` and its kin as expressions: over all operands, or over the elements of the only one if it is an array.
     func summarize(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         var summary = Summary(op: node.op)
         if node.operandCount == 1 {
@@ -136,7 +136,7 @@ extension ExpressionProgram {
                 let order = best.count == 0 ? 0 : compareValues(value, best)
                 if best.count == 0 || (op == .min ? order < 0 : order > 0) { best = value }
             } else if let number = UpdateNumber(value) {
-                total.add(number)
+                if op == .stdDevPop || op == .stdDevSamp { total.addToDeviation(number.asDouble) } else { total.add(number) }
             }
         }
 
@@ -144,6 +144,12 @@ extension ExpressionProgram {
             switch op {
             case .sum: try program.value(try program.checked(total.sum, op))
             case .avg: total.count == 0 ? program.single.null : try program.value(.float(total.floatSum / Double(total.count)))
+            case .stdDevPop, .stdDevSamp:
+                if let deviation = total.deviation(isOfSample: op == .stdDevSamp) {
+                    try program.value(.float(deviation))
+                } else {
+                    program.single.null
+                }
             default: best.count == 0 ? program.single.null : best
             }
         }

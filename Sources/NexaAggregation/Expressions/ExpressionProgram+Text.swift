@@ -11,7 +11,7 @@ extension ExpressionProgram {
         case .strLenCP:
             let value = try operand(0, node, row)
             guard let text = value.textBytes else { throw wrongType(.strLenCP, "a string", value) }
-            return try self.value(text.reduce(0) { $0 + ($1 & 0xC0 == 0x80 ? 0 : 1) })
+            return try self.value(Self.codePointCount(text[...]))
         case .split: return try split(node, row)
         case .regexMatch:
             let value = try operand(0, node, row)
@@ -20,6 +20,55 @@ extension ExpressionProgram {
             return single.bool(patterns[Int(node.first)].matchesElement(value))
         default: return try trim(node, row)
         }
+    }
+
+    static func codePointCount(_ text: Slice<UnsafeRawBufferPointer>) -> Int {
+        guard let bytes = text.base.baseAddress?.assumingMemoryBound(to: UInt8.self) else { return 0 }
+        var (offset, count): (Int, Int) = (text.startIndex, 0)
+        let end: Int = text.endIndex
+        while offset < end {
+            count &+= bytes[offset] & 0xC0 == 0x80 ? 0 : 1
+            offset &+= 1
+        }
+        return count
+    }
+
+    static func splitsCharacter(_ range: Range<Int>, of text: UnsafeRawBufferPointer) -> Bool {
+        func isInside(_ offset: Int) -> Bool { offset < text.count && text[offset] & 0xC0 == 0x80 }
+        return isInside(range.lowerBound) || isInside(range.upperBound)
+    }
+
+    /// `$strLenBytes`, `$substrBytes` and `$strcasecmp`.
+    func textAsBytes(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        func string(_ index: Int) throws(DocumentError) -> UnsafeRawBufferPointer {
+            let value = try operand(index, node, row)
+            return try (value.isNullOrMissing ? single.emptyText : coercedToString(value, node.op)).textBytes!
+        }
+        func number(_ index: Int) throws(DocumentError) -> Double {
+            let value = try operand(index, node, row)
+            guard let number = UpdateNumber(value)?.asDouble, !number.isNaN else { throw wrongType(node.op, "numbers", value) }
+            return number.rounded(.towardZero)
+        }
+        if node.op == .strLenBytes {
+            let value = try operand(0, node, row)
+            guard let text = value.textBytes else { throw wrongType(node.op, "a string", value) }
+            return try self.value(text.count)
+        }
+        let text = try string(0)
+        if node.op == .strcasecmp {
+            func upper(_ byte: UInt8) -> UInt8 { byte &- 0x61 < 26 ? byte ^ 0x20 : byte }
+            let other = try string(1)
+            for index in 0..<min(text.count, other.count) where upper(text[index]) != upper(other[index]) {
+                return single[upper(text[index]) < upper(other[index]) ? 0xFF : 1]
+            }
+            return try value((text.count - other.count).signum())
+        }
+        let (position, count): (Double, Double) = (try number(1), try number(2))
+        guard position >= 0 else { throw failure(node.op, "needs a position of 0 or more") }
+        let start = Int(min(position, Double(text.count)))
+        let end: Int = count < 0 ? text.count : start + Int(min(count, Double(text.count - start)))
+        if Self.splitsCharacter(start..<end, of: text) { throw failure(node.op, "would split a character: use $substrCP") }
+        return try textValue(UnsafeRawBufferPointer(rebasing: text[start..<end]))
     }
 
     private func concat(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
@@ -72,7 +121,7 @@ extension ExpressionProgram {
     }
 
     /// The byte offset of the code point that is `count` code points behind the one at `start`.
-    private static func offset(of count: Int64, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
+    static func offset(of count: Int64, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
         var left = count
         var offset = start
         while left > 0, offset < text.count {

@@ -10,13 +10,48 @@ extension ExpressionProgram {
             let name = value.typeName
             return try textValue(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
         }
-        if value.isNullOrMissing { return single.null }
-        switch node.op {
+        if node.op == .isNumber { return single.bool(UpdateNumber(value) != nil) }
+        return value.isNullOrMissing ? single.null : try convert(value, by: node.op)
+    }
+
+    /// The targets of `$convert`, by name and by BSON's number.
+    private static let conversions: [(name: String, number: Int64, op: ExpressionOperator)] = [
+        ("double", 1, .toDouble), ("string", 2, .toText), ("bool", 8, .toBool), ("date", 9, .toDate), ("int", 16, .toInt),
+        ("long", 18, .toLong),
+    ]
+
+    /// `$convert`. `onError` replaces a failed conversion, but neither a failed operand nor an unknown target.
+    func convertToNamedType(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        var target = try operand(1, node, row)
+        if FieldWalk(target)?.fieldCount == 1 { target = findValue("type", in: target) ?? target }
+        let (name, number): (String?, Int64?) = (target.textBytes?.text, target.wholeNumber)
+        let op: ExpressionOperator? = Self.conversions.first { $0.name == name || $0.number == number }?.op
+        guard op != nil || target.isNullOrMissing else {
+            let names: String = Self.conversions.map { "'\($0.name)'" }.joined(separator: ", ")
+            let given: String = name.map { "'\($0.prefix(64))'" } ?? ValueString.scalar(target) ?? "\(target.typeName)"
+            throw failure(.convert, "takes one of \(names) as 'to', not \(given)")
+        }
+        let value = try operand(0, node, row)
+        if value.isNullOrMissing { return hasOperand(3, node) ? try operand(3, node, row) : single.null }
+        guard let op else { return single.null }
+        do throws(DocumentError) { return try convert(value, by: op) } catch {
+            guard error.code == .badRequest else { throw error }
+            if hasOperand(2, node) { return try operand(2, node, row) }
+            let cause = error.message.drop { $0 != "$" }
+            throw failure(.convert, "has no 'onError', and \(cause)")
+        }
+    }
+
+    private func convert(_ value: ValueBytes, by op: ExpressionOperator) throws(DocumentError) -> ValueBytes {
+        switch op {
         case .toText: return try toString(value)
-        case .toInt, .toLong: return try toInteger(value, node.op)
+        case .toInt, .toLong: return try toInteger(value, op)
         case .toDouble: return try toDouble(value)
+        case .toBool: return single.bool(value.isTrue)
         default:
-            if let date = value.date { return try self.value(date) }
+            if let date = value.date ?? value.textBytes.flatMap({ DateText(guessing: $0) })?.instant(in: utc) {
+                return try self.value(date)
+            }
             guard let number = UpdateNumber(value) else {
                 throw failure(.toDate, "needs a date, an ISO 8601 string or milliseconds since 1970")
             }

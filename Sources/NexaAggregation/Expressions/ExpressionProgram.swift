@@ -15,10 +15,11 @@ final class ExpressionProgram {
         var firstOperand: Int32 = 0
         var operandCount: Int32 = 0
         /// What `first` and `count` refer to depends on the node. A constant: its bytes in `pool`. A path or a variable: its
-        /// segments in `names`. An object: its field names in `names`. `$regexMatch`: its pattern in `patterns`.
+        /// segments in `names`. An object: its field names in `names`. `$regexMatch`: its pattern in `patterns`. `$regexFind`:
+        /// its pattern in `finders`. An operator that sorts: its order in `orders`. A loop: `count` is 1 if its index is read.
         var first: Int32 = 0
         var count: Int32 = 0
-        /// The index of the variable that the node reads, or that it sets for its operands (`$filter` and `$map`).
+        /// The index of the variable that the node reads, or of the first one that it sets for its operands.
         var variable: Int32 = -1
     }
 
@@ -32,6 +33,8 @@ final class ExpressionProgram {
     var operands = FlatList<Int32>()
     var names = FlatList<Name>()
     var patterns: [CompiledFilter] = []
+    var finders: [CapturingRegex] = []
+    var orders: [SortSpec] = []
     var pool = ByteArena()
     /// The current values of the variables, such as `$$this`.
     var variables: ContiguousArray<ValueBytes> = []
@@ -39,6 +42,8 @@ final class ExpressionProgram {
     var parts: ContiguousArray<ValueBytes> = []
     /// A stack of the elements of arrays whose length depends on the row. As `parts` they could take 16 times the memory.
     let stack: RowBuffer
+    /// The elements that one operator sorts or reverses. It evaluates no operand while it has any here.
+    var items: ReservedList<Item>
     let scratch: ScratchMemory
     /// The elements of large constant arrays that `$in` searches, by node.
     var sets: [Int32: GroupTable] = [:]
@@ -59,6 +64,7 @@ final class ExpressionProgram {
     init(work: WorkClock) {
         self.work = work
         stack = RowBuffer(work.context, for: "An expression")
+        items = ReservedList(work.context, for: "An expression")
         scratch = ScratchMemory(work.context)
         code = MemoryReservation(work.context, for: "The pipeline")
     }
@@ -75,6 +81,19 @@ final class ExpressionProgram {
     func begin(stage: Int) {
         self.stage = stage
         scratch.reset()
+    }
+
+    /// Evaluates an expression of another stage, or between two rows, and frees the values that it makes.
+    func evaluate<Result>(
+        _ index: Int32, _ row: ValueBytes, stage: Int, _ read: (ValueBytes) throws(DocumentError) -> Result
+    ) throws(DocumentError) -> Result {
+        let (outer, mark): (Int, ScratchMemory.Mark) = (self.stage, scratch.mark)
+        self.stage = stage
+        defer {
+            self.stage = outer
+            scratch.rewind(to: mark)
+        }
+        return try read(try evaluate(index, row))
     }
 
     func evaluate(_ index: Int32, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
@@ -96,10 +115,41 @@ final class ExpressionProgram {
         case .size, .arrayElemAt, .contains, .slice, .concatArrays, .first, .last, .isArray: return try array(node, row)
         case .filter, .map: return try eachElement(node, row)
         case .mergeObjects: return try merge(node, row)
-        case .sum, .avg, .min, .max: return try summarize(node, row)
+        case .sum, .avg, .min, .max, .stdDevPop, .stdDevSamp: return try summarize(node, row)
         case .year, .month, .dayOfMonth, .dayOfWeek, .dayOfYear, .hour, .minute, .second, .millisecond, .dateTrunc, .dateToString:
             return try date(node, row)
-        case .type, .toText, .toInt, .toLong, .toDouble, .toDate: return try convert(node, row)
+        case .week, .isoWeek, .isoWeekYear, .isoDayOfWeek: return try date(node, row)
+        case .type, .toText, .toInt, .toLong, .toDouble, .toDate, .toBool, .isNumber: return try convert(node, row)
+        case .convert: return try convertToNamedType(node, row)
+        case .bind: return try bind(node, row)
+        case .reduce: return try reduce(node, row)
+        case .exp, .ln, .log10, .sin, .cos, .tan, .asin, .acos, .atan, .sinh, .cosh, .tanh, .asinh, .acosh, .atanh,
+            .degreesToRadians, .radiansToDegrees:
+            return try function(node, row)
+        case .log, .atan2: return try binaryFunction(node, row)
+        case .bitAnd, .bitOr, .bitXor, .bitNot: return try bitwise(node, row)
+        case .rand: return try value(.float(Double.random(in: 0..<1)))
+        case .regexFind, .regexFindAll: return try regexFind(node, row)
+        case .replaceOne, .replaceAll: return try replace(node, row)
+        case .indexOfCP, .indexOfBytes, .indexOfArray: return try indexOf(node, row)
+        case .strLenBytes, .substr, .substrBytes, .strcasecmp: return try textAsBytes(node, row)
+        case .range: return try range(node, row)
+        case .zip: return try zipArrays(node, row)
+        case .reverseArray, .sortArray, .top, .bottom: return try reorder(node, row)
+        case .firstN, .lastN, .minN, .maxN, .topN, .bottomN: return try select(node, row)
+        case .median, .percentile: return try percentiles(node, row)
+        case .ranked: return try ranked(node, row)
+        case .setUnion, .setIntersection, .setDifference: return try combineSets(node, row)
+        case .setEquals, .setIsSubset: return try compareSets(node, row)
+        case .anyElementTrue, .allElementsTrue: return try quantify(node, row)
+        case .objectToArray: return try objectToArray(node, row)
+        case .arrayToObject: return try arrayToObject(node, row)
+        case .getField, .setField, .unsetField: return try accessField(node, row)
+        case .dateFromString: return try dateFromString(node, row)
+        case .dateFromParts: return try dateFromParts(node, row)
+        case .dateToParts: return try dateToParts(node, row)
+        case .dateAdd, .dateSubtract: return try dateAdd(node, row)
+        case .dateDiff: return try dateDiff(node, row)
         }
     }
 
@@ -206,6 +256,21 @@ final class ExpressionProgram {
 
     func arrayOfStack(from start: Int, count: Int) throws(DocumentError) -> ValueBytes {
         try arrayOf(ValueBytes(rebasing: stack.bytes[start...]), count: count)
+    }
+
+    /// A copy of the one value that begins at `start` in `stack`.
+    func valueOfStack(from start: Int) throws(DocumentError) -> ValueBytes {
+        let count: Int = stack.byteCount - start
+        let memory = try scratch.allocate(count)
+        memory.copyMemory(from: stack.bytes.baseAddress! + start, byteCount: count)
+        return ValueBytes(start: memory, count: count)
+    }
+
+    /// Makes room for `count` bytes and a few headers in the value that begins at `start` in `stack`.
+    func reserveStack(_ count: Int, from start: Int) throws(DocumentError) {
+        try ScratchMemory.check(valueByteCount: stack.byteCount - start + count)
+        try work.note(count)
+        try stack.reserve(count)
     }
 
     /// The array of `count` elements that lie one behind the other.

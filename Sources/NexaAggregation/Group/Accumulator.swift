@@ -14,7 +14,20 @@ struct Accumulator {
         case addToSet = "$addToSet"
         case count = "$count"
         case stdDevPop = "$stdDevPop"
+        case stdDevSamp = "$stdDevSamp"
         case percentile = "$percentile"
+        case median = "$median"
+        case mergeObjects = "$mergeObjects"
+        case concatArrays = "$concatArrays"
+        case setUnion = "$setUnion"
+        case firstN = "$firstN"
+        case lastN = "$lastN"
+        case minN = "$minN"
+        case maxN = "$maxN"
+        case top = "$top"
+        case topN = "$topN"
+        case bottom = "$bottom"
+        case bottomN = "$bottomN"
     }
 
     let operation: Operation
@@ -22,8 +35,12 @@ struct Accumulator {
     let name: [UInt8]
     /// The expression whose values are gathered. `$count` counts rows and has a constant here.
     let argument: Int32
-    /// Of `$percentile`: which percentiles to compute, as numbers from 0 to 1.
+    /// Of `$percentile` and `$median`: which percentiles to compute, as numbers from 0 to 1.
     var shares: [Double] = []
+    /// Of the operations that keep at most `n` values.
+    var selection: Selection?
+    /// For error messages.
+    var stage: Int = 0
 }
 
 /// What an accumulator has gathered from the rows of one group so far.
@@ -81,6 +98,12 @@ struct AccumulatorState: BitwiseCopyable {
         let distance = value - float
         float += distance / Double(count)
         correction += distance * (value - float)
+    }
+
+    /// The standard deviation; nil if there are too few numbers.
+    func deviation(isOfSample: Bool) -> Double? {
+        let divisor: Int64 = isOfSample ? count - 1 : count
+        return divisor > 0 ? (correction / Double(divisor)).squareRoot() : nil
     }
 
     var integers: Int128 {

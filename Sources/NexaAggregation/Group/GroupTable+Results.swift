@@ -26,23 +26,27 @@ extension GroupTable {
                 } else {
                     row.output.writeDouble(state.floatSum / Double(state.count))
                 }
-            case .stdDevPop:
-                if state.count == 0 {
-                    row.output.writeNil()
+            case .stdDevPop, .stdDevSamp:
+                if let deviation = state.deviation(isOfSample: accumulator.operation == .stdDevSamp) {
+                    row.output.writeDouble(deviation)
                 } else {
-                    row.output.writeDouble((state.correction / Double(state.count)).squareRoot())
+                    row.output.writeNil()
                 }
+            case .mergeObjects: try appendMergedObject(state, to: row)
+            case .firstN, .lastN, .minN, .maxN, .top, .topN, .bottom, .bottomN:
+                try appendSelected(state, accumulator.selection!, to: row)
             case .min, .max, .first, .last:
                 let value = held(state)
                 if value.count == 0 { row.output.writeNil() } else { try row.append(value) }
-            case .push, .addToSet:
+            case .push, .addToSet, .concatArrays, .setUnion:
                 guard row.byteCount + state.listByteCount <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
                 try row.reserve(state.listByteCount)
                 let output = row.output
                 output.writeArrayHeader(Int(state.count))
                 try eachElement(state) { output.append($0) }
-            case .percentile:
+            case .percentile, .median:
                 try row.reserve(9 * accumulator.shares.count)
+                if accumulator.operation == .percentile { row.output.writeArrayHeader(accumulator.shares.count) }
                 try appendPercentiles(state, accumulator.shares, to: row.output)
             }
         }
@@ -51,7 +55,6 @@ extension GroupTable {
     /// For each share, the smallest number such that at least this share of all numbers is not above it.
     private func appendPercentiles(_ state: AccumulatorState, _ shares: [Double], to output: OutputBytes) throws(DocumentError) {
         let count = Int(state.count)
-        output.writeArrayHeader(shares.count)
         guard count > 0 else {
             for _ in shares { output.writeNil() }
             return
@@ -62,9 +65,14 @@ extension GroupTable {
         var numbers: [Double] = []
         numbers.reserveCapacity(count)
         try eachElement(state) { value in numbers.append(UpdateNumber(value)?.asDouble ?? 0) }
-        let ranks = shares.map { max(0, min(count, Int(($0 * Double(count)).rounded(.up))) - 1) }
+        let ranks = shares.map { Self.rank(ofShare: $0, among: count) }
         try select(ranks.sorted()[...], in: 0..<count, of: &numbers)
         for rank in ranks { output.writeDouble(numbers[rank]) }
+    }
+
+    /// The position of a percentile among `count` ascending numbers.
+    static func rank(ofShare share: Double, among count: Int) -> Int {
+        max(0, min(count, Int((share * Double(count)).rounded(.up))) - 1)
     }
 
     /// Quickselect: moves the numbers with these ascending ranks to where a sort would put them. O(n log ranks.count).

@@ -4,7 +4,7 @@ import NexaWire
 /// Writes the partial states of a group as a record, and adds records to a table.
 ///
 ///     record = [u32 byte count of the key][key] part ...        a part for each accumulator
-///     part   = [state][u32 byte count][value that is held, or the elements of the list]
+///     part   = [state][u32 byte count][value that is held or merged, or the elements of the list or selection]
 extension GroupTable {
     private static let stateByteCount: Int = MemoryLayout<AccumulatorState>.size
 
@@ -15,22 +15,27 @@ extension GroupTable {
         for index in accumulators.indices {
             let (state, operation) = (state(group, index).pointee, accumulators[index].operation)
             try checkSize(state, operation)
-            let byteCount = operation.isList ? state.listByteCount : operation.isHolding ? held(state).count : 0
-            try record.reserve(Self.stateByteCount + byteCount)
+            try record.reserve(Self.stateByteCount + (operation.isList ? state.listByteCount : 0))
             let output = record.output
             withUnsafeBytes(of: state) { output.append($0) }
-            output.appendBE(UInt32(byteCount))
+            output.appendBE(UInt32(0))
+            let start: Int = record.byteCount
             if operation.isList {
                 try eachElement(state) { output.append($0) }
             } else if operation.isHolding {
-                output.append(held(state))
+                try record.append(held(state))
+            } else if operation == .mergeObjects {
+                try appendMergedObject(state, to: record)
+            } else if let selection = accumulators[index].selection {
+                try eachSelected(state, selection) { entry throws(DocumentError) in try record.append(entry) }
             }
+            record.output.storeBE(UInt32(record.byteCount - start), at: start - 4)
         }
     }
 
     /// A list that is too large for a row fails the request in the end: fail before more is spent on it.
     private func checkSize(_ state: AccumulatorState, _ operation: Accumulator.Operation) throws(DocumentError) {
-        if operation == .push || operation == .addToSet, state.listByteCount > OutputStage.rowByteCountMax {
+        if operation.onElements == .push || operation.onElements == .addToSet, state.listByteCount > OutputStage.rowByteCountMax {
             throw OutputStage.rowTooLarge
         }
     }
@@ -53,14 +58,14 @@ extension GroupTable {
             let values = UnsafeRawBufferPointer(rebasing: record[position + 4..<position + 4 + count])
             position += 4 + count
             if operation.isList, other.count == 1 {
-                try take(values, index, of: group)
-            } else if operation.isList {
+                try take(values, operation.onElements, state(group, index), index, group)
+            } else if operation.isList || accumulators[index].selection != nil {
                 var reader = MessagePackReader(values)
                 while let value = try? reader.readRawValue() {
                     try work.note(value.count)
-                    try take(value, index, of: group)
+                    try take(value, operation.onElements, state(group, index), index, group)
                 }
-            } else if operation.isHolding {
+            } else if operation.isHolding || operation == .mergeObjects {
                 if other.count > 0 { try take(values, index, of: group) }
             } else {
                 state(group, index).pointee.add(other, operation: operation)
@@ -72,7 +77,9 @@ extension GroupTable {
 
 extension Accumulator.Operation {
     /// Whether the state refers to a list of values.
-    var isList: Bool { self == .push || self == .addToSet || self == .percentile }
+    var isList: Bool { onElements == .push || onElements == .addToSet || self == .percentile || self == .median }
+    /// The operation that takes one element of the list.
+    var onElements: Self { self == .concatArrays ? .push : self == .setUnion ? .addToSet : self }
     /// Whether the state holds one value.
     var isHolding: Bool { self == .min || self == .max || self == .first || self == .last }
 }
@@ -80,7 +87,7 @@ extension Accumulator.Operation {
 extension AccumulatorState {
     /// Adds the sums and counts of other rows of the same group.
     mutating func add(_ other: AccumulatorState, operation: Accumulator.Operation) {
-        if operation == .stdDevPop {
+        if operation == .stdDevPop || operation == .stdDevSamp {
             let total = count + other.count
             guard total > 0 else { return }
             let distance = other.float - float

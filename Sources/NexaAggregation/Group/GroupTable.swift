@@ -125,15 +125,17 @@ final class GroupTable {
         if value.count == 1, value[0] < 0x80, operation == .sum || operation == .avg {
             return state.pointee.add(Int64(value[0]))
         }
-        try take(value, operation, state)
+        try take(value, operation, state, accumulator, group)
     }
 
     @inline(never)
-    private func take(_ value: ValueBytes, _ operation: Accumulator.Operation, _ state: State) throws(DocumentError) {
+    func take(_ value: ValueBytes, _ operation: Accumulator.Operation, _ state: State, _ accumulator: Int, _ group: Group)
+        throws(DocumentError)
+    {
         switch operation {
         case .count: state.pointee.count += 1
         case .sum, .avg: if let number = UpdateNumber(value) { state.pointee.add(number) }
-        case .stdDevPop: if let number = UpdateNumber(value) { state.pointee.addToDeviation(number.asDouble) }
+        case .stdDevPop, .stdDevSamp: if let number = UpdateNumber(value) { state.pointee.addToDeviation(number.asDouble) }
         case .min, .max:
             if value.isNullOrMissing { return }
             if state.pointee.count > 0 {
@@ -144,9 +146,25 @@ final class GroupTable {
         case .first: if state.pointee.count == 0 { try hold(value, state) }
         case .last: try hold(value, state)
         case .push: if value.count > 0 { try append(value, state) }
-        case .addToSet: if value.count > 0 { try addToSet(value, state) }
-        case .percentile: if let number = UpdateNumber(value), !number.asDouble.isNaN { try append(value, state) }
+        case .addToSet: if value.count > 0 { try member(value, state) }
+        case .percentile, .median: if let number = UpdateNumber(value), !number.asDouble.isNaN { try append(value, state) }
+        case .mergeObjects: try mergeFields(of: value, state, accumulator)
+        case .concatArrays, .setUnion:
+            guard value.isArray || value.count == 0 else { throw wrongType(accumulator, "arrays", value) }
+            var elements = ElementWalk(value)
+            while let element = elements.next() {
+                try work.note(element.count)
+                try take(element, operation.onElements, state, accumulator, group)
+            }
+        case .firstN, .lastN, .minN, .maxN, .top, .topN, .bottom, .bottomN:
+            try offer(value, to: accumulators[accumulator].selection!, state, of: group)
         }
+    }
+
+    private func wrongType(_ index: Int, _ needed: String, _ value: ValueBytes) -> DocumentError {
+        let accumulator: Accumulator = accumulators[index]
+        return PipelineError.refuse(
+            stage: accumulator.stage, accumulator.operation.rawValue, "needs \(needed), not a value of type \(value.typeName)")
     }
 
     /// The value that the state keeps. `low` is its address. The lower half of `high` is its byte count, the upper half the
@@ -207,16 +225,50 @@ final class GroupTable {
         }
     }
 
-    private func addToSet(_ value: ValueBytes, _ state: State) throws(DocumentError) {
+    /// Finds `value` in a set, or appends it. Returns `payloadByteCount` bytes that belong to it, which are zero at first.
+    ///
+    ///     member    [payload][address of the state][element]
+    @discardableResult
+    private func member(_ value: ValueBytes, _ state: State, payloadByteCount: Int = 0) throws(DocumentError)
+        -> UnsafeMutableRawPointer
+    {
         let owner = UInt(bitPattern: state)
         let hash = hash(value) ^ hash.mixed(UInt64(owner))
         let known = members.find(hash) {
             $0.load(as: UInt.self) == owner
                 && valuesAreEqual(Self.value(($0 + 8).assumingMemoryBound(to: ElementHeader.self)), value)
         }
-        guard known == nil else { return }
-        let member = try append(value, state, prefixByteCount: 8)
-        member.storeBytes(of: owner, as: UInt.self)
-        try members.insert(member, hash: hash, memory)
+        if let known { return known - payloadByteCount }
+        let payload = try append(value, state, prefixByteCount: payloadByteCount + 8)
+        payload.initializeMemory(as: UInt8.self, repeating: 0, count: payloadByteCount)
+        (payload + payloadByteCount).storeBytes(of: owner, as: UInt.self)
+        try members.insert(payload + payloadByteCount, hash: hash, memory)
+        return payload
+    }
+
+    // MARK: Objects
+
+    private static let fieldByteCount: Int = MemoryLayout<AccumulatorState>.stride
+
+    /// The state of `$mergeObjects` is the set of the names. The payload of each is a state that holds its last value.
+    private func mergeFields(of map: ValueBytes, _ state: State, _ accumulator: Int) throws(DocumentError) {
+        if map.isNullOrMissing { return }
+        guard var walk = FieldWalk(map) else { throw wrongType(accumulator, "objects", map) }
+        while walk.next() {
+            try work.note(walk.entry.count)
+            let name = ValueBytes(rebasing: walk.entry.dropLast(walk.value.count))
+            let field = try member(name, state, payloadByteCount: Self.fieldByteCount)
+            try hold(walk.value, field.assumingMemoryBound(to: AccumulatorState.self))
+        }
+    }
+
+    func appendMergedObject(_ state: AccumulatorState, to row: RowBuffer) throws(DocumentError) {
+        try row.reserve()
+        row.output.writeMapHeader(Int(state.count))
+        try eachElement(state) { name throws(DocumentError) in
+            let field = name.baseAddress! - MemoryLayout<ElementHeader>.stride - 8 - Self.fieldByteCount
+            try row.append(name)
+            try row.append(held(field.load(as: AccumulatorState.self)))
+        }
     }
 }

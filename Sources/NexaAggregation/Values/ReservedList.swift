@@ -32,3 +32,11 @@ struct ReservedList<Element>: ~Copyable {
         if isLarge { memory.shrink() }
     }
 }
+
+extension ContiguousArray {
+    /// The standard library's stable sort, with a comparison that may end the request. It allocates half the array's size.
+    @inline(__always)
+    mutating func sortStably(by isBefore: (Element, Element) throws(DocumentError) -> Bool) throws(DocumentError) {
+        do { try sort(by: isBefore) } catch { throw error as! DocumentError }
+    }
+}

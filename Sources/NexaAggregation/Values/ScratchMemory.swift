@@ -11,7 +11,7 @@ final class ScratchMemory {
     private var capacity = ScratchMemory.chunkByteCount
     private var used = 0
     /// Chunks that are full, with the bytes that they have together.
-    private var full: [UnsafeMutableRawPointer] = []
+    private var full: [UnsafeMutableRawBufferPointer] = []
     private var fullByteCount = 0
     private var memory: MemoryReservation
 
@@ -51,6 +51,34 @@ final class ScratchMemory {
         return start
     }
 
+    /// A position in the sequence of allocations.
+    struct Mark {
+        fileprivate let chunkCount: Int
+        fileprivate let used: Int
+        /// Of the chunks up to and including the current one.
+        fileprivate let byteCount: Int
+    }
+
+    var mark: Mark { Mark(chunkCount: full.count, used: used, byteCount: fullByteCount + capacity) }
+
+    /// Reuses what was allocated since `mark`, if that lies in one chunk.
+    func rewind(to mark: Mark) { if full.count == mark.chunkCount { used = mark.used } }
+
+    /// Declares that of all that was allocated since `mark`, only `value` is still needed, and returns it or a copy. The rest is
+    /// freed once it is twice as large, so a loop needs memory for a few of its values and copies less than it has allocated.
+    func keep(only value: ValueBytes, since mark: Mark) throws(DocumentError) -> ValueBytes {
+        let byteCount: Int = value.count + Self.chunkByteCount
+        guard fullByteCount + capacity - mark.byteCount > 2 * byteCount else { return value }
+        try memory.grow(to: fullByteCount + capacity + byteCount)
+        let chunk = UnsafeMutableRawPointer.allocate(byteCount: byteCount, alignment: 16)
+        if let source = value.baseAddress { chunk.copyMemory(from: source, byteCount: value.count) }
+        base.deallocate()
+        while full.count > mark.chunkCount + 1 { full.removeLast().deallocate() }
+        (base, capacity, used, fullByteCount) = (chunk, byteCount, value.count, mark.byteCount)
+        memory.shrink(to: fullByteCount + capacity)
+        return ValueBytes(start: chunk, count: value.count)
+    }
+
     static func check(valueByteCount: Int) throws(DocumentError) {
         guard valueByteCount > valueByteCountMax else { return }
         throw DocumentError(
@@ -62,7 +90,7 @@ final class ScratchMemory {
         try Self.check(valueByteCount: count)
         let next = max(count, min(capacity * 2, 1 << 20))
         try memory.grow(to: fullByteCount + capacity + next)
-        full.append(base)
+        full.append(UnsafeMutableRawBufferPointer(start: base, count: capacity))
         fullByteCount += capacity
         capacity = next
         base = .allocate(byteCount: capacity, alignment: 16)

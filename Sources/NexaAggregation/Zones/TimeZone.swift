@@ -56,6 +56,14 @@ final class TimeZone: Sendable {
         return low == 0 ? first : offsets[low - 1]
     }
 
+    /// The instant at which the clocks show this local time. If they show it twice, the one with the `preferred` offset, or
+    /// else the second. A time that they skip is read with the offset before the change.
+    func instant(ofLocal local: Int64, preferring preferred: Int64?) -> Int64 {
+        if let preferred, offset(at: local - preferred) == preferred { return local - preferred }
+        let after: Int64 = offset(at: local + 86_400)
+        return local - (offset(at: local - after) == after ? after : offset(at: local - 86_400))
+    }
+
     /// The first instant at which the clocks of the zone show this local time, in seconds since 1970-01-01 00:00 local time. If
     /// they are set forward past it, the instant of that change.
     func instant(ofLocal local: Int64) -> Int64 {
