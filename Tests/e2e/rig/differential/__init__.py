@@ -41,7 +41,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions")
 NEW_KEY = "(new key)"
 
 
