@@ -82,10 +82,11 @@ package final class Collection: Sendable {
     @inline(__always)
     private var naming: Naming { isRenamed.load(ordering: .acquiring) ? indexLock.withLock { laterNaming } : firstNaming }
 
-    package var database: String { naming.name.database }
-    package var name: String { naming.name.collection }
+    // Requests read these three. Without a rename they count no reference to the shared `Naming`.
+    package var database: String { isRenamed.load(ordering: .acquiring) ? naming.name.database : firstNaming.name.database }
+    package var name: String { isRenamed.load(ordering: .acquiring) ? naming.name.collection : firstNaming.name.collection }
     /// A hash of the names: a new collection with the names of a dropped one has the same.
-    package var nameHash: UInt64 { naming.hash }
+    package var nameHash: UInt64 { isRenamed.load(ordering: .acquiring) ? naming.hash : firstNaming.hash }
 
     /// Both names, and an LSN since which the collection has had them: that of its last rename, or
     /// a later one.
