@@ -50,7 +50,18 @@ struct PipelineFields {
                 read(ComputedFields(path: text.dropFirst(prefix.utf8.count)))
             }
         } else if var walk = FieldWalk(value) {
-            while walk.next() { if !walk.isNamed("$literal") { readReferences(in: walk.value) } }
+            while walk.next() {
+                if !walk.isNamed("$literal") { readReferences(in: walk.value) }
+                // These operators name fields of the row without a `$`.
+                if walk.isNamed("$getField"), let name = (findValue("field", in: walk.value) ?? walk.value).textBytes {
+                    read(ComputedFields(path: name))
+                }
+                if findValue("output", in: walk.value) != nil,
+                    var keys = findValue("sortBy", in: walk.value).flatMap(FieldWalk.init)
+                {
+                    while keys.next() { read(ComputedFields(path: keys.name)) }
+                }
+            }
         } else {
             var elements = ElementWalk(value)
             while let element = elements.next() { readReferences(in: element) }
@@ -64,6 +75,9 @@ struct PipelineFields {
         }
         if var walk = FieldWalk(expression), walk.next() {
             let selectors = ["$min", "$max", "$first", "$last", "$push", "$addToSet", "$ifNull", "$arrayElemAt"]
+            if ["$top", "$bottom", "$topN", "$bottomN", "$firstN", "$lastN", "$minN", "$maxN"].contains(walk.name.text) {
+                return (findValue("output", in: walk.value) ?? findValue("input", in: walk.value)).map(isTime) ?? false
+            }
             return selectors.contains(walk.name.text) && isTime(walk.value)
         }
         var elements = ElementWalk(expression)

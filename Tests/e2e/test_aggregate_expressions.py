@@ -4,6 +4,7 @@ import re
 import statistics
 
 import pytest
+from msgpack import Timestamp
 
 from rig import wire
 from rig.node import Node
@@ -123,6 +124,17 @@ def test_an_error_names_the_operator_and_the_cause(node, expression, part):
 def test_rand_differs_from_row_to_row(node):
     numbers = [row["r"] for row in run(node, {"$project": {"r": {"$rand": {}}}})]
     assert len(set(numbers)) > COUNT - 5 and 0 <= min(numbers) < 0.1 and 0.9 < max(numbers) < 1
+
+
+def test_operators_see_the_fields_of_the_server(node, name):
+    with node.wire() as link:
+        for key in "bca":
+            assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": [{"_id": key}]}).type == wire.SUCCESS
+    newest = {"$topN": {"output": "$_id", "sortBy": {"_rev": -1}, "n": 3}}
+    assert ask(node, name, {"$group": {"_id": None, "keys": newest}}).value == [{"_id": None, "keys": ["a", "c", "b"]}]
+    assert ask(node, name, {"$project": {"_id": 0, "key": {"$getField": "id"}}}).value == [{"key": key} for key in "abc"]
+    created = {"$group": {"_id": None, "at": {"$top": {"output": "$_created_at", "sortBy": {"_id": 1}}}}}
+    assert ask(node, name, created, {"$match": {"at": {"$gt": Timestamp(0)}}}, {"$count": "n"}).value == [{"n": 1}]
 
 
 def accumulators(n):
