@@ -6,7 +6,7 @@ BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
 
-.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build run test e2e bench bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -51,6 +51,9 @@ bench-text: build ## Text searches on real documents, beside tantivy, PostgreSQL
 
 bench-transactions: build ## Transfers and order placement, beside MongoDB and PostgreSQL at SERIALIZABLE in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/transactions.py $(ARGS)
+
+bench-stages: build ## Joins, windows, automatic buckets, $$out and $$merge, beside MongoDB in one run
+	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/stages.py $(ARGS)
 
 bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB
 	@Tests/bench/replication.py $(ARGS)

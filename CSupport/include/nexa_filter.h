@@ -46,7 +46,8 @@ typedef enum {
     NEXA_FILTER_SIZE,      /* operand: the number of elements */
     NEXA_FILTER_REGEX,     /* operand: index of the expression */
     NEXA_FILTER_ELEM_MATCH, /* no operand, but children */
-    NEXA_FILTER_TEXT        /* no path and no operand: `text_matches` judges the whole document */
+    NEXA_FILTER_TEXT,       /* no path and no operand: `text_matches` judges the whole document */
+    NEXA_FILTER_EXPRESSION  /* no path; operand: the number that `expression_holds` gets */
 } nexa_filter_op;
 
 /* The types that $type distinguishes. */
@@ -98,6 +99,9 @@ typedef struct {
      * too. */
     const void *text;
     bool (*text_matches)(const void *text, const uint8_t *doc, size_t len);
+    /* Likewise for the EXPRESSION nodes. */
+    void *expressions;
+    bool (*expression_holds)(void *expressions, uint32_t number, const uint8_t *doc, size_t len);
     uint32_t node_count;
     uint32_t segment_count;
     uint32_t member_count;

@@ -307,7 +307,11 @@ static nexa_filter_verdict evaluate_leaf(evaluation *e, uint32_t index) {
     }
     if (node->op >= NEXA_FILTER_ELEM_MATCH) {
         if (node->op == NEXA_FILTER_ELEM_MATCH) return find_element(e, index);
-        return e->filter->text_matches(e->filter->text, e->doc, (size_t)(e->end - e->doc)) ? NEXA_FILTER_YES : NEXA_FILTER_NO;
+        const nexa_filter *const f = e->filter;
+        const size_t len = (size_t)(e->end - e->doc);
+        const bool holds = node->op == NEXA_FILTER_TEXT ? f->text_matches(f->text, e->doc, len)
+                                                        : f->expression_holds(f->expressions, node->operand, e->doc, len);
+        return holds ? NEXA_FILTER_YES : NEXA_FILTER_NO;
     }
     leaf l = {e->filter, node, e->end, e->place, 0};
     const mp_walk w = {e->filter->pool, e->end, visit, &l};
@@ -398,6 +402,7 @@ static bool leaf_is_sound(const nexa_filter *f, const nexa_filter_node *n, uint3
     case NEXA_FILTER_MOD: return mod_is_sound(f, n);
     case NEXA_FILTER_REGEX: return n->operand < f->regex_count;
     case NEXA_FILTER_TEXT: return f->text != NULL;
+    case NEXA_FILTER_EXPRESSION: return f->expressions != NULL;
     case NEXA_FILTER_EXISTS:
     case NEXA_FILTER_TYPE:
     case NEXA_FILTER_SIZE:
@@ -419,7 +424,7 @@ bool nexa_filter_check(const nexa_filter *f) {
         while (level > 0 && ends[level - 1] == i) level -= 1;
         while (search_level > 0 && searches[search_level - 1].end == i) search_level -= 1;
         if (n->end <= i || n->end > (level > 0 ? ends[level - 1] : f->node_count)) return false;
-        if (n->op > NEXA_FILTER_TEXT) return false;
+        if (n->op > NEXA_FILTER_EXPRESSION) return false;
         uint32_t indexes = search_level > 0 ? searches[search_level - 1].indexes : 0;
         if (n->op >= NEXA_FILTER_EQ && !leaf_is_sound(f, n, &indexes)) return false;
         if (n->op == NEXA_FILTER_ELEM_MATCH) {

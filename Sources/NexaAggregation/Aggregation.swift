@@ -19,7 +19,9 @@ package final class Aggregation {
     private var isInputOver: Bool
     private var chain: StageChain
     private let output: OutputStage
-    private let work: WorkClock
+    let work: WorkClock
+    /// Of a last stage that is `$out` or `$merge`, which is not in the chain.
+    let destination: Destination?
     private let computed: ComputedFields
     private var buffer: OutputBytes?
     private let source: PipelineSource
@@ -49,7 +51,7 @@ package final class Aggregation {
             snapshot: worker.transaction?.makeSnapshot())
         var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
         try compiler.compile(spec.pipeline)
-        computed = compiler.fields.computed
+        (computed, destination) = (compiler.fields.computed, compiler.destination)
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
         self.source = source
@@ -58,11 +60,9 @@ package final class Aggregation {
         pipeline = isCopied ? Array(spec.pipeline) : nil
         input = spec.input
         if let collection, input == nil {
-            let sort = compiler.firstSort
-            let (scan, isSorted) = try source.matches(
-                collection, compiler.filter, sort: sort?.sort, count: sort?.neededCount, hint: spec.hint, context: worker.context)
-            matches = scan
-            sort?.isPassing = isSorted
+            matches = try source.matches(
+                collection, compiler.scanFilter(text: collection), sort: compiler.firstSort, hint: spec.hint,
+                context: worker.context)
         } else {
             matches = nil
         }
@@ -85,7 +85,7 @@ package final class Aggregation {
             case .full: return (output.count - before, .full)
             case .paused: return (output.count - before, .paused)
             case .done:
-                matches?.park()
+                park()
                 return (output.count - before, .done)
             case .open:
                 if try read() == .paused || (work.isStepOver && !output.isPending) { return (output.count - before, .paused) }
@@ -132,19 +132,27 @@ package final class Aggregation {
             var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
             let filter: CompiledFilter = try pipeline.span.withUnsafeBytes { pipeline throws(DocumentError) in
                 try compiler.compile(pipeline)
-                return try CompiledFilter.compile(compiler.filter, shape: source.shape, text: text)
+                return try compiler.scanFilter(text: text)
             }
             return (filter, PipelineEncoder(compiler.stages, computing: computed, work))
         }
     }
 
     /// Releases the engine's memory while the stream waits.
-    package func park() { matches?.park() }
+    package func park() {
+        matches?.park()
+        chain.park()
+    }
 }
 
 extension DocumentWorker {
     /// A pipeline over the documents of `collection`; nil: over no documents.
     package func makeAggregation(_ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) -> Aggregation {
-        try Aggregation(self, collection, spec)
+        let aggregation: Aggregation = try Aggregation(self, collection, spec)
+        if let destination = aggregation.destination {
+            throw destination.refuse(
+                "writes, and AGGREGATE only reads: send the pipeline as MATERIALIZE (`materialize` in the clients)")
+        }
+        return aggregation
     }
 }

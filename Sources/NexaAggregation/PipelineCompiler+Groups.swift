@@ -1,7 +1,7 @@
 import NexaDocumentModel
 import NexaWire
 
-/// `$group` and the stages that are built on it, `$sample` and `$lookup`.
+/// `$group` and the stages that are built on it, and `$sample`.
 extension PipelineCompiler {
     mutating func group(_ value: ValueBytes) throws(DocumentError) -> Stage {
         guard var walk = FieldWalk(value) else { throw refuse("$group", "needs an object with '_id'") }
@@ -148,31 +148,5 @@ extension PipelineCompiler {
             size > 0
         else { throw refuse("$sample", "needs an object with 'size', a positive integer") }
         return SampleStage(size: Int(size), work)
-    }
-
-    /// `{from, localField, foreignField, as}`
-    mutating func lookup(_ value: ValueBytes) throws(DocumentError) -> Stage {
-        let op = "$lookup"
-        let names: [StaticString] = ["from", "localField", "foreignField", "as"]
-        var texts = [UnsafeRawBufferPointer?](repeating: nil, count: names.count)
-        guard var walk = FieldWalk(value) else {
-            throw refuse(op, "needs an object with 'from', 'localField', 'foreignField' and 'as'")
-        }
-        while walk.next() {
-            guard let index = names.firstIndex(where: { walk.isNamed($0) }), let text = walk.value.textBytes, !text.isEmpty else {
-                throw refuse(op, "takes strings as 'from', 'localField', 'foreignField' and 'as'; '\(walk.name.text)' is invalid")
-            }
-            texts[index] = text
-        }
-        guard let from = texts[0], let local = texts[1], let foreign = texts[2], let target = texts[3] else {
-            throw refuse(op, "needs 'from', 'localField', 'foreignField' and 'as'")
-        }
-        guard let foreignField = FieldPath(foreign) else { throw refuse(op, "needs a path as 'foreignField'") }
-        let variable = expressions.stageVariable()
-        let options = LookupStage.Options(
-            collection: source.collection(from.text), foreignField: foreignField,
-            localField: try path(op, local).map { LocalValues.Segment($0) },
-            shape: RowShape(.compute(variable.node), at: try path(op, target)), variable: variable.number)
-        return LookupStage(options, source, byteCountMax: byteCountMax, program, stage: number, work)
     }
 }

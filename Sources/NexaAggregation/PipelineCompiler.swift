@@ -9,19 +9,33 @@ import NexaWire
 struct PipelineCompiler {
     static let stageCountMax = 1000
 
+    /// Whose pipeline it is.
+    enum Place {
+        case request, facet
+        /// Of a `$lookup` or `$unionWith`.
+        case join
+    }
+
     /// Filter on the documents; no bytes: all.
     private(set) var filter = ValueBytes.none
     private(set) var stages: [Stage] = []
     /// The `$sort` that is the first stage behind the filter, if there is one. An index may deliver the documents in its order.
     var firstSort: SortStage? { stages.first as? SortStage }
-    private(set) var fields: PipelineFields
+    private(set) var destination: Destination?
+    var fields: PipelineFields
     let source: PipelineSource
     let work: WorkClock
     let program: ExpressionProgram
     var expressions: ExpressionCompiler
     let byteCountMax: Int
     /// The number of the stage that is being compiled, counted from 1.
-    private(set) var number = 0
+    var number = 0
+    /// The number of `$lookup` stages around it, which run it for each of their rows.
+    var repeatDepth: Int = 0
+    /// The `$sample` stages so far.
+    private(set) var sampleCount: Int = 0
+    /// The `$unionWith` stages so far of the pipeline that is being compiled.
+    var unions: [Subpipeline] = []
     /// The most levels of nesting that the stages can add to those of the documents.
     private(set) var nesting = 0
     /// The limit of `nesting`. Functions that walk through a value by recursion need stack for each of its levels.
@@ -37,13 +51,23 @@ struct PipelineCompiler {
     }
 
     mutating func compile(_ pipeline: ValueBytes) throws(DocumentError) {
-        stages = try compile(pipeline, takesFilter: true)
+        (filter, stages) = try compile(pipeline, in: .request)
+        completeUnions()
     }
 
-    /// `takesFilter`: whether the first `$match` becomes the filter with which the documents are read.
-    private mutating func compile(_ pipeline: ValueBytes, takesFilter: Bool) throws(DocumentError) -> [Stage] {
+    /// The filter with which the documents are read.
+    func scanFilter(text: (any TextSchemaSource)?) throws(DocumentError) -> CompiledFilter {
+        var first: ExpressionCompiler = expressions
+        first.stage = 1
+        return try CompiledFilter.compile(
+            filter, shape: source.shape, text: text, expressions: ExpressionFilter(first, now: source.now))
+    }
+
+    /// Except in `$facet`, a leading `$match` is returned as `filter` and is not among the stages.
+    mutating func compile(_ pipeline: ValueBytes, in place: Place) throws(DocumentError) -> (filter: ValueBytes, stages: [Stage])
+    {
         guard pipeline.isArray else { throw Self.malformed }
-        var stages: [Stage] = []
+        var (leading, stages): (ValueBytes, [Stage]) = (.none, [])
         var elements = ElementWalk(pipeline)
         guard elements.remaining <= Self.stageCountMax else {
             throw DocumentError(
@@ -65,12 +89,22 @@ struct PipelineCompiler {
             guard nesting <= Self.nestingMax else {
                 throw refuse(name, "nests values too deeply: all stages together may add \(Self.nestingMax) levels")
             }
-            if index == 0, takesFilter, name == "$match" {
+            if index == 0, place != .facet, name == "$match" {
                 // The scan compiles it again, with the collection's text index.
-                _ = try self.filter(value, text: TextSchema.placeholder)
-                filter = value
+                var subject: FilterSubject = fields.rows
+                subject.text = TextSchema.placeholder
+                _ = try self.filter(value, on: subject)
+                leading = value
             } else if SearchStage(rawValue: name) != nil {
-                guard index == 0, takesFilter else { throw refuse(name, "must be the first stage, outside $facet") }
+                guard index == 0, place == .request else {
+                    throw refuse(name, "must be the first stage, outside $facet, $lookup and $unionWith")
+                }
+                continue
+            } else if name == "$out" || name == "$merge" {
+                guard index == parts.count - 1, place == .request else {
+                    throw refuse(name, "must be the last stage, outside $facet, $lookup and $unionWith")
+                }
+                destination = try name == "$out" ? out(value) : merge(value)
                 continue
             } else if name == "$sort" {
                 stages.append(try sort(value, capacity: Self.needed(parts[(index + 1)...])))
@@ -79,7 +113,7 @@ struct PipelineCompiler {
             }
             if name != "$match" { fields.pass(name, value) }
         }
-        return stages
+        return (leading, stages)
     }
 
     /// `$facet`. Error messages count the stages of its pipelines from 1 again.
@@ -97,7 +131,7 @@ struct PipelineCompiler {
                     "$facet", "needs an array of stages for each name, and names without dots that do not begin with '$'")
             }
             try program.charge(1024 + walk.name.count)
-            pipelines.append((Array(walk.name), try compile(walk.value, takesFilter: false)))
+            pipelines.append((Array(walk.name), try compile(walk.value, in: .facet).stages))
             number = own
             fields.branch(from: outer)
             expressions.stage = own
@@ -143,7 +177,7 @@ struct PipelineCompiler {
     private mutating func stage(_ name: String, _ value: ValueBytes) throws(DocumentError) -> [Stage] {
         switch name {
         case "$match":
-            let filter = try filter(value)
+            let filter = try filter(value, on: fields.rows)
             fields.read(filter.computedFields)
             return [MatchStage(filter, work)]
         case "$project": return [try project(value)]
@@ -154,7 +188,13 @@ struct PipelineCompiler {
         case "$bucket": return try bucket(value)
         case "$facet": return [try facet(value)]
         case "$lookup": return [try lookup(value)]
-        case "$sample": return [try sample(value)]
+        case "$graphLookup": return [try graphLookup(value)]
+        case "$unionWith": return [try unionWith(value)]
+        case "$bucketAuto": return try bucketAuto(value)
+        case "$setWindowFields": return try setWindowFields(value)
+        case "$sample":
+            sampleCount += 1
+            return [try sample(value)]
         case "$skip", "$limit":
             guard let count = value.wholeNumber, count >= (name == "$skip" ? 0 : 1) else {
                 throw refuse(name, name == "$skip" ? "needs a non-negative integer" : "needs a positive integer")
@@ -172,11 +212,11 @@ struct PipelineCompiler {
 
     func refuse(_ name: String, _ what: String) -> DocumentError { PipelineError.refuse(stage: number, name, what) }
 
-    private func filter(_ value: ValueBytes, text: (any TextSchemaSource)? = nil) throws(DocumentError) -> CompiledFilter {
+    func filter(_ value: ValueBytes, on subject: FilterSubject) throws(DocumentError) -> CompiledFilter {
         guard value.isMap else { throw refuse("$match", "needs a filter object") }
         do throws(DocumentError) {
-            var subject: FilterSubject = fields.rows
-            subject.text = text
+            var subject: FilterSubject = subject
+            subject.expressions = ExpressionFilter(expressions, now: source.now)
             let compiled: CompiledFilter = try CompiledFilter.compile(value, on: subject)
             try program.charge(compiled.byteCount)
             return compiled
@@ -192,7 +232,7 @@ struct PipelineCompiler {
             }
             return SortStage(sort, capacity: capacity, byteCountMax: byteCountMax, source.engine, work)
         } catch {
-            throw error.details.contains { $0.key == "stage" } ? error : PipelineError.located(error, stage: number)
+            throw PipelineError.located(error, stage: number)
         }
     }
 

@@ -11,8 +11,9 @@ struct PipelineFields {
     private(set) var available: ComputedFields
     /// Whole documents are kept in the rows, from which `$replaceRoot` may restore them.
     private var readsRoot = false
+    private let shape: DocumentShape
 
-    init(_ shape: DocumentShape) { available = ComputedFields(availableIn: shape) }
+    init(_ shape: DocumentShape) { (self.shape, available) = (shape, ComputedFields(availableIn: shape)) }
 
     /// What a `$match` at this stage is evaluated on.
     var rows: FilterSubject { FilterSubject(computedFields: available, times: .named(timeNames)) }
@@ -25,13 +26,22 @@ struct PipelineFields {
     /// Passes a stage other than `$match`.
     mutating func pass(_ name: String, _ value: ValueBytes) {
         if name == "$facet" { return }
-        readReferences(in: value)
+        if name == "$unionWith" {
+            timeNames.formUnion(FilterSubject.storedTimeNames)
+            available = ComputedFields(availableIn: shape)
+            return
+        }
+        // The `pipeline` of a `$lookup` reads other documents.
+        readReferences(in: name == "$lookup" ? findValue("let", in: value) ?? .none : value)
         if var walk = FieldWalk(value) {
             var names = timeNames
             while walk.next() {
                 let isFlag = [.int, .float, .bool].contains(MessagePackReader(walk.value).nextKind)
                 if name == "$sort" || (name == "$project" && isFlag && walk.value.isTrue) {
                     read(ComputedFields(path: walk.name))
+                }
+                if walk.isNamed("sortBy"), var keys = FieldWalk(walk.value) {
+                    while keys.next() { read(ComputedFields(path: keys.name)) }
                 }
                 if name == "$lookup", walk.isNamed("localField") { read(ComputedFields(path: walk.value.textBytes ?? .none)) }
                 guard !isFlag, ["$project", "$addFields", "$set", "$group"].contains(name) else { continue }
@@ -40,10 +50,10 @@ struct PipelineFields {
             }
             timeNames = names
         }
-        if ["$group", "$bucket", "$sortByCount", "$count"].contains(name) && !readsRoot { available = [] }
+        if ["$group", "$bucket", "$bucketAuto", "$sortByCount", "$count"].contains(name) && !readsRoot { available = [] }
     }
 
-    private mutating func readReferences(in value: ValueBytes) {
+    mutating func readReferences(in value: ValueBytes) {
         if let text = value.textBytes {
             if text.elementsEqual("$$ROOT".utf8) { readsRoot = true }
             for prefix in ["$", "$$ROOT.", "$$CURRENT."] where text.starts(with: prefix.utf8) {

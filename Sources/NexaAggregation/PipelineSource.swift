@@ -5,7 +5,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Where a pipeline reads documents: those of its own collection, and of others for `$lookup`.
+/// Where a pipeline reads documents: those of its own collection, and of others for joins.
 struct PipelineSource {
     let store: DocumentStore
     /// The database of the pipeline's collection.
@@ -21,26 +21,21 @@ struct PipelineSource {
 
     var engine: Engine { store.engine }
 
-    /// The documents of a collection that match `filter`, and whether they come in the order `sort`. `count`: how many are needed
-    /// if they do; nil: all.
+    /// The documents of a collection that match `filter`. `sort` is the stage that takes them, and
+    /// is told whether they come in its order.
     func matches(
-        _ collection: Collection, _ filter: UnsafeRawBufferPointer, sort: SortSpec?, count: Int? = nil, hint: String? = nil,
-        limits: FilterLimits = FilterLimits(), context: WorkContext? = nil
-    ) throws(DocumentError) -> (scan: MatchScan, isSorted: Bool) {
+        _ collection: Collection, _ filter: CompiledFilter, sort: SortStage? = nil, hint: String? = nil,
+        context: WorkContext? = nil
+    ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
-        request.order = sort.map { $0.isKeyOrder ? [] : $0.keys }
-        request.count = count
+        request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys }
+        request.count = sort?.neededCount
         request.hint = hint
         request.context = context
         (request.atLeast, request.snapshot) = (atLeast, snapshot)
-        let compiled: CompiledFilter = try CompiledFilter.compile(filter, shape: shape, text: collection, limits: limits)
-        let scan = try MatchScan(store, collection, compiled, request)
-        return (scan, scan.isOrdered)
-    }
-
-    /// The documents of a collection that match `filter`, in any order.
-    func matches(_ collection: Collection, _ filter: UnsafeRawBufferPointer) throws(DocumentError) -> MatchScan {
-        try matches(collection, filter, sort: nil).scan
+        let scan = try MatchScan(store, collection, filter, request)
+        sort?.isPassing = scan.isOrdered
+        return scan
     }
 
     /// Whether the documents with a given value in `field` are found by key or by an index, without a scan of the collection.
@@ -51,6 +46,14 @@ struct PipelineSource {
                 return index.usableFrom != .max && definition.filter == nil && !definition.isSparse
                     && definition.keys[0].path == field
             }
+    }
+
+    /// Call after reading another collection. Each read has a snapshot of its own, which has no
+    /// documents once the collection is dropped or replaced.
+    func checkAlive(_ collection: Collection) throws(DocumentError) {
+        guard collection.isDropped, snapshot == nil else { return }
+        throw DocumentError(
+            .conflict, "Collection '\(collection.name)' was dropped or replaced while the pipeline was reading it")
     }
 
     /// Another collection of the same database; nil: there is none.

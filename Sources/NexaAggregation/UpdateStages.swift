@@ -4,7 +4,7 @@ import NexaWire
 
 /// The pipeline of an update: stages that make exactly one row of each.
 final class UpdateStages: UpdatePipeline {
-    private static let allowed: [String] = ["$set", "$addFields", "$unset", "$project", "$replaceRoot", "$replaceWith"]
+    static let allowed: [String] = ["$set", "$addFields", "$unset", "$project", "$replaceRoot", "$replaceWith"]
 
     let computedFields: ComputedFields
     private var chain: StageChain
@@ -39,7 +39,7 @@ final class UpdateStages: UpdatePipeline {
 }
 
 /// Keeps the last row.
-private final class ResultStage: Stage {
+final class ResultStage: Stage {
     let row: RowBuffer
 
     override init(_ work: WorkClock) {

@@ -13,6 +13,8 @@ final class WorkClock {
     let deadline: UInt64?
     /// Some stage has seen that the time of this step is up. It stays set, so that the stages in front of it pause as well.
     private(set) var isStepOver: Bool = false
+    /// How often `look` has been called.
+    private(set) var lookCount: Int = 0
 
     init(_ context: WorkContext, deadline: UInt64?) {
         self.context = context
@@ -47,12 +49,15 @@ final class WorkClock {
 
     func look() throws(DocumentError) {
         credit = Self.creditMax
+        lookCount &+= 1
         if try clock.look(context) { isStepOver = true }
     }
 
     /// Whether `row` matches. A large row is judged in pieces, and the request can end between two of them.
     func matches(_ row: ValueBytes, _ filter: CompiledFilter, _ progress: inout FilterProgress) throws(DocumentError) -> Bool {
         try note(row.count)
+        // A copy, because a `$expr` in the filter uses this object too.
+        var clock: StepClock = clock
         while true {
             if let isMatch = try progress.judge(row, by: filter, &clock, context) { return isMatch }
         }

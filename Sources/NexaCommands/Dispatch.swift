@@ -46,6 +46,7 @@ extension Executor {
         case .distinct: return try distinct(&call, session, output)
         case .splitPoints: return try splitPoints(&call, payload, session, output)
         case .aggregate: return try aggregate(&call, session)
+        case .materialize: return try materialize(&call, session)
         case .explain: return try explain(&call, payload, session)
         case .vectorSearch: return try vectorSearch(&call, payload, session, output)
         case .textSearch, .hybridSearch: return try textSearch(&call, payload, session, output)

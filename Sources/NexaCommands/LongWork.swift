@@ -7,6 +7,7 @@
 ///
 /// Confined to one thread at a time.
 
+import NexaAggregation
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
@@ -39,6 +40,7 @@ package final class LongWork {
         case vectors(VectorKeyScan)
         case vectorIndex(QueryCursor, collection: Collection)
         case change(FilterChange)
+        case materialize(Materialization)
         case index(AwaitedIndex)
     }
 
@@ -117,6 +119,7 @@ package final class LongWork {
             if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
         case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
         case .change(let change): if hasAdvanced(to: change.scan?.scannedCount ?? 0) { change.park() }
+        case .materialize(let work): if hasAdvanced(to: work.rows.scannedCount) { work.rows.park() }
         default: if let cursor = search?.cursor, hasAdvanced(to: cursor.scannedCount) { cursor.park() }
         }
     }
@@ -158,6 +161,10 @@ package final class LongWork {
         case .change(let change):
             (status.resultCount, status.neededCount) = (change.progress.modifiedCount, change.progress.matchedCount)
             if let scan = change.scan { (status.plan, status.examinedCount) = scan }
+        case .materialize(let work):
+            (status.examinedCount, status.resultCount) = (work.rows.scannedCount, work.count)
+            status.neededCount = work.rows.neededCount
+            if status.plan == nil { status.plan = work.rows.searchPlan }
         case .search(let search, _): status.examinedCount = search.scoredCount
         case .explainSearch(let explained): status.examinedCount = explained.search.scoredCount
         case .textSearch(let response, _): status.examinedCount = response.results.search.examinedCount
@@ -232,10 +239,19 @@ package final class LongWork {
             return .responded(hold: cursor.lsn)
         case .change(let change):
             return try executor.step(change, budget, &call, session, output)
+        case .materialize(let work): return try executor.step(work, budget, &call, session, output)
         case .index(let awaited):
             return try executor.awaitBuild(awaited, &call, session, output)
         }
     }
+
+    /// Whether a write has done nothing yet, and must start again after a shortage of memory.
+    var isRestartedWrite: Bool {
+        if case .materialize(let work) = kind { !work.hasBegun } else { false }
+    }
+
+    /// The request has failed.
+    func abandon() { if case .materialize(let work) = kind { work.abandon() } }
 
     /// Whether `cancelled` has a response.
     var respondsToCancellation: Bool {

@@ -184,6 +184,7 @@ extension Exchange {
         case (.action(let target, .textSearch), _): try await textSearch(target, .textSearch)
         case (.action(let target, .hybridSearch), _): try await textSearch(target, .hybridSearch)
         case (.action(let target, .aggregate), _): try await aggregate(target)
+        case (.action(let target, .materialize), _): try await materialize(target)
         case (.action(let target, .indexes), .post): try await createIndex(target)
         case (.action(let target, .indexes), _): try await listIndexes(target)
         case (.action(let target, .describe), _): try await describeCollection(target)

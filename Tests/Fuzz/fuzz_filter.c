@@ -18,6 +18,8 @@ static bool begins_with(const void *regex, const uint8_t *text, size_t len) {
     return len != 0 && text[0] == *(const uint8_t *)regex;
 }
 
+static bool is_longer(void *expressions, uint32_t number, const uint8_t *doc, size_t len) { return len > number; }
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     input in = {data, data + size};
     nexa_filter f = {0};
@@ -28,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     f.segment_count = next(&in) % (SEGMENTS + 1);
     f.member_count = next(&in) % (MEMBERS + 1);
     for (uint32_t i = 0; i < f.node_count; i++) {
-        nodes[i].op = next(&in) % (NEXA_FILTER_TEXT + 2);
+        nodes[i].op = next(&in) % (NEXA_FILTER_EXPRESSION + 2);
         nodes[i].end = next(&in) % (NODES + 2);
         nodes[i].segment = next(&in) % (SEGMENTS + 2);
         nodes[i].segment_count = next(&in) % (SEGMENTS + 2);
@@ -55,6 +57,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     f.regex_matches = begins_with;
     f.text = &letter;
     f.text_matches = begins_with;
+    f.expressions = &f;
+    f.expression_holds = is_longer;
     f.nodes = nodes;
     f.segments = segments;
     f.members = members;

@@ -220,9 +220,19 @@ class Requests:
             lambda: {"$lookup": {"from": self.pick(["one", "two"]), "localField": self.path(), "foreignField": self.path(), "as": self.path()}},
             lambda: {"$bucket": {"groupBy": self.operand("N", 1), "boundaries": sorted({self.integer() for _ in range(4)}), "default": "other",
                                  **self.optional(0.5, output=self.accumulators)}},
-            lambda: {"$replaceWith": self.operand("O", 1)},
+            lambda: {"$replaceWith": self.operand("O", 1)}, lambda: {"$match": {"$expr": self.expression()}},
+            lambda: {"$graphLookup": {"from": self.pick(["one", "two"]), "startWith": self.expression(1), "connectFromField": self.path(),
+                                      "connectToField": self.path(), "as": self.path(), **self.optional(0.4, maxDepth=self.count, depthField=self.path)}},
+            lambda: {"$bucketAuto": {"groupBy": f"${self.path()}", "buckets": self.count(), **self.optional(
+                0.4, output=self.accumulators, granularity=lambda: self.pick(["R5", "E192", "POWERSOF2"]))}},
+            lambda: {"$setWindowFields": {"sortBy": {self.path(): 1}, **self.optional(0.5, partitionBy=lambda: self.expression(1)), "output": {
+                name: {**function, "window": {self.pick(["documents", "range"]): [self.pick(["unbounded", "current", self.number(), -1, 2]) for _ in "lu"]}}
+                for name, function in self.accumulators().items()}}},
         ]
         if depth:
+            makers.append(lambda: {"$unionWith": {"coll": self.pick(["one", "two"]), "pipeline": self.pipeline(0)}})
+            makers.append(lambda: {"$lookup": {"from": self.pick(["one", "two"]), "let": {"v": self.expression(1)}, "as": self.path(), "pipeline": [
+                {"$match": {"$expr": {self.pick(["$eq", "$in"]): [f"${self.path()}", "$$v"]}}}, *self.pipeline(0)]}})
             makers.append(lambda: {"$facet": {name: self.pipeline(0) for name in self.several(lambda: self.pick(FIELDS), 2)}})
         return self.one_of(*makers)
 
@@ -305,6 +315,8 @@ class Requests:
             (0.2, "CREATE_COLLECTION", False, lambda: self.optional(0.8, dimensions=self.count)), (0.05, "DROP_COLLECTION", False, dict),
             (0.2, "COLLECTION_STATS", False, dict), (0.1, "BUILD_HNSW_INDEX", False, dict), (0.05, "GET_DATABASE_STATS", False, dict),
             (0.3, "SPLIT_POINTS", False, lambda: {"count": self.count()}),
+            (0.5, "MATERIALIZE", False, lambda: {"pipeline": [*self.pipeline(), self.pick([{"$out": "made"}, {"$merge": {"into": "made", **self.optional(
+                0.4, on=self.path, whenMatched=lambda: self.pick(["replace", "keepExisting", "fail", self.pipeline()]))}}])]}),
             (0.1, "RENAME_COLLECTION", False, lambda: {"to": self.pick(["one", "two", "three"]), **self.optional(0.5, drop_target=self.flag)}),
             (0.3, "ALTER_COLLECTION", False, lambda: {"validator": self.pick([{}, {"$jsonSchema": {"properties": {"a": {
                 self.pick(["enum", "minimum", "multipleOf", "maxLength", "pattern", "items", "required", "bsonType"]): self.value()}}}}])}),

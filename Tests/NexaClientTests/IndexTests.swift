@@ -92,6 +92,8 @@ struct IndexTests {
                 sums.append(row["sum"]?.intValue)
             }
             #expect(sums == [3])
+            let written = try await users.materialize([["$out": "copy"]])
+            #expect(written == 2)
         }
     }
 }

@@ -69,6 +69,7 @@ struct MessageTableTests {
         47 ALTER_COLLECTION write pool changes @writing op_id collection
         48 ALTER_INDEX write pool changes @writing op_id collection name expire_after
         49 DESCRIBE_COLLECTION read pool @reading collection
+        4B MATERIALIZE write pool changes @writing collection pipeline hint
         60 REPL_HELLO replication peers
         61 SNAPSHOT_BEGIN replication pool
         62 SNAPSHOT_GET replication pool

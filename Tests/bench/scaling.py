@@ -88,7 +88,15 @@ OPERATORS = [
     pipeline("$unwind", lambda count: [{"$unwind": "$tags"}]),
     pipeline("$sample", lambda count: [{"$sample": {"size": count // 2}}]),
     pipeline("$bucket", lambda count: [{"$bucket": {"groupBy": "$k", "boundaries": [count * part // 20 for part in range(21)]}}]),
+    pipeline("$bucketAuto", lambda count: [{"$bucketAuto": {"groupBy": "$k", "buckets": 20}}]),
+    pipeline("$setWindowFields", lambda count: [{"$setWindowFields": {"sortBy": {"k": 1}, "output": {
+        name: {f"${name}": "$ref", "window": {"documents": [-count // 10, 0]}} for name in ("avg", "max")}}}]),
+    pipeline("$unionWith", lambda count: [{"$unionWith": "items"}]),
     pipeline("$lookup without index", lookup),
+    pipeline("$lookup with a pipeline", lambda count: [{"$lookup": {"from": "items", "let": {"k": "$k"}, "as": "found", "pipeline": [
+        {"$match": {"$expr": {"$eq": ["$ref", "$$k"]}}}, {"$count": "n"}]}}]),
+    pipeline("$graphLookup", lambda count: [{"$graphLookup": {"from": "items", "startWith": "$ref", "connectFromField": "ref", "connectToField": "k",
+                                                              "maxDepth": 2, "as": "found"}}]),
     single("update by filter", wire.UPDATE_BY_FILTER, lambda count: {"filters": {"few": {"$lt": 4}}, "updates": {"$inc": {"n": 1}}, "many": True}, writes=True),
     single("index build", wire.CREATE_INDEX, lambda count: {"keys": "ref"}, writes=True),
     pipeline("$lookup with index", lookup, setup=lambda count: [(wire.CREATE_INDEX, {"collection": "items", "keys": "ref"})]),

@@ -111,6 +111,7 @@ func TestReads(t *testing.T) {
 	rows := Aggregate[item](ctx, c, []M{{"$sort": Sort{"-n", "_id"}}, {"$limit": 1}})
 	equal(t, try(rows.Collect())(t), []item{{"k4", 4}})
 	equal(t, len(try(Aggregate[item](ctx, c, nil).Collect())(t)), 5)
+	equal(t, try(c.Materialize(ctx, []M{{"$limit": 2}, {"$out": uniqueName()}}))(t), int64(2))
 	try(c.Update(ctx, "k3", M{"n": "three"}))
 	fails(t, errOf(c.Find(ctx, nil).Collect()), ErrDecode, `document "k3"`, `field "n"`)
 }

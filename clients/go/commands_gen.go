@@ -28,6 +28,9 @@ const (
 	CommandDistinct Command = 0x2F
 	// CommandAggregate runs an aggregation pipeline.
 	CommandAggregate Command = 0x28
+	// CommandMaterialize runs a pipeline that ends in $out or $merge, which write its rows to a
+	// collection.
+	CommandMaterialize Command = 0x4B
 	// CommandVectorSearch returns the nearest neighbors of a vector.
 	CommandVectorSearch Command = 0x07
 	// CommandTextSearch returns the documents that best match a text query, ranked by BM25.
@@ -201,6 +204,11 @@ var specs = [256]*spec{
 	CommandAggregate: {"AGGREGATE", false, false, []string{
 		"collection", "pipeline", "hint", "stream", "batch_size", "database", "after", "wait_ms",
 		"max_staleness_ms", "read_concern", "timeout_ms",
+	}},
+
+	CommandMaterialize: {"MATERIALIZE", true, false, []string{
+		"collection", "pipeline", "hint", "database", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
 	}},
 
 	CommandVectorSearch: {"VECTOR_SEARCH", false, false, []string{

@@ -82,3 +82,10 @@ func Aggregate[R, T any](ctx context.Context, c *Collection[T], stages []M, opts
 	r := c.request(CommandAggregate).set("pipeline", append([]M{}, stages...))
 	return openCursor[R](ctx, r.set("stream", true).with(opts))
 }
+
+// Materialize runs a pipeline that ends in $out or $merge, and returns the number of documents
+// written. It is not retried.
+func (c *Collection[T]) Materialize(ctx context.Context, stages []M, opts ...Option) (int64, error) {
+	r := c.request(CommandMaterialize).set("pipeline", append([]M{}, stages...))
+	return resultField[int64](ctx, r.with(opts), "count")
+}

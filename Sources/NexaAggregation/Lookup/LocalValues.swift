@@ -32,11 +32,17 @@ final class LocalValues {
         values = ReservedList(work.context, for: "$lookup")
     }
 
-    func read(_ row: ValueBytes) throws(DocumentError) {
+    func read(_ row: ValueBytes, orNull: Bool = true) throws(DocumentError) {
         values.removeAll()
         try collect(row, depth: 0)
         if seen.count > 0 { seen.removeAll() }
-        if values.count == 0 { try values.append(SingleByteValues().null) }
+        if values.count == 0, orNull { try values.append(SingleByteValues().null) }
+    }
+
+    /// Makes `value` the only one, even if it is an array.
+    func set(_ value: ValueBytes) throws(DocumentError) {
+        values.removeAll()
+        try values.append(value.count > 0 ? value : SingleByteValues().null)
     }
 
     private func add(_ value: ValueBytes) throws(DocumentError) {

@@ -84,6 +84,17 @@ final class FacetStage: Stage {
         position = 0
     }
 
+    override func restart() {
+        (position, doneCount, byteCount, isHolding, isFinished, isOver) = (0, 0, 0, false, false, false)
+        held.release()
+        for index in branches.indices {
+            branches[index].chain.restart()
+            branches[index].isDone = false
+        }
+    }
+
+    override func park() { for branch in branches { branch.chain.park() } }
+
     override var isPending: Bool { isHolding || (isFinished && !isOver) }
 
     override func resume() throws(DocumentError) -> Flow {
@@ -141,6 +152,8 @@ final class ListStage: Stage {
         _ = ContainerHeader.write(0x90, count, to: UnsafeMutableRawPointer(mutating: array.baseAddress!))
         return array
     }
+
+    override func restart() { removeAll() }
 
     func removeAll() {
         rows.release()

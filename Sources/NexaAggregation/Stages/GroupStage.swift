@@ -167,6 +167,13 @@ final class GroupStage: Stage {
 
     override func finish() { phase = .draining }
 
+    override func restart() {
+        (phase, position, upcoming, spilled, failures) = (.collecting, nil, nil, nil, [:])
+        batch.removeAll()
+        table.removeAll()
+        table.memory.spillByteCount = byteCountMax
+    }
+
     override var isPending: Bool {
         switch phase {
         case .collecting, .over: false

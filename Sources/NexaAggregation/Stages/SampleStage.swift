@@ -37,6 +37,12 @@ final class SampleStage: Stage {
 
     override func finish() { isFinished = true }
 
+    override func restart() {
+        (byteCount, seenCount, isFinished) = (0, 0, false)
+        rows.removeAll()
+        memory.shrink()
+    }
+
     override var isPending: Bool { isFinished && rows.count > 0 }
 
     override func resume() throws(DocumentError) -> Flow {

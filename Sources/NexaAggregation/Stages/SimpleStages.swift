@@ -21,12 +21,15 @@ final class MatchStage: Stage {
 
 /// `$skip`
 final class SkipStage: Stage {
+    private let count: Int
     private var remaining: Int
 
     init(_ count: Int, _ work: WorkClock) {
-        remaining = count
+        (self.count, remaining) = (count, count)
         super.init(work)
     }
+
+    override func restart() { remaining = count }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         guard remaining > 0 else { return try next.take(row) }
@@ -37,12 +40,15 @@ final class SkipStage: Stage {
 
 /// `$limit`
 final class LimitStage: Stage {
+    private let count: Int
     private var remaining: Int
 
     init(_ count: Int, _ work: WorkClock) {
-        remaining = count
+        (self.count, remaining) = (count, count)
         super.init(work)
     }
+
+    override func restart() { remaining = count }
 
     override var isSatisfied: Bool { remaining == 0 }
 
@@ -79,6 +85,8 @@ final class CountStage: Stage {
     override func makeEncoder() -> EncodingStage { Encoder(work) }
 
     override func finish() { isFinished = true }
+
+    override func restart() { (count, isFinished) = (0, false) }
 
     override var isPending: Bool { isFinished && count > 0 }
 

@@ -7,6 +7,7 @@ import NexaWire
 final class SortStage: Stage {
     let sort: SortSpec
     private let capacity: Int
+    private let byteCountMax: Int
     /// Nil once all rows have been passed on.
     private var sorter: ExternalSort?
     private var isInputOver: Bool = false
@@ -19,6 +20,7 @@ final class SortStage: Stage {
     init(_ sort: SortSpec, capacity: Int, byteCountMax: Int, _ engine: Engine, _ work: WorkClock) {
         self.sort = sort
         self.capacity = capacity
+        self.byteCountMax = byteCountMax
         sorter = ExternalSort(sort, capacity: capacity, byteCountMax: byteCountMax, work.context)
         super.init(work)
     }
@@ -68,6 +70,11 @@ final class SortStage: Stage {
     override func finish() throws(DocumentError) {
         isInputOver = true
         sorter?.finish()
+    }
+
+    override func restart() {
+        (sorter, isInputOver, isPassing) = (nil, false, false)
+        sorter = ExternalSort(sort, capacity: capacity, byteCountMax: byteCountMax, work.context)
     }
 
     override var isPending: Bool { sorter.map { isInputOver || $0.isPending } ?? false }

@@ -30,6 +30,10 @@ class Stage {
     func resume() throws(DocumentError) -> Flow { .more }
     /// Further rows would not change the result, so the stages in front of this one can end.
     var isSatisfied: Bool { false }
+    /// Drops its rows and begins again, in any state. The pipeline of a `$lookup` runs once for each row.
+    func restart() {}
+    /// Releases the engine's memory while the stream waits.
+    func park() {}
 
     /// What it does with a row does not depend on other rows, so a helper can do it.
     var isStateless: Bool { false }
@@ -72,6 +76,11 @@ class RewritingStage: Stage {
     final override var isStateless: Bool { true }
     final override var isPending: Bool { isHolding }
 
+    final override func restart() {
+        isHolding = false
+        made.release()
+    }
+
     final override func resume() throws(DocumentError) -> Flow {
         isHolding = false
         defer { made.release() }
@@ -105,6 +114,13 @@ struct StageChain {
 
     var first: Stage { stages[0] }
     private var last: Stage { stages[stages.count - 1] }
+
+    mutating func restart() {
+        finishedCount = 0
+        for stage in stages { stage.restart() }
+    }
+
+    func park() { for stage in stages { stage.park() } }
 
     /// Has pending stages hand on their rows until none is pending, the last one is full or the time is up. `isInputOver`: the
     /// first stage gets no more rows, so the stages are finished one after the other.

@@ -77,6 +77,11 @@ final class UnwindStage: Stage {
         return flow
     }
 
+    override func restart() {
+        remaining = 0
+        held.release()
+    }
+
     private func releaseRows() {
         made.release()
         shaped.release()

@@ -52,4 +52,12 @@ extension NexaCollection {
         let request = Request.aggregate(database: database, collection: name, pipeline: pipeline, hint: hint)
         return Cursor(client: client, request: request, batchSize: batchSize)
     }
+
+    /// Runs a pipeline that ends in `$out` or `$merge`, and returns the number of documents written.
+    /// It is not retried.
+    @discardableResult
+    public func materialize(_ pipeline: [Document], hint: String? = nil) async throws(NexaError) -> Int {
+        let request: Request = .materialize(database: database, collection: name, pipeline: pipeline, hint: hint)
+        return try await client.write(request).document()["count"]?.intValue ?? 0
+    }
 }

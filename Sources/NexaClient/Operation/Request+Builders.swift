@@ -175,6 +175,16 @@ extension Request {
         return request
     }
 
+    /// Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection.
+    static func materialize(
+        database: String? = nil, collection: String, pipeline: [Document], hint: String? = nil
+    ) -> Request {
+        var request = Request(.materialize, isWrite: true, database: database, collection: collection)
+        request.add(pipeline: pipeline)
+        request.add("hint", scalar: hint)
+        return request
+    }
+
     /// Returns the nearest neighbors of a vector.
     static func vectorSearch(
         database: String? = nil, collection: String, vector: DocumentValue? = nil, like: String? = nil,

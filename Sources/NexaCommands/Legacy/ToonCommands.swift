@@ -66,7 +66,7 @@ extension Executor {
         spec.shape.remove(.addsID)
         if isExport { spec.limit = min(spec.limit ?? ToonQuery.exportCountMax, ToonQuery.exportCountMax) }
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
-            try CompiledFilter.validate(spec.filter)
+            try CompiledFilter.validate(spec.filter, worker.context)
             let names = fields.requestedNames(session)
             try respondWithToon(
                 ToonDocuments(), count: 0, names, isExport: isExport, lsn: engine.visibleLSN, call, session, output)

@@ -5,6 +5,7 @@
 /// `EventLoop.execute` hands it back; only `ending` and `ticket` are accessed from both sides.
 
 import NIOCore
+import NexaAggregation
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
@@ -147,6 +148,7 @@ package final class PoolTask: @unchecked Sendable {
         isCompressed = inflatedByteCount != nil
         lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
         context = WorkContext(accountant, lane.isPoint ? .inline : .restartable)
+        context.makeExpressions = makeFilterExpressions
         self.storage = storage
         self.payload = payload
         guard storage == nil else { return }
@@ -275,6 +277,7 @@ package final class PoolTask: @unchecked Sendable {
                 output.truncate(to: frameStart)
                 if error.code == .cancelled, work?.respondsToCancellation == true { continue }
                 if error.isWouldBlock, let turn = suspend(call.pendingWait) { return turn }
+                work?.abandon()
                 // Earlier writes of this request, or the state that an error reveals, may not be
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
@@ -327,7 +330,7 @@ package final class PoolTask: @unchecked Sendable {
         guard context.mustWait else { return nil }
         // A read restarts, so that it pins nothing while it waits. A change by filter keeps its
         // progress.
-        if !type.isWrite { work = nil }
+        if !type.isWrite || work?.isRestartedWrite == true { work = nil }
         output.removeAll(keepingCapacity: false)
         return .waitingForMemory
     }

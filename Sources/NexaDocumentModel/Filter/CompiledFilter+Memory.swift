@@ -19,7 +19,9 @@ extension CompiledFilter {
     ) throws(DocumentError) -> CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
-        let compiled = try compile(filter, shape: shape, text: text)
+        var subject: FilterSubject = FilterSubject(documents: shape, text: text)
+        subject.context = memory.context
+        let compiled = try compile(filter, on: subject)
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
         memory.shrink(to: byteCount)

@@ -10,7 +10,8 @@ import NexaWire
 
 /// A compiled filter. Evaluation neither allocates nor locks.
 ///
-/// `@unchecked Sendable`: the memory is written in `init` and never again.
+/// `@unchecked Sendable`: the memory is written in `init` and never again. The exception is a filter
+/// with `$expr`, which belongs to one request and is confined to one thread at a time.
 package final class CompiledFilter: @unchecked Sendable {
     /// Whether every document matches (the empty filter).
     package let matchesEverything: Bool
@@ -31,6 +32,9 @@ package final class CompiledFilter: @unchecked Sendable {
     package let regexes: [FilterRegex]
     /// The program points to its query too.
     package let text: TextCondition?
+    /// Its `$expr` conditions. They can fail: call `check` after each verdict, or use `evaluate`.
+    package let expressions: ExpressionCondition?
+    package let hasExpressions: Bool
     /// The filter that owns the program's memory, if this one does not.
     private let owner: CompiledFilter?
 
@@ -42,6 +46,7 @@ package final class CompiledFilter: @unchecked Sendable {
         matchesEverything = parts.nodes.count == 1 && parts.nodes[0].op == NEXA_FILTER_AND.rawValue
         regexes = parts.regexes
         text = parts.text
+        (expressions, hasExpressions) = (parts.expressions, parts.expressions != nil)
         owner = nil
         patternSize = parts.regexes.reduce(0) { $0 + nexa_regex_size($1.expression) }
         program = nexa_filter(
@@ -54,6 +59,10 @@ package final class CompiledFilter: @unchecked Sendable {
             text_matches: { query, document, count in
                 Unmanaged<TextQuery>.fromOpaque(query!).takeUnretainedValue().matches(
                     UnsafeRawBufferPointer(start: document, count: count))
+            }, expressions: parts.expressions.map { Unmanaged.passUnretained($0).toOpaque() },
+            expression_holds: { expressions, number, document, count in
+                Unmanaged<ExpressionCondition>.fromOpaque(expressions!).takeUnretainedValue().holds(
+                    number, in: UnsafeRawBufferPointer(start: document, count: count))
             }, node_count: UInt32(parts.nodes.count), segment_count: UInt32(parts.segments.count),
             member_count: UInt32(parts.members.count), pool_len: UInt32(parts.pool.count),
             regex_count: UInt32(parts.regexes.count))
@@ -70,6 +79,7 @@ package final class CompiledFilter: @unchecked Sendable {
         (keyRange, computedIDRange) = (filter.keyRange, filter.computedIDRange)
         (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
         (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, nil, filter)
+        (expressions, hasExpressions) = (filter.expressions, filter.hasExpressions)
     }
 
     deinit {
@@ -90,12 +100,14 @@ package final class CompiledFilter: @unchecked Sendable {
     }
 
     /// Compiles the filter of a request, in which the server's own fields mean what a response of
-    /// this shape shows. `$text` is refused without `text`.
+    /// this shape shows. `$text` is refused without `text`, and `$expr` without `expressions`.
     package static func compile(
         _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
-        limits: FilterLimits = FilterLimits()
+        expressions: (any FilterExpressions)? = nil, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
-        try compile(filter, on: FilterSubject(documents: shape, text: text), limits: limits)
+        var subject: FilterSubject = FilterSubject(documents: shape, text: text)
+        subject.expressions = expressions
+        return try compile(filter, on: subject, limits: limits)
     }
 
     package static func compile(
@@ -143,6 +155,13 @@ package final class CompiledFilter: @unchecked Sendable {
         var buffer: OutputBytes?
         defer { withExtendedLifetime(buffer) {} }
         return matches(computedFields.added(to: document, in: &buffer))
+    }
+
+    /// As `matches`, for a filter that may have `$expr`.
+    package func evaluate(_ document: DocumentView) throws(DocumentError) -> Bool {
+        let isMatch: Bool = matches(document)
+        try expressions?.check()
+        return isMatch
     }
 
     /// As `matches`, but in pieces: goes on at `place`. Nil if there is no answer yet after the conditions have read about `work`
@@ -195,6 +214,7 @@ struct FilterProgram {
     var pool: [UInt8] = []
     var regexes: [FilterRegex] = []
     var text: TextCondition?
+    var expressions: ExpressionCondition?
     var computedFields: ComputedFields = []
     var computedIDRange = KeyRange()
 }

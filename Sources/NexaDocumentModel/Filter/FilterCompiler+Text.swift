@@ -74,7 +74,9 @@ extension FilterCompiler {
 extension CompiledFilter {
     /// Checks the filter of a request for a collection that does not exist. Its result is empty,
     /// with `$text` too, as in MongoDB.
-    package static func validate(_ filter: UnsafeRawBufferPointer) throws(DocumentError) {
-        _ = try compile(filter, on: FilterSubject(text: TextSchema.placeholder))
+    package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
+        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder)
+        subject.context = context
+        _ = try compile(filter, on: subject)
     }
 }

@@ -1,6 +1,6 @@
 // From a filter's MessagePack to a filter program. One recursive descent over the bytes:
 //
-//     map      = { path: condition | "$and"/"$or"/"$nor": [map, ...] | "$text": {...} }     all entries must hold
+//     map      = { path: condition | "$and"/"$or"/"$nor": [map, ...] | "$expr": ... | "$text": {...} }     all must hold
 //     condition = { "$op": operand, ... } | literal                        a map that begins with "$" holds operators
 //
 // An unknown operator makes the filter an error, which names the operator and its path: nothing is ignored.
@@ -63,6 +63,7 @@ package struct FilterCompiler {
         guard depth <= limits.depthMax else { throw tooComplex("nests deeper than \(limits.depthMax) operators") }
         let node = begin(NEXA_FILTER_AND)
         var text: (name: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer)?
+        var expressions: [(name: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer)] = []
         for _ in 0..<(try mapHeader(&reader)) {
             try checkNodeCount()
             let name = try key(&reader)
@@ -71,12 +72,19 @@ package struct FilterCompiler {
             } else if name.elementsEqual("$text".utf8) {
                 guard text == nil else { throw refuse(name, "may occur only once in a filter") }
                 text = (name, try value(&reader))
+            } else if name.elementsEqual("$expr".utf8) {
+                expressions.append((name, try value(&reader)))
             } else {
                 try compileLogical(name, &reader, depth: depth, bindsKey: bindsKey)
             }
         }
-        // Last, because it costs far more than the other conditions.
+        // Late, because it costs far more than the other conditions.
         if let text { try compileText(text.name, text.operand, isRequired: bindsKey) }
+        // An expression can fail. It sees only documents that the other conditions accept, with any plan.
+        for (name, operand) in expressions {
+            try checkNodeCount()
+            try compileExpression(name, operand)
+        }
         end(node)
     }
 
@@ -161,7 +169,8 @@ package struct FilterCompiler {
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
-            case .and, .or, .nor, .text: throw refuse(name, at: path, "is a top-level operator and cannot be applied to a field")
+            case .and, .or, .nor, .text, .expr:
+                throw refuse(name, at: path, "is a top-level operator and cannot be applied to a field")
             case nil: throw refuse(name, at: path, "is not known")
             }
         }

@@ -5,7 +5,7 @@ enum FilterOperator {
     case eq, ne, gt, gte, lt, lte, `in`, nin, exists, not
     case type, mod, size, all, elemMatch
     case regex, options
-    case and, or, nor, text
+    case and, or, nor, text, expr
 
     init?(_ name: UnsafeRawBufferPointer) {
         // No operator has a longer name, so no String is made of one.
@@ -25,6 +25,7 @@ enum FilterOperator {
         case "$or": self = .or
         case "$nor": self = .nor
         case "$text": self = .text
+        case "$expr": self = .expr
         case "$type": self = .type
         case "$mod": self = .mod
         case "$size": self = .size

@@ -16,7 +16,9 @@ extension Exchange {
     /// Whether the request may change or delete existing documents, indexes or users.
     var isDestructive: Bool {
         switch route {
-        case .action(_, .update), .action(_, .delete), .action(_, .alter), .action(_, .rename), .index, .batch: true
+        case .action(_, .update), .action(_, .delete), .action(_, .alter), .action(_, .rename), .action(_, .materialize), .index,
+            .batch:
+            true
         case .document, .user: method != .get && method != .head
         default: method == .delete
         }

@@ -21,6 +21,7 @@ extension Route {
         case .action(_, .hybridSearch): "/collections/{collection}/hybrid_search"
         case .action(_, .distinct): "/collections/{collection}/distinct"
         case .action(_, .aggregate): "/collections/{collection}/aggregate"
+        case .action(_, .materialize): "/collections/{collection}/materialize"
         case .action(_, .describe): "/collections/{collection}/describe"
         case .action(_, .alter): "/collections/{collection}/alter"
         case .action(_, .rename): "/collections/{collection}/rename"

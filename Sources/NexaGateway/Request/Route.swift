@@ -30,7 +30,7 @@ package enum Route: Equatable, Sendable {
         case vectorSearch = "vector_search"
         case textSearch = "text_search"
         case hybridSearch = "hybrid_search"
-        case distinct, explain, aggregate, indexes
+        case distinct, explain, aggregate, materialize, indexes
         case describe, alter, rename
     }
 

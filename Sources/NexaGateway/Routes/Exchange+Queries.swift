@@ -237,6 +237,20 @@ extension Exchange {
         if givesLines { return try await lines(aggregate) }
         return try await success(try await ask(aggregate.frame()))
     }
+
+    /// POST /collections/{c}/materialize `{pipeline}`
+    func materialize(_ target: Target) async throws(Problem) -> Answer {
+        let map = try await map()
+        try checkTagless()
+        try map.check(onlyHas: "pipeline", "hint")
+        var request: NodeRequest = NodeRequest(.materialize)
+        request.add(target, self)
+        request.add("pipeline", from: map, "pipeline")
+        request.add("hint", from: map, "hint")
+        try request.addWriteOptions(self)
+        try request.addTimeout(self)
+        return try await success(try await ask(request.frame(), isWrite: true))
+    }
 }
 
 /// What `appendPage` has written.

@@ -36,7 +36,8 @@ package final class LoadMeter: @unchecked Sendable {
         case .read, .multiRead: add(1, to: .reads, of: collectionID)
         case .create, .update, .delete, .batchWrite, .updateByFilter, .deleteByFilter, .importToon:
             add(1, to: .writes, of: collectionID)
-        case .query, .count, .distinct, .aggregate, .explain, .vectorSearch, .textSearch, .hybridSearch, .queryToon, .exportToon:
+        case .query, .count, .distinct, .aggregate, .materialize, .explain, .vectorSearch, .textSearch, .hybridSearch, .queryToon,
+            .exportToon:
             add(1, to: .queries, of: collectionID)
         default: break
         }

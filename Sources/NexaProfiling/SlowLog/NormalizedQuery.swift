@@ -129,6 +129,7 @@ private struct ShapeWalk {
         let isOperator: Bool = name.utf8.first == UInt8(ascii: "$")
         return switch (outer, name) {
         case (.filter, "$and"), (.filter, "$or"), (.filter, "$nor"): .filters
+        case (.filter, "$expr"): .expression
         case (.filter, _): .condition
         case (.condition, "$elemMatch"): .filter
         case (.condition, "$not"): .condition

@@ -132,7 +132,7 @@ extension DocumentWorker {
             let stored = try present(
                 stored(engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock), engineKey,
                 in: request.collection, mayBlock: request.spec.options.mayBlock)
-            if let stored, stored.lsn == entry.lsn || request.filter.matches(stored) {
+            if let stored, try stored.lsn == entry.lsn ? true : request.filter.evaluate(stored) {
                 progress.matchedCount += 1
                 do throws(DocumentError) {
                     if try apply(request, engineKey, stored, &progress) { progress.modifiedCount += 1 }

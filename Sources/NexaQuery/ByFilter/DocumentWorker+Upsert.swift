@@ -88,7 +88,7 @@ extension DocumentWorker {
         }
         let key = Array(id.utf8).withUnsafeBytes { engineKey(request.collection, $0) }
         guard let owner = try stored(key, at: .max, mayBlock: true) else { return false }
-        return owner.lsn > searched && request.filter.matches(owner)
+        return try owner.lsn > searched ? request.filter.evaluate(owner) : false
     }
 
     private func putNew(

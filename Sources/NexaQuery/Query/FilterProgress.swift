@@ -37,6 +37,7 @@ package struct FilterProgress {
         if filter.patternSize != 0, try isTimeUp(beforeWork: filter.patternSize * document.count, &clock, context) {
             return nil
         }
+        if filter.hasExpressions, filter.expressions!.evaluator.takeWork(), try clock.look(context) { return nil }
         while true {
             let result =
                 try document.count <= Self.workMax
@@ -44,6 +45,7 @@ package struct FilterProgress {
                 : verdict(onLarge: document, by: filter, clock, context)
             if let isMatch = result {
                 place.reset()
+                if filter.hasExpressions { try filter.expressions!.check() }
                 return isMatch
             }
             if try clock.look(context) { return nil }

@@ -204,7 +204,7 @@ package struct MatchScan {
         guard let view = DocumentView(key: documents.documentKey, value: documents.value, lsn: documents.lsn) else {
             throw QueryCursor.damage(documents.documentKey)
         }
-        if filter.matches(view), presence?.includes(view.bytes) ?? true { try body(view) }
+        if try filter.evaluate(view), presence?.includes(view.bytes) ?? true { try body(view) }
         progress = FilterProgress()
         try source.advance(documents)
         return key

@@ -187,11 +187,12 @@ package final class QueryCursor {
         else { return }
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
         matches.divide(engine, context, cutoff: cutoff) {
-            [mode, shape, sortKeys, text = matches.textSchema] (context: WorkContext) throws(DocumentError) -> (
+            [mode, shape, sortKeys, text = matches.textSchema, expressions = matches.filter.expressions?.evaluator]
+            (context: WorkContext) throws(DocumentError) -> (
                 CompiledFilter, (any MorselEncoder)?
             ) in
             let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, shape: shape, text: text)
+                try CompiledFilter.compile(bytes, shape: shape, text: text, expressions: expressions?.makeSibling(context))
             }
             guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
             let keys: [SortSpec.Key] = sortKeys.map { key in

@@ -117,6 +117,8 @@ enum RequestHelp {
             Returns the distinct values of a field.
         db.c.aggregate([{$group: {_id: "$city", n: {$sum: 1}}}])
             Runs an aggregation pipeline.
+        db.c.aggregate([{$match: {n: 1}}, {$out: "ones"}])
+            Writes the rows to a collection; likewise $merge.
         """#
 
     static let text =
@@ -425,6 +427,20 @@ enum RequestHelp {
                 The number of documents per chunk of a stream.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
+            """#
+        case "MATERIALIZE":
+            #"""
+            MATERIALIZE {"collection": "users", "pipeline": [{"$out": "copy"}]}
+                Runs a pipeline that ends in $out or $merge, which write its rows to a
+                collection. It takes no op_id, so clients do not repeat it.
+            collection: string
+                The collection.
+            pipeline: Pipeline
+                The stages.
+            hint?: string
+                The name of the index to use, or none for a collection scan.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
             """#
         case "VECTOR_SEARCH":
             #"""

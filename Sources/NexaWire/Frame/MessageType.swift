@@ -62,6 +62,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case alterCollection = 0x47
     case alterIndex = 0x48
     case describeCollection = 0x49
+    case materialize = 0x4B
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -65,6 +65,11 @@ extension MessageType {
                 .collection, .pipeline, .hint, .stream, .batchSize, .database, .after, .waitMilliseconds,
                 .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ])
+        case .materialize:
+            MessageRow("MATERIALIZE", .write, .pool, isWrite: true, fields: [
+                .collection, .pipeline, .hint, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ])
         case .vectorSearch:
             MessageRow("VECTOR_SEARCH", .read, .loop, compact: [.collection, .vector, .limit], fields: [
                 .skip, .filters, .field, .metric, .rev, .includeVector, .database, .after, .waitMilliseconds,

@@ -76,8 +76,11 @@ extension ShellSession {
             return try show(try send(.dropIndex, Self.name(collection) + [.init("name", .string(name))]))
         case .showIndexes(let collection): return try listIndexes(collection)
         case .aggregate(let collection, let pipeline, let options):
-            let fields = Self.name(collection) + [.init("pipeline", pipeline)] + readFields
-            return try query(payload(fields, options), type: .aggregate)
+            let fields = Self.name(collection) + [.init("pipeline", pipeline)]
+            if let last = pipeline.arrayValue?.last, last["$out"] ?? last["$merge"] != nil {
+                return try show(try send(.materialize, fields, options))
+            }
+            return try query(payload(fields + readFields, options), type: .aggregate)
         case .drop(let collection, let options): return try show(try send(.dropCollection, Self.name(collection), options))
         case .alter(let type, let fields): return try show(try send(type, [], fields))
         case .describe(let collection):

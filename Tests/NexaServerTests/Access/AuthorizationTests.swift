@@ -19,6 +19,7 @@ import Testing
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
         .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter, .renameCollection, .alterCollection, .alterIndex,
+        .materialize,
     ]
     private static let administering: Set<MessageType> = [
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact,

@@ -545,6 +545,14 @@ class NexaClient extends EventEmitter {
     });
   }
 
+  /** Runs a pipeline that ends in `$out` or `$merge`, and resolves to the number of documents written. It is not retried. */
+  materialize(collection, pipeline, options = none) {
+    return this.#write('materialize', Type.MATERIALIZE, collection, options, ['hint'], (writer) => {
+      checkPipeline(pipeline);
+      writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(options.hint);
+    }, (answer) => answer.count);
+  }
+
   #cursor(name, type, collection, options, fill) {
     return new Cursor((overrides, stream, resolve, reject) => {
       const all = { ...options, ...overrides };

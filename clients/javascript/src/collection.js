@@ -256,6 +256,10 @@ class Collection {
     return this.#client.aggregate(this.name, pipeline, this.#with(options));
   }
 
+  materialize(pipeline, options = {}) {
+    return this.#client.materialize(this.name, pipeline, this.#with(options));
+  }
+
   describe(options = {}) {
     return this.#client.describeCollection(this.name, this.#with(options));
   }

@@ -103,6 +103,13 @@ describe('a pipeline', () => {
     assert.deepEqual([type, value.pipeline, value.hint], [Type.AGGREGATE, stages, 'none']);
   });
 
+  it('that writes is sent without an op_id, and resolves to its count', async () => {
+    const { node, users } = await answering({ count: 2 });
+    assert.equal(await users.materialize([{ $out: 'copy' }]), 2);
+    const [{ type, value }] = node.requests;
+    assert.deepEqual([type, value.pipeline, value.op_id], [Type.MATERIALIZE, [{ $out: 'copy' }], undefined]);
+  });
+
   it('is an array, and has its order and limit as stages', async () => {
     const { users } = await answering();
     assert.throws(() => users.aggregate({ $match: {} }), ValidationError);

@@ -623,6 +623,7 @@ export class NexaClient {
   explainVectorSearch<T extends object = AnyDocument>(collection: string, vector: Vector, options?: ExplainVectorSearchOptions<T>): Promise<AnyDocument>;
   explainVectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
   /** A cursor over the results of an aggregation pipeline. */
+  materialize(collection: string, pipeline: readonly AnyDocument[], options?: WriteOptions & HintOption): Promise<number>;
   aggregate<D extends object = AnyDocument>(collection: string, pipeline: readonly AnyDocument[], options?: AggregateOptions): Cursor<D>;
   ping(options?: ReadOptions): Promise<AnyDocument>;
 
@@ -724,6 +725,8 @@ export class Collection<T extends object = AnyDocument> {
   /** Runs the query and returns its plan and cost. */
   explain(filter?: Filter<T>, options?: QueryOptions<T>): Promise<Explanation>;
   /** A cursor over the results of an aggregation pipeline. */
+  /** Runs a pipeline that ends in `$out` or `$merge`; resolves to the number of documents written. */
+  materialize(pipeline: readonly AnyDocument[], options?: WriteOptions & HintOption): Promise<number>;
   aggregate<D extends object = AnyDocument>(pipeline: readonly AnyDocument[], options?: AggregateOptions): Cursor<D>;
   describe(options?: ReadOptions): Promise<AnyDocument>;
   alter(options: ValidationOptions): Promise<AnyDocument>;

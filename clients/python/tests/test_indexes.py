@@ -15,6 +15,7 @@ ASKED = {
     Request.LIST_INDEXES,
     Request.EXPLAIN,
     Request.AGGREGATE,
+    Request.MATERIALIZE,
     Request.COUNT,
     Request.DISTINCT,
     Request.QUERY,
@@ -112,3 +113,11 @@ def test_a_pipeline_gives_its_results_one_by_one(flavour):
     assert found == [{"_id": "a", "n": 1}]
     ((kind, payload),) = asked(node)
     assert (kind, payload["pipeline"], payload["hint"], payload["stream"]) == (Request.AGGREGATE, stages, "none", True)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_pipeline_that_writes_has_no_op_id_and_returns_its_count(flavour):
+    with answering({"count": 2}) as node:
+        assert run(flavour, node, lambda db: db.collection("c").materialize([{"$out": "copy"}])) == 2
+    ((kind, payload),) = asked(node)
+    assert (kind, payload["pipeline"], payload.get("op_id")) == (Request.MATERIALIZE, [{"$out": "copy"}], None)

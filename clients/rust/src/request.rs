@@ -151,6 +151,14 @@ builder! {
 }
 
 builder! {
+    /// `MATERIALIZE`: Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a
+    /// collection.
+    Materialize, write;
+    /// The name of the index to use, or `none` for a collection scan.
+    hint(&str) = "hint";
+}
+
+builder! {
     /// `VECTOR_SEARCH`: Returns the nearest neighbors of a vector.
     VectorSearch, read;
     /// The number of results. Default: 10.

@@ -6,7 +6,7 @@ import NexaDocuments
 import NexaWire
 
 extension Executor {
-    func aggregate(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
+    func aggregateSpec(_ call: Call, _ session: Session) throws(DocumentError) -> AggregateSpec {
         guard let pipeline = try RequestFields.reading({ () throws(WireError) in try fields.array(.pipeline) }) else {
             throw DocumentError(
                 .badRequest, "Missing 'collection' or 'pipeline' field", details: [.init("field", "pipeline")])
@@ -14,14 +14,19 @@ extension Executor {
         var spec = AggregateSpec(pipeline: pipeline)
         spec.shape = session.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
-        spec.atLeast = try readPosition(&call)
         spec.deadline = try fields.deadline(of: call, node)
+        spec.database = fields.requestedNames(session).database
+        return spec
+    }
+
+    func aggregate(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
+        var spec: AggregateSpec = try aggregateSpec(call, session)
+        spec.atLeast = try readPosition(&call)
         let mode = try fields.streamMode(session)
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
         let found = try collection(session, create: false, missing: "Missing 'collection' or 'pipeline' field")
         let names = fields.requestedNames(session)
-        spec.database = names.database
         spec.input = try searchInput(for: spec, session)
         allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)

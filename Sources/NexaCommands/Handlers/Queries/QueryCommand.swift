@@ -84,7 +84,7 @@ extension Executor {
     func respondEmpty(
         _ filter: Bytes, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        try CompiledFilter.validate(filter)
+        try CompiledFilter.validate(filter, worker.context)
         let lsn = node.store.catalog.view.lsn
         let mark = begin(.success, call, lsn: lsn, output)
         switch call.type {

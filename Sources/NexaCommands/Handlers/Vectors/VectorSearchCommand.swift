@@ -125,7 +125,7 @@ extension Executor {
     private func respondNoResults(
         _ spec: VectorSearchSpec, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        try CompiledFilter.validate(spec.filter)
+        try CompiledFilter.validate(spec.filter, worker.context)
         var listCount: Int?
         if case .vectors(let list) = spec.wanted {
             var reader = MessagePackReader(list)

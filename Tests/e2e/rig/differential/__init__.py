@@ -13,6 +13,7 @@ Operations (`?`: optional):
     {"op": "count", "filter"}
     {"op": "distinct", "field", "filter"}
     {"op": "aggregate", "pipeline"}                  the collection is named "c", for $lookup
+    {"op": "materialize", "pipeline", "many": True}  ends in $out or $merge to "c"
     {"op": "update", "filter", "update" or "replacement", "arrayFilters"?, "upsert"?, "many"?}
     {"op": "delete", "filter", "many"?}
     {"op": "insert", "indexes"}                      inserts each document; returns the stored ids
@@ -41,7 +42,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages")
 NEW_KEY = "(new key)"
 
 

@@ -177,7 +177,7 @@ class MongoDB:
         if operation["op"] == "aggregate" and self.loaded:
             with self.without_optimizer():
                 outcome |= pipeline_differences.explanations(operation["pipeline"], outcome, self.as_written)
-        if operation["op"] in ("update", "delete") and self.loaded:
+        if operation["op"] in ("update", "delete", "materialize") and self.loaded:
             outcome["after"] = self.rows({"find": "c", "sort": {"_id": 1}})
             if repr(outcome["after"]) != repr(case.documents):
                 self.loaded = None
@@ -202,6 +202,8 @@ class MongoDB:
 
     def aggregate(self, operation, _):
         return self.rows({"aggregate": "c", "pipeline": operation["pipeline"], "cursor": {"batchSize": 100000}})
+
+    materialize = aggregate
 
     @contextlib.contextmanager
     def without_optimizer(self):

@@ -135,11 +135,16 @@ class NexaDB:
             fields["updates"] = {**operation["update"], "$arrayFilters": operation["arrayFilters"]}
         elif "update" in operation:
             fields["updates"] = operation["update"]
-        response = self.ask(wire.UPDATE_BY_FILTER if operation["op"] == "update" else wire.DELETE_BY_FILTER, database, **fields, **hint)
+        elif "pipeline" in operation:
+            fields = {"pipeline": operation["pipeline"]}
+        kind = {"update": wire.UPDATE_BY_FILTER, "delete": wire.DELETE_BY_FILTER, "materialize": wire.MATERIALIZE}[operation["op"]]
+        response = self.ask(kind, database, **fields, **hint)
         upserted = response.value.get("upserted_id")
         new_key = upserted if upserted and len(upserted) == 16 and upserted not in repr(operation) else None
 
         def result(value):
+            if "pipeline" in operation:
+                return []
             if "return" in operation:
                 return cleaned(value["document"], new_key)
             return value["deleted"] if operation["op"] == "delete" else [value["matched"], value["modified"], upserted is not None]

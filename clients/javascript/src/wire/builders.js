@@ -125,6 +125,12 @@ class AggregateBuilder extends Builder {
   batchSize(value) { this.writer.value('batch_size', value); return this; }
 }
 
+/** Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection. */
+class MaterializeBuilder extends Builder {
+  pipeline(value) { this.writer.value('pipeline', value); return this; }
+  hint(value) { this.writer.value('hint', value); return this; }
+}
+
 /** Returns the nearest neighbors of a vector. */
 class VectorSearchBuilder extends Builder {
   vector(value) { this.writer.value('vector', value); return this; }
@@ -376,6 +382,7 @@ const BUILDERS = {
   [Type.COUNT]: CountBuilder,
   [Type.DISTINCT]: DistinctBuilder,
   [Type.AGGREGATE]: AggregateBuilder,
+  [Type.MATERIALIZE]: MaterializeBuilder,
   [Type.VECTOR_SEARCH]: VectorSearchBuilder,
   [Type.TEXT_SEARCH]: TextSearchBuilder,
   [Type.HYBRID_SEARCH]: HybridSearchBuilder,

@@ -7,7 +7,7 @@ use super::cursor::gather;
 use crate::exec::command::Mode;
 use crate::model::{HybridResult, Neighbor, Page, TextResult};
 use crate::request::{
-    Aggregate, Count, Distinct, Explain, HybridSearch, Query, TextSearch, VectorSearch,
+    Aggregate, Count, Distinct, Explain, HybridSearch, Materialize, Query, TextSearch, VectorSearch,
 };
 use crate::scalars::pack_vector;
 use crate::{Binary, Collection, Cursor, Document, RequestType};
@@ -32,6 +32,13 @@ impl<T> Collection<T> {
     ) -> Aggregate<Cursor<R>> {
         let call = self.call(RequestType::Aggregate, Cursor::new).with_mode(Mode::Stream);
         Aggregate(call.with("pipeline", &Vec::from_iter(stages)))
+    }
+
+    /// Runs a pipeline that ends in `$out` or `$merge`, and returns the number of documents
+    /// written. It is not retried.
+    pub fn materialize(&self, stages: impl IntoIterator<Item = Document>) -> Materialize<u64> {
+        let call = self.call(RequestType::Materialize, |reply| reply.field("count"));
+        Materialize(call.with("pipeline", &Vec::from_iter(stages)))
     }
 }
 

@@ -66,6 +66,10 @@ request_types! {
         "collection" "pipeline" "hint" "stream" "batch_size" "database" "after" "wait_ms"
         "max_staleness_ms" "read_concern" "timeout_ms"
     ];
+    /// Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection.
+    Materialize = 0x4B, Write, [
+        "collection" "pipeline" "hint" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
     /// Returns the nearest neighbors of a vector.
     VectorSearch = 0x07, Read, [
         "collection" "vector" "like" "vectors" "limit" "skip" "filters" "field" "metric" "min_score"

@@ -230,6 +230,7 @@ async fn a_collection_is_validated_renamed_and_altered() {
     assert_eq!(b.describe().await.unwrap()["validation_level"].as_str(), Some("strict"));
     b.alter().validator(doc! {}).await.unwrap();
     b.insert(&doc! {}).await.unwrap();
+    assert_eq!(b.materialize([doc! {"$out": "a"}]).await.unwrap(), 1);
 }
 
 #[tokio::test]

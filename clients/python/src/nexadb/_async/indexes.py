@@ -92,3 +92,8 @@ class AsyncIndexes(AsyncByFilter[T]):
         """A cursor over the results of an aggregation pipeline: `[{"$match": {...}}, {"$group": {...}}]`."""
         options: requests.AggregateOptions = {"pipeline": list(pipeline), "batch_size": batch_size, "stream": True, "hint": hint}
         return AsyncCursor(self._runner, self._call(requests.aggregate(options)), self._timeout_ms, Shape[Document](None))
+
+    async def materialize(self, pipeline: Sequence[Mapping[str, Any]], *, hint: str | None = None) -> int:
+        """Runs a pipeline that ends in `$out` or `$merge`, and returns the number of documents written. It is not retried."""
+        call = self._call(requests.materialize({"pipeline": list(pipeline), "hint": hint}))
+        return int(document_of(await self._result(call))["count"])

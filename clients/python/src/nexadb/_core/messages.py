@@ -60,6 +60,7 @@ class Request(IntEnum):
     ALTER_COLLECTION = 0x47
     ALTER_INDEX = 0x48
     DESCRIBE_COLLECTION = 0x49
+    MATERIALIZE = 0x4B
 
 
 SUCCESS = 0x81
@@ -91,7 +92,7 @@ WRITES = frozenset({
 })
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
-    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER
+    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.MATERIALIZE
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({

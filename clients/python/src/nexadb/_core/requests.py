@@ -149,6 +149,14 @@ if TYPE_CHECKING:
         "read_concern": str | None,
     }, total=False)
 
+    MaterializeOptions = TypedDict("MaterializeOptions", {
+        "pipeline": Required[Sequence[Mapping[str, Any]]],
+        "hint": str | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
     VectorSearchOptions = TypedDict("VectorSearchOptions", {
         "like": str | None,
         "vectors": Sequence[bytes | Sequence[float]] | None,
@@ -535,6 +543,11 @@ def distinct(field: bytes, filters: bytes, options: DistinctOptions | None = Non
 def aggregate(options: AggregateOptions) -> Message:
     """Runs an aggregation pipeline."""
     return Request.AGGREGATE, (), options, ()
+
+
+def materialize(options: MaterializeOptions) -> Message:
+    """Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection."""
+    return Request.MATERIALIZE, (), options, ()
 
 
 def vector_search(vector: bytes, limit: bytes, options: VectorSearchOptions | None = None) -> Message:

@@ -322,6 +322,12 @@ public final class AsyncCollection<T> {
         }, row -> Mapper.fromDocument(Frame.expect(row, Document.class), rowType));
     }
 
+    /** Runs a pipeline that ends in {@code $out} or {@code $merge}, and returns the number of documents written. */
+    public CompletableFuture<Long> materialize(List<? extends Map<String, ?>> pipeline) {
+        return scope.run(RequestType.MATERIALIZE, () -> fields().append("pipeline", pipeline),
+                frame -> Frame.expect(frame.document().get("count"), Long.class));
+    }
+
     /** Runs a query, and returns its plan and statistics instead of its documents. */
     public CompletableFuture<Document> explain(Map<String, ?> filter, QueryOptions options) {
         return scope.run(RequestType.EXPLAIN, () -> matching(filter, options), Frame::document);

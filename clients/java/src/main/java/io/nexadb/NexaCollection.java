@@ -267,6 +267,11 @@ public final class NexaCollection<T> {
         return new Cursor<>(Futures.await(() -> async.aggregate(pipeline, rowType, options)));
     }
 
+    /** Runs a pipeline that ends in {@code $out} or {@code $merge}, and returns the number of documents written. */
+    public long materialize(List<? extends Map<String, ?>> pipeline) {
+        return Futures.await(() -> async.materialize(pipeline));
+    }
+
     /** Runs a query, and returns its plan and statistics instead of its documents. */
     public Document explain(Map<String, ?> filter, QueryOptions options) {
         return Futures.await(() -> async.explain(filter, options));

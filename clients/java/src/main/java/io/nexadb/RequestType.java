@@ -43,6 +43,12 @@ public enum RequestType {
     /** Runs an aggregation pipeline. */
     AGGREGATE(0x28, Access.READ, "collection pipeline",
             "hint batch_size database wait_ms"),
+    /**
+     * Runs a pipeline that ends in {@code $out} or {@code $merge}, which write its rows to a
+     * collection.
+     */
+    MATERIALIZE(0x4B, Access.WRITE, "collection pipeline",
+            "hint database"),
     /** Returns the nearest neighbors of a vector. */
     VECTOR_SEARCH(0x07, Access.READ, "collection",
             "vector like vectors limit skip filters field metric min_score effort exact rev"

@@ -261,6 +261,7 @@ public class ClientTest {
         c.createIndex(Sort.asc("at"), new CreateIndexOptions());
         c.alterIndex("at_1", 60);
         assertEquals(60, ((Number) c.listIndexes().get(0).get("expire_after")).intValue());
+        assertEquals(1, c.materialize(List.of(Document.of("$out", c.name() + "_new"))));
         c.rename(c.name() + "_new", new RenameCollectionOptions().dropTarget(true));
         assertEquals(0, c.count(Filters.all()));
     }
