@@ -94,7 +94,7 @@ FIXED = [
     of_field({"uniqueItems": True}, [REORDERED, [*REORDERED, *range(30)], [*range(30), 7.0], list(range(30)), [1, [1]], [math.nan] * 2]),
     of_field({"bsonType": "long"}, [1, 2**31, 1.0]),
     Case([{"_id": "k", "a": 1}], validate({"properties": {"a": {}}, "additionalProperties": False})),
-    *(Case([{"_id": "k", "a": 1}], validate(rules)) for rules in [{}, {"bsonType": "object"}, {"bsonType": "string"}, {"minimum": 1},
+    *(Case([{"_id": "k", "a": 1}], validate(rules)) for rules in [{}, {"pattern": "("}, {"bsonType": "object"}, {"bsonType": "string"}, {"minimum": 1},
                                                                 {"required": ["a.b"]}, {"enum": [{"_id": "k", "a": 1}]}]),
 ]
 
@@ -127,5 +127,7 @@ EXEMPTIONS = [
     Exemption('`bsonType: "long"`', demands_long),
     Exemption("`_id` and `additionalProperties`", leaves_id_out),
     Exemption("a name with a dot in a schema", lambda _, __, nexadb: "does not support the name" in nexadb.get("error", "")),
+    Exemption("an invalid `pattern` for the whole document", lambda case, _, nexadb: "has a bad pattern" in nexadb.get("error", "") and any(
+        rules.get("pattern") == "(" for rules in at_root(case.operation["schema"]))),
     Exemption("`enum` of whole documents", lambda _, __, nexadb: "for a whole document" in nexadb.get("error", "")),
 ]
