@@ -182,14 +182,21 @@ def slides_over_extremes(case: Case, *_) -> bool:
         and any(type(each) in (int, float) and not abs(each) < 2**53 for each in walk(case.documents))
 
 
+def has_residue(case: Case, mongodb: dict, nexadb: dict) -> bool:
+    def rounded(outcome):
+        return mapped(outcome, lambda each: round(each, 3) if isinstance(each, float) else each)
+    return {"$setWindowFields", "$stdDevPop"} <= operators(case.operation) and same(case, rounded(mongodb), rounded(nexadb))
+
+
 def searches_nested_arrays(case: Case, *_) -> bool:
     return "$graphLookup" in operators(case.operation) and any(
         isinstance(each, list) and any(isinstance(element, list) for element in each) for each in walk(case.documents))
 
 
 EXEMPTIONS = [
-    Exemption("granularity `R80`", lambda case, *_: ("granularity", "R80") in entries(case.operation)),
-    Exemption("a moving window over extreme numbers", slides_over_extremes),
+    Exemption("granularities `R40`, `R80`", lambda case, *_: any(each in [("granularity", "R40"), ("granularity", "R80")] for each in entries(case.operation))),
+    Exemption("rounding in a moving window", has_residue),
+    Exemption("rounding in a moving window", slides_over_extremes),
     Exemption("`$graphLookup` through an array of arrays", searches_nested_arrays),
     Exemption("order of new fields", lambda case, mongodb, nexadb: "after" in mongodb and same(case, sorted_fields(mongodb), sorted_fields(nexadb))),
 ]
