@@ -49,7 +49,11 @@ package final class Aggregation {
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
             atLeast: spec.atLeast, shape: spec.shape, transaction: worker.transaction,
             snapshot: worker.transaction?.makeSnapshot())
-        var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
+        // Other collections are found in this catalog. One that a rename has just published may have
+        // no visible documents yet, so they are read no earlier than the catalog's position.
+        var joined: PipelineSource = source
+        joined.atLeast = max(source.atLeast, source.catalog.lsn)
+        var compiler = PipelineCompiler(joined, work: work, byteCountMax: spec.stageByteCountMax)
         try compiler.compile(spec.pipeline)
         (computed, destination) = (compiler.fields.computed, compiler.destination)
         output = OutputStage(nesting: compiler.nesting, work)
@@ -67,7 +71,9 @@ package final class Aggregation {
             matches = nil
         }
         isInputOver = matches == nil && input == nil
-        lsn = matches?.lsn ?? input?.lsn ?? spec.atLeast
+        lsn = max(matches?.lsn ?? input?.lsn ?? spec.atLeast, compiler.hasJoins && source.snapshot == nil ? joined.atLeast : 0)
+        // Only a read is executed again if a rename has overtaken it.
+        if destination != nil, let collection { try source.checkAlive(collection, work) }
     }
 
     /// Appends whole rows to `output`, without a list header, until the budget or the rows are used up: as `QueryCursor.next`.

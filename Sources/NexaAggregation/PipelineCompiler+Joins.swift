@@ -8,7 +8,7 @@ extension PipelineCompiler {
     mutating func lookup(_ value: ValueBytes) throws(DocumentError) -> Stage {
         let given: StageOptions = try options(
             "$lookup", value, required: ["from", "as"], optional: ["localField", "foreignField", "let", "pipeline"])
-        let collection: Collection? = source.collection(try given.text("from").text)
+        let collection: Collection? = try joinedCollection(given, "from")
         let target: JoinStage.Target = try target(given, "as")
         var equality: (local: LocalValues, foreign: FieldPath)?
         if given["localField"] != nil || given["foreignField"] != nil || given["pipeline"] == nil {
@@ -50,7 +50,7 @@ extension PipelineCompiler {
             ? StageOptions("$unionWith", stage: number, ["coll": value])
             : try options("$unionWith", value, required: ["coll"], optional: ["pipeline"])
         let outlet: UnionStage.Outlet = UnionStage.Outlet(work)
-        let collection: Collection? = source.collection(try given.text("coll").text)
+        let collection: Collection? = try joinedCollection(given, "coll")
         let stages: ValueBytes = given["pipeline"] ?? program.single.emptyArray
         let pipeline: Subpipeline = try subpipeline(given, stages, over: collection, into: outlet).pipeline
         unions.append(pipeline)
@@ -61,7 +61,7 @@ extension PipelineCompiler {
         let given: StageOptions = try options(
             "$graphLookup", value, required: ["from", "startWith", "connectFromField", "connectToField", "as"],
             optional: ["maxDepth", "depthField", "restrictSearchWithMatch"])
-        let collection: Collection? = source.collection(try given.text("from").text)
+        let collection: Collection? = try joinedCollection(given, "from")
         var restriction: CompiledFilter?
         if let filter = given["restrictSearchWithMatch"] {
             guard filter.isMap else { throw given.refuse("needs a filter object as 'restrictSearchWithMatch'") }
@@ -79,6 +79,11 @@ extension PipelineCompiler {
     }
 
     // MARK: Parts
+
+    private mutating func joinedCollection(_ given: StageOptions, _ name: String) throws(DocumentError) -> Collection? {
+        hasJoins = true
+        return source.collection(try given.text(name).text)
+    }
 
     /// Also returns the bytes of its leading `$match`. Error messages count its stages from 1 again.
     private mutating func subpipeline(

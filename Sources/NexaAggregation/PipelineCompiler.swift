@@ -32,6 +32,7 @@ struct PipelineCompiler {
     var number = 0
     /// The number of `$lookup` stages around it, which run it for each of their rows.
     var repeatDepth: Int = 0
+    var hasJoins: Bool = false
     /// The `$sample` stages so far.
     private(set) var sampleCount: Int = 0
     /// The `$unionWith` stages so far of the pipeline that is being compiled.
@@ -105,6 +106,7 @@ struct PipelineCompiler {
                     throw refuse(name, "must be the last stage, outside $facet, $lookup and $unionWith")
                 }
                 destination = try name == "$out" ? out(value) : merge(value)
+                stages += try computedFieldRemoval()
                 continue
             } else if name == "$sort" {
                 stages.append(try sort(value, capacity: Self.needed(parts[(index + 1)...])))

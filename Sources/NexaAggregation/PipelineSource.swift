@@ -1,3 +1,4 @@
+import Glibc
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
@@ -11,7 +12,7 @@ struct PipelineSource {
     /// The database of the pipeline's collection.
     let database: String
     let catalog: CatalogView
-    let atLeast: LSN
+    var atLeast: LSN
     let shape: DocumentShape
     /// Both are nil outside transactions.
     let transaction: Transaction?
@@ -50,7 +51,12 @@ struct PipelineSource {
 
     /// Call after reading another collection. Each read has a snapshot of its own, which has no
     /// documents once the collection is dropped or replaced.
-    func checkAlive(_ collection: Collection) throws(DocumentError) {
+    func checkAlive(_ collection: Collection, _ work: WorkClock) throws(DocumentError) {
+        // A rename can be visible a moment before it has marked the collection that it replaces.
+        while snapshot == nil, store.catalog.renameLSN == .max {
+            try work.look()
+            sched_yield()
+        }
         guard collection.isDropped, snapshot == nil else { return }
         throw DocumentError(
             .conflict, "Collection '\(collection.name)' was dropped or replaced while the pipeline was reading it")

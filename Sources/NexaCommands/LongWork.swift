@@ -250,8 +250,10 @@ package final class LongWork {
         if case .materialize(let work) = kind { !work.hasBegun } else { false }
     }
 
-    /// The request has failed.
-    func abandon() { if case .materialize(let work) = kind { work.abandon() } }
+    /// The request has failed. Returns the error to respond with.
+    func fail(with error: DocumentError) -> DocumentError {
+        if case .materialize(let work) = kind { work.fail(with: error) } else { error }
+    }
 
     /// Whether `cancelled` has a response.
     var respondsToCancellation: Bool {

@@ -5,6 +5,7 @@ import pytest
 from test_http import Http
 
 from rig import wire
+from rig.node import tool
 from rig.transaction_link import Link
 from rig.waiting import wait_until
 
@@ -66,6 +67,29 @@ def test_readers_see_all_of_the_old_result_or_all_of_the_new(node, link):
         assert done.result() == [wire.SUCCESS] * 5
 
 
+@pytest.mark.parametrize("stages", [
+    [{"$lookup": {"from": "target", "localField": "_id", "foreignField": field, "as": "found"}}, {"$unwind": "$found"}] for field in ("_id", "key")
+] + [[{"$match": {"n": -1}}, {"$unionWith": "target"}]])
+def test_a_join_beside_out_sees_a_whole_collection_or_fails(node, link, stages):
+    out = [{"$limit": 20}, {"$set": {"key": "$_id"}}, {"$out": "target"}]
+    materialize(link, *out)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, Link(node) as reader:
+        done = pool.submit(lambda: [materialize(link, *out).type for _ in range(60)])
+        while not done.done():
+            response = reader.ask(wire.AGGREGATE, collection="source", pipeline=[{"$limit": 20}, *stages])
+            assert len(response.value) == 20 if response.type == wire.SUCCESS else response.code == "CONFLICT"
+        assert done.result() == [wire.SUCCESS] * 60
+
+
+def test_computed_fields_can_be_read_but_are_not_stored(link):
+    rows = [{"$limit": 1}, {"$set": {"key": "$id", "seen": "$_rev"}}]
+    for last in ({"$out": "target"}, {"$merge": {"into": "target", "whenMatched": [{"$set": {"key": "$id", "seen": "$_rev"}}]}}):
+        assert materialize(link, *rows, last).type == wire.SUCCESS
+        link.ok(wire.UPDATE, collection="target", key="00000", updates={"$inc": {"n": 1}})
+        assert link.ok(wire.COUNT, collection="target", filters={"key": "00000", "seen": {"$gt": 0}, "$expr": {"$gt": ["$_rev", "$seen"]}})["count"] == 1
+        assert link.ok(wire.AGGREGATE, collection="target", pipeline=[])[0].keys() == {"_id", "n", "key", "seen", "_created_at", "_updated_at"}
+
+
 def test_merge_loses_no_concurrent_write(node, link):
     def merge(_):
         with Link(node) as own:
@@ -123,6 +147,7 @@ def test_refusals(link):
             ([{"$limit": 1}], {}, "must be $out or $merge"), ([{"$out": "searched"}], {}, "text or vector index"),
             ([{"$out": {"db": "other", "coll": "c"}}], {}, "own database"), ([{"$out": "a b"}], {}, "'a b'"),
             ([{"$group": {"_id": "$n"}}, {"$out": "c"}], {}, "string"), ([{"$group": {"_id": "$n"}}, {"$merge": "searched"}], {}, "string"),
+            ([{"$group": {"_id": None}}, {"$merge": "searched"}], {}, "not null"),
             ([{"$out": "c"}], {"filters": {"n": 1}}, "filters"), ([{"$out": "c"}], {"op_id": bytes(24)}, "op_id")):
         assert words in materialize(link, *stages, **fields).value.get("error", "")
     assert "MATERIALIZE" in link.ask(wire.AGGREGATE, collection="source", pipeline=[{"$out": "c"}]).value["error"]
@@ -137,6 +162,19 @@ def test_followers_get_the_result_and_refuse_the_request(cluster):
         assert materialize(leader, {"$merge": {"into": "target", "whenMatched": ADD}}, w=2).type == wire.SUCCESS
         wait_until(lambda: values(follower, "target") == list(range(0, 2 * COUNT, 2)), "the result on the follower")
         assert materialize(follower, {"$out": "target"}).code == "NOT_LEADER"
+
+
+def test_an_interrupted_merge_does_not_invite_a_retry(cluster):
+    nodes = cluster(2)
+    with Link(nodes[0]) as link, Link(nodes[0]) as writer:
+        fill(link)
+        writer.link.send(wire.MATERIALIZE, {"collection": "source", "pipeline": [
+            {"$lookup": {"from": "source", "pipeline": [], "as": "all"}}, {"$unwind": "$all"}, {"$project": {"n": 1}},
+            {"$merge": {"into": "sums", "whenMatched": ADD}}]})
+        wait_until(lambda: link.ok(wire.COUNT, collection="sums")["count"], "the first write")
+        assert tool("switchover", nodes[0].address, "--to", nodes[1].name, timeout=40).returncode == 0
+        response = writer.link.recv()
+        assert response.code == "CANCELLED" and response.value["written"] > 0, response.value
 
 
 def test_over_http(node, link):

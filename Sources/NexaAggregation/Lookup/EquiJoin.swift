@@ -89,7 +89,7 @@ final class EquiJoin {
 
     private func beginScan() throws(DocumentError) {
         documents.scan = try source.matches(collection!, CompiledFilter.compile(.none))
-        try source.checkAlive(collection!)
+        try source.checkAlive(collection!, work)
     }
 
     /// Reads the collection; false: the step's time is up.
@@ -125,7 +125,7 @@ final class EquiJoin {
             let values: ContiguousArray<ValueBytes> = local.values.elements
             if isByKey, values.count == 1, let key = values[0].textBytes {
                 try fetch(key: key, sink)
-                try source.checkAlive(collection!)
+                try source.checkAlive(collection!, work)
                 return .more
             }
             try filter.reserve(field.text.count + values.reduce(0) { $0 + $1.count })
@@ -141,7 +141,7 @@ final class EquiJoin {
             let hint: String? = values.count > FilterLimits().memberCountMax ? IndexDefinition.noIndexName : nil
             documents.scan = try source.matches(
                 collection!, CompiledFilter.compile(filter.bytes, shape: source.shape, limits: .storedValues), hint: hint)
-            try source.checkAlive(collection!)
+            try source.checkAlive(collection!, work)
         }
         return try documents.feed(computing: computed, work, sink.take)
     }

@@ -35,16 +35,20 @@ final class MergeUpdate {
     private let bindings: Bindings
     /// The variable `new`.
     private let row: Int
+    private let computed: ComputedFields
+    private var buffer: OutputBytes?
 
-    init(_ stages: [Stage], _ bindings: Bindings, row: Int, _ work: WorkClock) {
+    init(_ stages: [Stage], computing computed: ComputedFields, _ bindings: Bindings, row: Int, _ work: WorkClock) {
+        self.computed = computed
         (self.bindings, self.row, result) = (bindings, row, ResultStage(work))
         chain = StageChain(stages + [result])
     }
 
     /// Valid until the next call.
-    func apply(to document: ValueBytes, _ new: ValueBytes) throws(DocumentError) -> ValueBytes {
+    func apply(to stored: DocumentView, _ new: ValueBytes) throws(DocumentError) -> ValueBytes {
         bindings.program.variables[row] = new
         try bindings.evaluate(on: new)
+        let document: ValueBytes = computed.added(to: stored, in: &buffer)
         if try chain.first.take(document) != .more { while try chain.run(isInputOver: false) != .open {} }
         return result.row.bytes
     }
@@ -121,6 +125,23 @@ extension PipelineCompiler {
         expressions.variables.insert(("new", Int32(row)), at: 0)
         let outer: PipelineFields = fields
         defer { fields = outer }
-        return MergeUpdate(try compile(pipeline, in: .facet).stages, bindings, row: row, work)
+        fields = PipelineFields(source.shape)
+        let stages: [Stage] = try compile(pipeline, in: .facet).stages + computedFieldRemoval()
+        return MergeUpdate(stages, computing: fields.computed, bindings, row: row, work)
+    }
+
+    /// A stored `_rev` would hide the real one, so the fields that were computed for the stages are
+    /// removed before a row is written.
+    mutating func computedFieldRemoval() throws(DocumentError) -> [Stage] {
+        var removed: [MessagePackValue.Entry] = []
+        if fields.computed.contains(.revision) {
+            removed.append(.init("_rev", ["$cond": [["$isNumber": "$_rev"], "$$REMOVE", "$_rev"]]))
+        }
+        if fields.computed.contains(.id) {
+            removed.append(.init("id", ["$cond": [["$eq": ["$id", "$_id"]], "$$REMOVE", "$id"]]))
+        }
+        guard !removed.isEmpty else { return [] }
+        let bytes: [UInt8] = MessagePackValue.map(removed).encoded()
+        return [try bytes.span.withUnsafeBytes { bytes throws(DocumentError) in try addFields("$set", bytes) }]
     }
 }

@@ -62,29 +62,41 @@ package final class Materialization {
 
     /// Returns whether it is complete.
     package func step(_ worker: DocumentWorker, budget: StepBudget) throws(DocumentError) -> Bool {
-        do throws(DocumentError) {
-            if pending.isEmpty, !isInputOver { try readPage(budget) } else { try rows.work.begin(budget) }
-            guard !pending.isEmpty || isInputOver else { return false }
-            (hasBegun, worker.context.mode) = (true, .committed)
-            if isReplacing, staging == nil {
-                staging = try StagingCollection(for: destination, in: database, worker.store.catalog, options.durability)
-                collection = staging!.collection
-            }
-            while !pending.isEmpty {
-                try writeBatch(worker)
-                try rows.work.look()
-                if rows.work.isStepOver { return false }
-            }
-            if isInputOver, let staging { lsn = try staging.publish(destination) }
-            return isInputOver
-        } catch {
-            guard hasBegun, !isReplacing else { throw error }
-            throw DocumentError(error.code, error.message, details: error.details + [.init("written", .int(Int64(count)))])
+        if pending.isEmpty, !isInputOver { try readPage(budget) } else { try rows.work.begin(budget) }
+        guard !pending.isEmpty || isInputOver else { return false }
+        (hasBegun, worker.context.mode) = (true, .committed)
+        if isReplacing, staging == nil {
+            staging = try StagingCollection(for: destination, in: database, worker.store.catalog, options.durability)
+            collection = staging!.collection
         }
+        while !pending.isEmpty {
+            try writeBatch(worker)
+            try rows.work.look()
+            if rows.work.isStepOver { return false }
+        }
+        if isInputOver, let staging { lsn = try staging.publish(destination) }
+        return isInputOver
     }
 
-    /// The request has failed or was cancelled.
-    package func abandon() { staging.take()?.drop() }
+    /// Ends a request that has failed or was cancelled, and returns the error to respond with.
+    ///
+    /// Clients take some codes to mean that nothing has happened, and send the request again. A
+    /// `$merge` that has written reports those as CANCELLED.
+    package func fail(with error: DocumentError) -> DocumentError {
+        var error: DocumentError = error
+        if let staging = staging.take() {
+            staging.drop()
+            error.message = error.message.replacing(staging.collection.name, with: destination.collection)
+        }
+        guard hasBegun, !isReplacing else { return error }
+        let written: MessagePackValue.Entry = .init("written", .int(Int64(count)))
+        guard
+            ![ErrorCode.badRequest, .badFilter, .duplicate, .conflict, .timeout, .cancelled, .resultTooLarge].contains(error.code)
+        else { return DocumentError(error.code, error.message, details: error.details + [written]) }
+        return DocumentError(
+            .cancelled, "$merge was interrupted after it had written \(count) documents: \(error.message)",
+            details: [written, .init("cause", .string(error.code.rawValue))])
+    }
 
     private func readPage(_ budget: StepBudget) throws(DocumentError) {
         var budget: StepBudget = budget
@@ -113,6 +125,7 @@ package final class Materialization {
                     items: isReplacing ? .documents(batch.bytes) : .operations(batch.bytes), database: database,
                     collection: collection)
                 (request.isAtomic, request.options) = (false, options)
+                request.options.usesIDField = false
                 return try worker.batch(request)
             }
             (count, lsn) = (count + result.count, max(lsn, result.lsn))
@@ -135,6 +148,10 @@ package final class Materialization {
         let header: Int = batch.output.writeOpenArrayHeader()
         for row in pending.prefix(batchRowCountMax) where batch.byteCount < 2 * Self.pageByteCountMax {
             do throws(DocumentError) {
+                // A write would take it for absent, and give the row a new key in each run.
+                if findValue("_id", in: row)?.kind == .null {
+                    throw destination.refuse("needs a string as '_id', not null: set one, or remove the field with $unset")
+                }
                 if merge == nil { try batch.append(row) }
                 if try merge?.append(row, in: collection, at: lsn, to: batch) ?? true { places.append(end) }
             } catch {

@@ -63,7 +63,7 @@ struct MergeOperations {
         if merge.whenMatched == .fail {
             throw failure(.duplicate, "finds document '\(stored.key.text)', and 'whenMatched' is \"fail\"")
         }
-        let document: ValueBytes = try merge.update?.apply(to: stored.bytes, row) ?? row
+        let document: ValueBytes = try merge.update?.apply(to: stored, row) ?? row
         if let id = findValue("_id", in: document), !(id.textBytes.map { areEqual($0, stored.key) } ?? false) {
             throw destination.refuse(
                 "would change the '_id' of document '\(stored.key.text)': remove '_id' from the rows with $unset")

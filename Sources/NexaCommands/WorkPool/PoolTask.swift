@@ -277,13 +277,12 @@ package final class PoolTask: @unchecked Sendable {
                 output.truncate(to: frameStart)
                 if error.code == .cancelled, work?.respondsToCancellation == true { continue }
                 if error.isWouldBlock, let turn = suspend(call.pendingWait) { return turn }
-                work?.abandon()
                 // Earlier writes of this request, or the state that an error reveals, may not be
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
                 if hold > 0 { concern = nil }
                 abortTransaction(error)
-                executor.fail(error, session, requestID: requestID, into: output)
+                executor.fail(work?.fail(with: error) ?? error, session, requestID: requestID, into: output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
         }

@@ -39,7 +39,10 @@ extension ShellParser {
             guard let stages = arguments.values.first?.arrayValue else {
                 return .aggregate(collection: collection, pipeline: .array(arguments.values))
             }
-            let options = try options(arguments, 1, of: method, Self.readOptions + ["batch_size", "hint", "stream"])
+            let writes: Bool = stages.last.map { $0["$out"] ?? $0["$merge"] != nil } ?? false
+            let known: [String] =
+                writes ? Self.writeOptions.filter { $0 != "op_id" } : Self.readOptions + ["batch_size", "stream"]
+            let options = try options(arguments, 1, of: method, known + ["hint"])
             return .aggregate(collection: collection, pipeline: .array(stages), options: options)
         default: return nil
         }

@@ -15,8 +15,8 @@ extension Executor {
         try fields.refuse([.opID], in: call.type)
         try call.applyWriteConcern(fields, node)
         var spec: AggregateSpec = try aggregateSpec(call, session)
-        spec.atLeast = engine.appliedLSN
         let found: Collection? = try collection(session, create: false, missing: "Missing 'collection' field")
+        spec.atLeast = engine.appliedLSN
         spec.input = try searchInput(for: spec, session)
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
         if work.isReplacing { try replicationState.requireFeature(ReplicationFeature.collections, for: "$out") }
