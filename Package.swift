@@ -92,9 +92,11 @@ let c: [Target] = [
     system("CUTF8Proc", "utf8proc", pkgConfig: "libutf8proc", apt: "libutf8proc-dev"),
     // Snowball has no pkg-config file, so the linker finds it by name.
     .systemLibrary(name: "CStemmer", path: "CSupport/system/stemmer", providers: [.apt(["libstemmer-dev"])]),
+    // Nor has Intel's decimal library.
+    .systemLibrary(name: "CBID", path: "CSupport/system/bid", providers: [.apt(["libintelrdfpmath-dev"])]),
     .target(
         name: "CSupport", dependencies: ["CArgon2", "CLZ4", "CXXHash"], path: "CSupport",
-        exclude: ["http", "machine", "postings", "regex", "system", "terminal", "text"], sources: ["src"],
+        exclude: ["decimal", "http", "machine", "postings", "regex", "system", "terminal", "text"], sources: ["src"],
         publicHeadersPath: "include", cSettings: cSettings),
     // Separate from CSupport, so that the client does not need RE2.
     .target(
@@ -104,6 +106,9 @@ let c: [Target] = [
     .target(
         name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", exclude: ["NOTICE"], cSettings: cSettings,
         linkerSettings: [.linkedLibrary("stemmer"), .linkedLibrary("utf8proc")]),
+    .target(
+        name: "CDecimal", dependencies: ["CBID"], path: "CSupport/decimal", cSettings: cSettings,
+        linkerSettings: [.linkedLibrary("bidgcc000")]),
     .target(name: "CPostings", path: "CSupport/postings", cSettings: cSettings),
     .target(name: "CTerminal", path: "CSupport/terminal", cSettings: cSettings),
     .target(name: "CHTTP", path: "CSupport/http", cSettings: cSettings),
@@ -127,7 +132,7 @@ let engine: [Target] = [
 
 let documents: [Target] = [
     module("NexaText", ["CSupport", "CText"], inlined),
-    module("NexaDocumentModel", ["CRegex", "NexaStorage", "NexaText", "NexaWire"], inlined),
+    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaStorage", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel"], inlined),
     module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
     module("NexaQuery", ["NexaTextIndex"], inlined),

@@ -62,7 +62,11 @@ typedef enum {
     NEXA_FILTER_TYPE_ARRAY = 1 << 7,
     NEXA_FILTER_TYPE_MAP = 1 << 8,
     NEXA_FILTER_TYPE_DATE = 1 << 9,
-    NEXA_FILTER_TYPE_EXT = 1 << 10
+    NEXA_FILTER_TYPE_EXT = 1 << 10, /* all but timestamps and decimals */
+    NEXA_FILTER_TYPE_DECIMAL = 1 << 11,
+    NEXA_FILTER_TYPE_UUID = 1 << 12,
+    NEXA_FILTER_TYPE_OBJECT_ID = 1 << 13,
+    NEXA_FILTER_TYPE_REGEX = 1 << 14
 } nexa_filter_type;
 
 /* What $mod compares: value % divisor == remainder, where the value is cut to an integer and the remainder has its sign. */

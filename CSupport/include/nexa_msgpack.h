@@ -7,6 +7,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Extension types with a meaning: Sources/NexaWire/Values/TypedValue.swift has their bodies. */
+enum { NEXA_EXT_UUID = 96, NEXA_EXT_OBJECT_ID = 97, NEXA_EXT_DECIMAL = 98, NEXA_EXT_REGEX = 99 };
+
 /* A run of bytes. ptr == NULL means "nothing there". */
 typedef struct {
     const uint8_t *ptr;
@@ -49,6 +52,8 @@ nexa_bytes nexa_mp_map_enter(const void *data, size_t len, const void *key, size
 /* Total order over all values, for sorting, range conditions and $in:
  *
  *   null < numbers < strings < maps < arrays < bin < false < true < timestamps < other ext
+ *
+ * Decimals are numbers. UUIDs, ObjectIds and regular expressions are among the other ext, in this order.
  *
  * Numbers are compared by value, whatever their encoding and without rounding (2^53 + 1 as int is above 2^53 as double); NaN
  * equals itself and lies below all others; -0.0 equals 0. Strings and bins compare by their bytes, arrays element by element,

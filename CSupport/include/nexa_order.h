@@ -4,6 +4,9 @@
  *   null, false, true, NaN, 0      nothing
  *   number                         12 bits of binary exponent, then the mantissa behind its leading 1, up to its last 1: 7 bits a
  *                                  byte, the lowest bit says whether more bytes follow; all of them inverted below 0
+ *   decimal                        as a number, with up to 127 bits of mantissa, the last of them set if more would follow.
+ *                                  Below the doubles: 12 zeros; above them: the exponent 1023 and 127 ones; then for both 14
+ *                                  bits of decimal exponent + 8192 and 113 bits of a coefficient of 34 digits
  *   text, binary                   the bytes, 00 written 01 01 and 01 written 01 02, then 00
  *   array                          the elements, then 00
  *   map                            for each entry the class of its value, the name as a text without kind, the value; then 00

@@ -18,7 +18,8 @@ typedef struct {
 } leaf;
 
 static inline bool is_nan(const mp_number *n) {
-    return n->kind == MP_NUMBER_DOUBLE && isnan(n->d);
+    if (n->kind < MP_NUMBER_DOUBLE) return false;
+    return n->kind == MP_NUMBER_DOUBLE ? isnan(n->d) : (n->decimal[15] & 0x7c) == 0x7c;
 }
 
 static inline bool holds(uint32_t op, int order) {
@@ -56,6 +57,8 @@ static bool compare_leaf(const leaf *l, const uint8_t *value) {
         return holds(op, c != 0 ? c : (v.len > o.len) - (v.len < o.len));
     }
     default: {
+        /* UUIDs and ObjectIds are classes of their own here. */
+        if (v.ext_type != o.ext_type && (o.ext_type == NEXA_EXT_UUID || o.ext_type == NEXA_EXT_OBJECT_ID)) return false;
         const uint8_t *next = mp_next(value, l->end);
         return next != NULL && holds(op, nexa_mp_compare(value, (size_t)(next - value), operand, l->node->operand_len));
     }
@@ -78,6 +81,15 @@ static bool is_member(const leaf *l, const uint8_t *value, size_t len) {
     return false;
 }
 
+static uint32_t ext_type_of(const mp_head *h) {
+    switch (h->ext_type) {
+    case NEXA_EXT_UUID: return h->len == 16 ? NEXA_FILTER_TYPE_UUID : 0;
+    case NEXA_EXT_OBJECT_ID: return h->len == 12 ? NEXA_FILTER_TYPE_OBJECT_ID : 0;
+    case NEXA_EXT_REGEX: return memchr(h->body, 0, h->len) != NULL ? NEXA_FILTER_TYPE_REGEX : 0;
+    default: return 0;
+    }
+}
+
 static uint32_t type_of(const uint8_t *value, const uint8_t *end) {
     mp_head h;
     mp_number n;
@@ -86,6 +98,7 @@ static uint32_t type_of(const uint8_t *value, const uint8_t *end) {
     case MP_CLASS_NUMBER:
         mp_read_number(value, &n);
         if (n.kind == MP_NUMBER_DOUBLE) return NEXA_FILTER_TYPE_DOUBLE;
+        if (n.kind == MP_NUMBER_DECIMAL) return NEXA_FILTER_TYPE_DECIMAL;
         return n.kind == MP_NUMBER_INT && n.i == (int32_t)n.i ? NEXA_FILTER_TYPE_INT : NEXA_FILTER_TYPE_LONG;
     case MP_CLASS_STRING: return NEXA_FILTER_TYPE_STRING;
     case MP_CLASS_MAP: return NEXA_FILTER_TYPE_MAP;
@@ -93,7 +106,7 @@ static uint32_t type_of(const uint8_t *value, const uint8_t *end) {
     case MP_CLASS_BIN: return NEXA_FILTER_TYPE_BIN;
     case MP_CLASS_BOOL: return NEXA_FILTER_TYPE_BOOL;
     case MP_CLASS_TIMESTAMP: return NEXA_FILTER_TYPE_DATE;
-    case MP_CLASS_EXT: return NEXA_FILTER_TYPE_EXT;
+    case MP_CLASS_EXT: return NEXA_FILTER_TYPE_EXT | ext_type_of(&h);
     default: return 0;
     }
 }
@@ -113,6 +126,11 @@ static bool read_whole(const uint8_t *value, const uint8_t *end, bool *negative,
         *negative = false;
         *magnitude = n.u;
         return true;
+    case MP_NUMBER_DECIMAL: {
+        const mp_decimal d = mp_decimal_read(n.decimal);
+        *negative = d.negative;
+        return mp_decimal_whole(d, magnitude) && !(d.negative && *magnitude > (uint64_t)1 << 63);
+    }
     default:
         if (!(n.d >= -9223372036854775808.0 && n.d < 18446744073709551616.0)) return false; /* NaN as well */
         *negative = n.d < 0;

@@ -33,6 +33,14 @@ static int compare_uint_double(uint64_t u, double d) { /* u > INT64_MAX */
     return (u > whole) - (u < whole);
 }
 
+static __attribute__((noinline)) int compare_decimal(const mp_number *a, const mp_number *b) {
+    const mp_decimal d = mp_decimal_read(a->decimal);
+    if (b->kind == MP_NUMBER_DECIMAL) return mp_decimal_compare(d, mp_decimal_read(b->decimal));
+    if (b->kind == MP_NUMBER_DOUBLE) return mp_decimal_compare_double(d, b->d);
+    const bool negative = b->kind == MP_NUMBER_INT && b->i < 0;
+    return mp_decimal_compare(d, (mp_decimal){negative ? -b->u : b->u, 0, b->u == 0 ? MP_DECIMAL_ZERO : MP_DECIMAL_FINITE, negative});
+}
+
 int mp_compare_numbers(const mp_number *a, const mp_number *b) {
     if (a->kind == b->kind) {
         switch (a->kind) {
@@ -40,11 +48,15 @@ int mp_compare_numbers(const mp_number *a, const mp_number *b) {
             return (a->i > b->i) - (a->i < b->i);
         case MP_NUMBER_UINT:
             return (a->u > b->u) - (a->u < b->u);
+        case MP_NUMBER_DECIMAL:
+            return compare_decimal(a, b);
         default:
             if (isnan(a->d) || isnan(b->d)) return isnan(b->d) - isnan(a->d);
             return (a->d > b->d) - (a->d < b->d);
         }
     }
+    if (a->kind == MP_NUMBER_DECIMAL) return compare_decimal(a, b);
+    if (b->kind == MP_NUMBER_DECIMAL) return -compare_decimal(b, a);
     if (a->kind == MP_NUMBER_DOUBLE) return -mp_compare_numbers(b, a);
     if (b->kind == MP_NUMBER_DOUBLE) {
         if (isnan(b->d)) return 1;

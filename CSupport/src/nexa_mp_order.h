@@ -2,6 +2,7 @@
 #ifndef NEXA_MP_ORDER_H
 #define NEXA_MP_ORDER_H
 
+#include "nexa_mp_decimal.h"
 #include "nexa_mp_inline.h"
 
 enum {
@@ -17,7 +18,7 @@ enum {
     MP_CLASS_EXT = 9
 };
 
-enum { MP_NUMBER_INT, MP_NUMBER_UINT /* above INT64_MAX only */, MP_NUMBER_DOUBLE };
+enum { MP_NUMBER_INT, MP_NUMBER_UINT /* above INT64_MAX only */, MP_NUMBER_DOUBLE, MP_NUMBER_DECIMAL };
 
 typedef struct {
     uint8_t kind;
@@ -25,6 +26,7 @@ typedef struct {
         int64_t i;
         uint64_t u;
         double d;
+        const uint8_t *decimal; /* for mp_decimal_read */
     };
 } mp_number;
 
@@ -39,7 +41,10 @@ static inline int mp_class_of(const uint8_t *p, const uint8_t *end, mp_head *h) 
         [MP_EXT] = MP_CLASS_EXT,  [MP_RESERVED] = MP_CLASS_NONE,
     };
     if (p == NULL || !mp_read_head(p, end, h)) return MP_CLASS_NONE;
-    if (h->kind == MP_EXT && h->ext_type == -1 && (h->len == 4 || h->len == 8 || h->len == 12)) return MP_CLASS_TIMESTAMP;
+    if (h->kind == MP_EXT) {
+        if (h->ext_type == -1 && (h->len == 4 || h->len == 8 || h->len == 12)) return MP_CLASS_TIMESTAMP;
+        if (h->ext_type == NEXA_EXT_DECIMAL && h->len == 20 && memcmp(h->body, "d128", 4) == 0) return MP_CLASS_NUMBER;
+    }
     return classes[h->kind];
 }
 
@@ -47,6 +52,12 @@ static inline int mp_class_of(const uint8_t *p, const uint8_t *end, mp_head *h) 
 static inline void mp_read_number(const uint8_t *p, mp_number *n) {
     n->kind = MP_NUMBER_INT;
     switch (*p) {
+    case 0xc7:
+    case 0xc8:
+    case 0xc9:
+        n->kind = MP_NUMBER_DECIMAL;
+        n->decimal = p + 6 + (1 << (*p - 0xc7)); /* behind the tag, the length, the type and the marker */
+        return;
     case 0xca: {
         const uint32_t bits = mp_be32(p + 1);
         float f;

@@ -90,6 +90,43 @@ static void put_whole(writer *w, bool negative, uint64_t magnitude) {
     put_scaled(w, negative, 63 - zeros, magnitude << zeros);
 }
 
+/* A string of bits, the most significant first. */
+typedef struct {
+    uint8_t bytes[40];
+    int count;
+    int end; /* behind the last 1 */
+} bit_string;
+
+static void append_bits(bit_string *s, mp_u128 bits, int count) {
+    for (int i = count - 1; i >= 0; i--, s->count++) {
+        if ((bits >> i & 1) == 0) continue;
+        s->bytes[s->count / 7] |= (uint8_t)(0x80 >> s->count % 7);
+        s->end = s->count + 1;
+    }
+}
+
+/* Continues the encoding of put_scaled, so that a decimal that equals an integer or a double has the same bytes. */
+static __attribute__((noinline)) void put_decimal(writer *w, mp_decimal d) {
+    if (d.kind == MP_DECIMAL_NAN) return put(w, NEXA_ORDER_NAN);
+    if (d.kind == MP_DECIMAL_ZERO) return put(w, NEXA_ORDER_ZERO);
+    if (d.kind == MP_DECIMAL_INFINITE) return put_scaled(w, d.negative, 1024, (uint64_t)1 << 63);
+    const mp_binary binary = mp_decimal_expand(d);
+    bit_string s = {{0}, 0, 0};
+    if (binary.exponent >= -1074 && binary.exponent <= 1023) {
+        append_bits(&s, (unsigned)(binary.exponent + 1075), 12);
+        append_bits(&s, binary.mantissa, 127);
+    } else {
+        /* No double has the exponent -1075, and no decimal below 2^1024 begins with 128 ones. */
+        append_bits(&s, binary.exponent < 0 ? 0 : 1023 + 1075, 12);
+        if (binary.exponent > 0) append_bits(&s, ~(mp_u128)0, 127);
+        d = mp_decimal_normalize(d);
+        append_bits(&s, (unsigned)(d.exponent + 8192), 14);
+        append_bits(&s, d.coefficient, 113);
+    }
+    put(w, d.negative ? NEXA_ORDER_NEGATIVE : NEXA_ORDER_POSITIVE);
+    for (int i = 0; 7 * i < s.end; i++) put(w, (s.bytes[i] | (7 * (i + 1) < s.end)) ^ (d.negative ? 0xff : 0));
+}
+
 static void put_number(writer *w, const uint8_t *value) {
     mp_number n;
     mp_read_number(value, &n);
@@ -101,6 +138,8 @@ static void put_number(writer *w, const uint8_t *value) {
         } else {
             put_whole(w, n.i < 0, n.i < 0 ? -(uint64_t)n.i : (uint64_t)n.i);
         }
+    } else if (n.kind == MP_NUMBER_DECIMAL) {
+        put_decimal(w, mp_decimal_read(n.decimal));
     } else if (isnan(n.d)) {
         put(w, NEXA_ORDER_NAN);
     } else if (n.d == 0) {
@@ -132,7 +171,7 @@ static const uint8_t *put_value(writer *w, const uint8_t *p, const uint8_t *end,
     switch (class) {
     case MP_CLASS_NONE: return NULL;
     case MP_CLASS_NULL: put(w, NEXA_ORDER_NULL); return p + 1;
-    case MP_CLASS_NUMBER: put_number(w, p); return p + h.len;
+    case MP_CLASS_NUMBER: put_number(w, p); return h.body + h.len;
     case MP_CLASS_BOOL: put(w, *p == 0xc3 ? NEXA_ORDER_TRUE : NEXA_ORDER_FALSE); return p + 1;
     case MP_CLASS_STRING:
     case MP_CLASS_BIN:

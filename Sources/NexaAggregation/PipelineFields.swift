@@ -36,7 +36,7 @@ struct PipelineFields {
         if var walk = FieldWalk(value) {
             var names = timeNames
             while walk.next() {
-                let isFlag = [.int, .float, .bool].contains(MessagePackReader(walk.value).nextKind)
+                let isFlag = walk.value.kind == .bool || UpdateNumber(walk.value) != nil
                 if name == "$sort" || (name == "$project" && isFlag && walk.value.isTrue) {
                     read(ComputedFields(path: walk.name))
                 }

@@ -54,10 +54,12 @@ package final class ReplicationState: Sendable {
     private let leaseEnd = Atomic<Microseconds>(.max)
     private let failsOver = Atomic<Bool>(false)
     private let isRejected = Atomic<Bool>(false)
+    private let hasOlder = Atomic<Bool>(false)
     private let isClustered: Bool
     private let lock = NexaLock()
     nonisolated(unsafe) private var leader: (address: String?, epoch: Epoch) = (nil, 0)  // guarded by `lock`
     nonisolated(unsafe) private var published: NodeStatus?  // guarded by `lock`
+    nonisolated(unsafe) private var older: String?  // guarded by `lock`
     nonisolated(unsafe) private var history = History()  // guarded by `lock`
     nonisolated(unsafe) private var leaderships = LeadershipLedger()  // guarded by `lock`
 
@@ -132,6 +134,12 @@ package final class ReplicationState: Sendable {
 
     /// The upstream has rejected this node with BAD_CLUSTER, and the node has not followed or led since.
     package var isOfAnotherCluster: Bool { isRejected.load(ordering: .relaxed) }
+
+    /// Whether there is an `olderNode`.
+    @inline(__always)
+    package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
+    /// `ReplicaNode.nodeWithoutTypedValues`.
+    var olderNode: String? { lock.withLock { older } }
 
     package static let otherClusterAdvice =
         "this node and its upstream belong to different clusters (BAD_CLUSTER). Compare them with nexadb cluster status. "
@@ -275,6 +283,12 @@ package final class ReplicationState: Sendable {
     /// Returns the previous value.
     @discardableResult
     func publish(isOfAnotherCluster: Bool) -> Bool { isRejected.exchange(isOfAnotherCluster, ordering: .relaxed) }
+
+    func publish(olderNode name: String?) {
+        guard name != nil || hasOlderNode else { return }
+        lock.withLock { older = name }
+        hasOlder.store(name != nil, ordering: .relaxed)
+    }
 
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }
     package func publish(_ history: History) { lock.withLock { self.history = history } }

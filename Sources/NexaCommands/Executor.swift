@@ -95,6 +95,7 @@ package final class Executor {
             if isValidated || !fields.scan(payload, type: type, acceptsCompact: acceptsCompact) {
                 try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
             }
+            if replicationState.hasOlderNode { try replicationState.refuseTypedValues(in: payload, of: type) }
             isParsed = true
             if fields.has(.txn) {
                 let outcome: Outcome = try executeInTransaction(&call, payload, &session, task, output)

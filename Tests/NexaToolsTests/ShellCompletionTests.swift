@@ -117,7 +117,7 @@ import Testing
             }
         }
         for method in ShellWords.chainMethods where method != "limit" && method != "skip" {
-            let argument = ["count", "explain", "pretty"].contains(method) ? "" : "{a: 1}"
+            let argument = ["count", "explain", "pretty", "toArray"].contains(method) ? "" : "{a: 1}"
             #expect(throws: Never.self, "\(method)") { try ShellParser.parse("db.c.find().\(method)(\(argument))") }
         }
         for topic in HelpText.topics { #expect(HelpText.text(topic) != nil) }

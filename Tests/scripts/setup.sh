@@ -52,6 +52,7 @@ pkg-config --exists expat 2>/dev/null || packages+=(libexpat1-dev)
 pkg-config --exists libbson-1.0 2>/dev/null || packages+=(libbson-dev)
 pkg-config --exists libutf8proc 2>/dev/null || packages+=(libutf8proc-dev)
 [ -e /usr/include/libstemmer.h ] || packages+=(libstemmer-dev)
+[ -e /usr/include/bid_functions.h ] || packages+=(libintelrdfpmath-dev)
 # Loaded at run time by `nexadb shell` at a terminal, for arrow keys and history.
 PATH=$PATH:/sbin ldconfig -p | grep -q libedit.so.2 || packages+=(libedit2)
 # Loaded at run time for S3 repositories.

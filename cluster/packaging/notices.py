@@ -10,7 +10,8 @@ import sys
 from pathlib import Path
 
 # The Debian packages whose names differ from those of their archives.
-DEBIAN_NAMES = {"libstdc++": "libstdc++-*", "libz": "zlib1g", "libexpat": "libexpat1", "libbson-1.0": "libbson"}
+DEBIAN_NAMES = {"libstdc++": "libstdc++-*", "libz": "zlib1g", "libexpat": "libexpat1", "libbson-1.0": "libbson",
+                "libbidgcc000": "libintelrdfpmath"}
 STOP_WORDS_NOTICE = Path(__file__).resolve().parents[2] / "CSupport/text/NOTICE"
 
 

@@ -67,9 +67,17 @@ extension ExpressionCompiler {
 
     /// The pattern is compiled once.
     mutating func regexFind(_ op: ExpressionOperator, _ values: [ValueBytes?]) throws(DocumentError) -> Int32 {
-        guard let pattern = values[1]!.textBytes, let options = (values[2] ?? program.single.emptyText).textBytes,
-            pattern.first != UInt8(ascii: "$"), options.first != UInt8(ascii: "$")
-        else { throw refuse(op.rawValue, "needs string literals as 'regex' and 'options'") }
+        var (source, letters) = (values[1]!.textBytes, (values[2] ?? program.single.emptyText).textBytes)
+        if source?.first == UInt8(ascii: "$") { source = nil }
+        if let own = values[1]!.regexParts {
+            guard own.options.isEmpty || values[2] == nil else {
+                throw refuse(op.rawValue, "takes no 'options' beside a regular expression that has options")
+            }
+            (source, letters) = (own.pattern, values[2] == nil ? own.options : letters)
+        }
+        guard let pattern = source, let options = letters, options.first != UInt8(ascii: "$") else {
+            throw refuse(op.rawValue, "needs string literals as 'regex' and 'options'")
+        }
         let input: Int32 = try compile(values[0]!)
         let finder: CapturingRegex
         do throws(CapturingRegex.Refusal) { finder = try CapturingRegex(pattern, options: options) } catch {

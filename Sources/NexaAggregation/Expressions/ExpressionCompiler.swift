@@ -242,7 +242,8 @@ struct ExpressionCompiler {
         condition.writeMapHeader(values[2] == nil ? 1 : 2)
         for (name, value) in [("$regex", values[1]), ("$options", values[2])] {
             guard let value else { continue }
-            guard value.textBytes != nil, value.textBytes?.first != UInt8(ascii: "$") else {
+            let isString: Bool = value.textBytes != nil && value.textBytes?.first != UInt8(ascii: "$")
+            guard isString || FilterCompiler.isRegex(value) else {
                 throw refuse("$regexMatch", "needs string literals as 'regex' and 'options'")
             }
             condition.writeString(name)

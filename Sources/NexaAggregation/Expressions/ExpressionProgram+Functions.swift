@@ -9,6 +9,7 @@ extension ExpressionProgram {
         let operand = try operand(0, node, row)
         if operand.isNullOrMissing { return single.null }
         guard let x = UpdateNumber(operand)?.asDouble else { throw wrongType(node.op, "a number", operand) }
+        try refuseDecimal(operand, node.op)
         switch node.op {
         case .ln where x <= 0, .log10 where x <= 0: throw failure(node.op, "needs a number above 0")
         case .sin where x.isInfinite, .cos where x.isInfinite, .tan where x.isInfinite:
@@ -49,6 +50,8 @@ extension ExpressionProgram {
         guard let x = UpdateNumber(left)?.asDouble else { throw wrongType(node.op, "numbers", left) }
         if right.isNullOrMissing { return single.null }
         guard let y = UpdateNumber(right)?.asDouble else { throw wrongType(node.op, "numbers", right) }
+        try refuseDecimal(left, node.op)
+        try refuseDecimal(right, node.op)
         if node.op == .atan2 { return try value(.float(atan2(x, y))) }
         if x <= 0 || y <= 0 || y == 1 { throw failure(.log, "needs a number above 0, and a base above 0 other than 1") }
         return try value(.float(log(x) / log(y)))

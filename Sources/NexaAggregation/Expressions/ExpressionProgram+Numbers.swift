@@ -41,11 +41,13 @@ extension ExpressionProgram {
         case .subtract: return try value(try checked(first.subtracting(second), .subtract))
         case .divide:
             if second.isZero { throw failure(.divide, "cannot divide by 0") }
+            if first.isDecimal || second.isDecimal { return try value(.decimal(first.asDecimal / second.asDecimal)) }
             return try value(.float(first.asDouble / second.asDouble))
         case .mod:
             if second.isZero { throw failure(.mod, "cannot divide by 0") }
             return try value(first.remainder(by: second))
         default:
+            try refuseDecimal(first.isDecimal ? left : right, .pow)
             if first.isZero, second.asDouble < 0 { throw failure(.pow, "cannot raise 0 to a negative power") }
             return try value(try checked(first.power(second), .pow))
         }
@@ -74,6 +76,9 @@ extension ExpressionProgram {
 
     /// The nearest integer, with halves away from zero. A number beyond 64 bits is returned as it is.
     private static func wholeMilliseconds(_ number: UpdateNumber) -> UpdateNumber {
+        if case .decimal(let decimal) = number, let whole = decimal.quantized(exponent: 0, .toNearestOrEven).truncated {
+            return UpdateNumber.integer(whole).inRange ?? number
+        }
         guard case .float(let double) = number, let whole = Int64(exactly: double.rounded()) else { return number }
         return .integer(Int128(whole))
     }
@@ -88,6 +93,12 @@ extension ExpressionProgram {
         case .floor: return try value(try checked(number.rounded(.down, place: 0), .floor))
         case .ceil: return try value(try checked(number.rounded(.up, place: 0), .ceil))
         case .sqrt:
+            if case .decimal(let decimal) = number {
+                guard !decimal.isNegative || decimal.isZero || decimal.isNaN else {
+                    throw failure(.sqrt, "needs a number of 0 or more")
+                }
+                return try value(.decimal(decimal.squareRoot()))
+            }
             guard number.asDouble >= 0 || number.asDouble.isNaN else { throw failure(.sqrt, "needs a number of 0 or more") }
             return try value(.float(number.asDouble.squareRoot()))
         default:
@@ -143,7 +154,7 @@ extension ExpressionProgram {
         func result(_ program: ExpressionProgram) throws(DocumentError) -> ValueBytes {
             switch op {
             case .sum: try program.value(try program.checked(total.sum, op))
-            case .avg: total.count == 0 ? program.single.null : try program.value(.float(total.floatSum / Double(total.count)))
+            case .avg: total.count == 0 ? program.single.null : try program.value(total.average)
             case .stdDevPop, .stdDevSamp:
                 if let deviation = total.deviation(isOfSample: op == .stdDevSamp) {
                     try program.value(.float(deviation))
@@ -169,6 +180,10 @@ extension UnsafeRawBufferPointer {
     /// A number without decimals; nil for other values.
     var wholeNumber: Int64? {
         var reader = MessagePackReader(self)
-        return try? reader.readInt64()
+        if let number = try? reader.readInt64() { return number }
+        guard let decimal = Decimal128(self), let whole = decimal.truncated, (decimal - Decimal128(whole)).isZero else {
+            return nil
+        }
+        return Int64(exactly: whole)
     }
 }

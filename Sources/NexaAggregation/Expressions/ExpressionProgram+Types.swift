@@ -17,7 +17,7 @@ extension ExpressionProgram {
     /// The targets of `$convert`, by name and by BSON's number.
     private static let conversions: [(name: String, number: Int64, op: ExpressionOperator)] = [
         ("double", 1, .toDouble), ("string", 2, .toText), ("bool", 8, .toBool), ("date", 9, .toDate), ("int", 16, .toInt),
-        ("long", 18, .toLong),
+        ("long", 18, .toLong), ("decimal", 19, .toDecimal), ("objectId", 7, .toObjectID),
     ]
 
     /// `$convert`. `onError` replaces a failed conversion, but neither a failed operand nor an unknown target.
@@ -47,9 +47,12 @@ extension ExpressionProgram {
         case .toText: return try toString(value)
         case .toInt, .toLong: return try toInteger(value, op)
         case .toDouble: return try toDouble(value)
+        case .toDecimal: return try toDecimal(value, op)
+        case .toObjectID: return try toObjectID(value, op)
+        case .toUUID: return try toUUID(value, op)
         case .toBool: return single.bool(value.isTrue)
         default:
-            if let date = value.date ?? value.textBytes.flatMap({ DateText(guessing: $0) })?.instant(in: utc) {
+            if let date = value.date ?? value.objectIDTime ?? value.textBytes.flatMap({ DateText(guessing: $0) })?.instant(in: utc) {
                 return try self.value(date)
             }
             guard let number = UpdateNumber(value) else {
@@ -76,7 +79,8 @@ extension ExpressionProgram {
     /// The operand of a string operator that also takes a number, a Boolean or a date.
     func coercedToString(_ value: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) -> ValueBytes {
         if value.textBytes != nil { return value }
-        guard value.kind != .binary, let text = ValueString.scalar(value) else {
+        guard value.kind != .binary, TypedValue(value) == nil || Decimal128(value) != nil, let text = ValueString.scalar(value)
+        else {
             throw wrongType(op, "a string, a number, a boolean or a date", value)
         }
         return try textValue(text)
@@ -92,6 +96,11 @@ extension ExpressionProgram {
                 throw failure(op, "needs a number of at most \(op == .toInt ? 32 : 64) bits")
             }
             whole = Int128(truncated)
+        case .decimal(let number)?:
+            guard let truncated = number.truncated, Int64(exactly: truncated) != nil else {
+                throw failure(op, "needs a number of at most \(op == .toInt ? 32 : 64) bits")
+            }
+            whole = truncated
         case nil:
             if value.kind == .bool { return single[value[0] == 0xC3 ? 1 : 0] }
             if let date = value.timestamp {
@@ -109,6 +118,9 @@ extension ExpressionProgram {
     }
 
     private func toDouble(_ value: ValueBytes) throws(DocumentError) -> ValueBytes {
+        if let decimal = Decimal128(value), decimal.isFinite, !decimal.isZero, !decimal.asDouble.isNormal {
+            throw failure(.toDouble, "needs a decimal in the range of a double")
+        }
         if let number = UpdateNumber(value) { return try self.value(.float(number.asDouble)) }
         if value.kind == .bool { return try self.value(.float(value[0] == 0xC3 ? 1 : 0)) }
         if let date = value.timestamp { return try self.value(.float(Double(date.milliseconds))) }

@@ -120,6 +120,7 @@ final class ExpressionProgram {
             return try date(node, row)
         case .week, .isoWeek, .isoWeekYear, .isoDayOfWeek: return try date(node, row)
         case .type, .toText, .toInt, .toLong, .toDouble, .toDate, .toBool, .isNumber: return try convert(node, row)
+        case .toDecimal, .toObjectID, .toUUID: return try convert(node, row)
         case .convert: return try convertToNamedType(node, row)
         case .bind: return try bind(node, row)
         case .reduce: return try reduce(node, row)

@@ -77,9 +77,13 @@ struct AccumulatorState: BitwiseCopyable {
             integers &+= whole
             count += 1
         case .float(let value):
+            guard !hasDecimals else { return add(.decimal(Decimal128(nearest: value))) }
             add(float: value)
             count += 1
             floatCount += 1
+        case .decimal(let value):
+            add(decimal: value)
+            count += 1
         }
     }
 
@@ -115,7 +119,9 @@ struct AccumulatorState: BitwiseCopyable {
     }
 
     /// The sum of all numbers; nil: an integer of more than 64 bits.
-    var sum: UpdateNumber? { floatCount > 0 ? .float(floatSum) : UpdateNumber.integer(integers).inRange }
+    var sum: UpdateNumber? {
+        floatCount > 0 ? .float(floatSum) : hasDecimals ? .decimal(decimalSum) : UpdateNumber.integer(integers).inRange
+    }
 
     /// The sum of the integers is added in two parts, so that one beyond 2^53 is not rounded twice.
     var floatSum: Double {

@@ -24,7 +24,7 @@ extension GroupTable {
                 if state.count == 0 {
                     row.output.writeNil()
                 } else {
-                    row.output.writeDouble(state.floatSum / Double(state.count))
+                    row.output.append(atMost: UpdateNumber.byteCountMax) { $0 + state.average.write(to: $0) }
                 }
             case .stdDevPop, .stdDevSamp:
                 if let deviation = state.deviation(isOfSample: accumulator.operation == .stdDevSamp) {

@@ -93,6 +93,9 @@ extension AccumulatorState {
             let distance = other.float - float
             correction += other.correction + distance * distance * Double(count) * Double(other.count) / Double(total)
             float += distance * Double(other.count) / Double(total)
+        } else if hasDecimals || other.hasDecimals {
+            integers &+= other.integers
+            add(decimal: other.decimals)
         } else {
             integers &+= other.integers
             add(float: other.float)

@@ -8,20 +8,23 @@ extension UpdateNumber {
         switch self {
         case .integer(let number): number == 0
         case .float(let number): number == 0
+        case .decimal(let number): number.isZero
         }
     }
 
     var isFloat: Bool { if case .float = self { true } else { false } }
 
     func subtracting(_ other: UpdateNumber) -> UpdateNumber? {
-        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(asDouble - other.asDouble) }
+        guard case .integer(let left) = self, case .integer(let right) = other else {
+            return isDecimal || other.isDecimal ? .decimal(asDecimal - other.asDecimal) : .float(asDouble - other.asDouble)
+        }
         return Self.integer(left - right).inRange
     }
 
     /// The remainder has the sign of the dividend. `other` is not zero.
     func remainder(by other: UpdateNumber) -> UpdateNumber {
         guard case .integer(let left) = self, case .integer(let right) = other else {
-            return .float(fmod(asDouble, other.asDouble))
+            return isDecimal || other.isDecimal ? .decimal(asDecimal % other.asDecimal) : .float(fmod(asDouble, other.asDouble))
         }
         return .integer(left % right)
     }
@@ -30,6 +33,7 @@ extension UpdateNumber {
         switch self {
         case .integer(let number): Self.integer(number < 0 ? -number : number).inRange
         case .float(let number): .float(number.magnitude)
+        case .decimal(let number): .decimal(number.magnitude)
         }
     }
 
@@ -58,6 +62,12 @@ extension UpdateNumber {
             guard place < 0 else { return self }
             return Self.integer(number.droppingDigits(-place, rule) * .powerOfTen(-place)).inRange
         case .float(let number): return .float(number.rounded(rule, place: place))
+        case .decimal(let number):
+            guard number.isFinite else { return self }
+            // As many of the places as 34 digits allow.
+            let least =
+                number.isZero ? -place : number.exponent + String(number.coefficient).utf8.count - Decimal128.digitCountMax
+            return .decimal(number.quantized(exponent: max(-place, least), rule))
         }
     }
 
@@ -71,6 +81,9 @@ extension UpdateNumber {
     func write(to target: UnsafeMutableRawPointer) -> Int {
         switch self {
         case .float(let number): return Self.write(0xCB, number.bitPattern, to: target)
+        case .decimal(let number):
+            number.write(to: target)
+            return Decimal128.encodedByteCount
         case .integer(let whole) where whole >= 0:
             let bits = UInt64(truncatingIfNeeded: whole)
             if bits < 0x80 {

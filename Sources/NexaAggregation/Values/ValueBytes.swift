@@ -43,7 +43,7 @@ extension UnsafeRawBufferPointer {
         guard count > 0 else { return false }
         switch self[0] {
         case 0x00, 0xC0, 0xC2: return false
-        case 0xCA...0xD3: return UpdateNumber(self).map { !$0.isZero } ?? true
+        case 0xC7...0xD3: return UpdateNumber(self).map { !$0.isZero } ?? true
         default: return true
         }
     }
@@ -60,7 +60,7 @@ extension UnsafeRawBufferPointer {
         case .binary: "binData"
         case .array: "array"
         case .map: "object"
-        case .ext, .reserved: nexa_mp_class(baseAddress, count) == 8 ? "date" : "ext"
+        case .ext, .reserved: nexa_mp_class(baseAddress, count) == 8 ? "date" : TypedValue(self)?.typeName ?? "ext"
         }
     }
 

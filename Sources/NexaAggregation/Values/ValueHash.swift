@@ -31,6 +31,32 @@ struct ValueHash {
         return bits ^ (bits &>> 32)
     }
 
+    private func hash(_ number: Double) -> UInt64 {
+        if let whole = Int64(exactly: number) { return mixed(UInt64(bitPattern: whole)) }
+        if let whole = UInt64(exactly: number) { return mixed(whole) }
+        return mixed((number.isNaN ? Double.nan : number).bitPattern)
+    }
+
+    /// That of the integer or double that it equals, else that of its digits without trailing zeros.
+    private func hash(_ number: Decimal128, _ value: ValueBytes) -> UInt64 {
+        guard number.isFinite, !number.isZero else { return hash(number.asDouble) }
+        var (coefficient, exponent) = (number.coefficient, number.exponent)
+        while coefficient % 10 == 0 { (coefficient, exponent) = (coefficient / 10, exponent + 1) }
+        if exponent >= 0, let whole = number.truncated, UpdateNumber.integer(whole).inRange != nil {
+            return mixed(UInt64(truncatingIfNeeded: whole))
+        }
+        // The fraction of a double ends in 5.
+        if exponent >= 0 || coefficient % 10 == 5, case let near = number.asDouble {
+            let isEqual = withUnsafeTemporaryAllocation(byteCount: UpdateNumber.byteCountMax, alignment: 1) { room in
+                valuesAreEqual(
+                    value, ValueBytes(start: room.baseAddress, count: UpdateNumber.float(near).write(to: room.baseAddress!)))
+            }
+            if isEqual { return hash(near) }
+        }
+        let high = UInt64(truncatingIfNeeded: coefficient >> 64) ^ UInt64(truncatingIfNeeded: exponent) << 49
+        return mixed(mixed(UInt64(truncatingIfNeeded: coefficient)) ^ (number.isNegative ? ~high : high))
+    }
+
     @inline(never)
     private func other(_ value: ValueBytes, _ depth: Int) -> UInt64 {
         var reader = MessagePackReader(value)
@@ -38,11 +64,8 @@ struct ValueHash {
         case .int, .float:
             switch UpdateNumber(value) {
             case .integer(let number)?: return mixed(UInt64(truncatingIfNeeded: number))
-            case .float(let number)?:
-                if let whole = Int64(exactly: number) { return mixed(UInt64(bitPattern: whole)) }
-                if let whole = UInt64(exactly: number) { return mixed(whole) }
-                return mixed((number.isNaN ? Double.nan : number).bitPattern)
-            case nil: return 0
+            case .float(let number)?: return hash(number)
+            default: return 0
             }
         case .string:
             guard let text = try? reader.readStringBytes() else { return 0 }
@@ -51,6 +74,7 @@ struct ValueHash {
             guard let bytes = try? reader.readBinBytes() else { return 0 }
             return nexa_xxh3(bytes.baseAddress, bytes.count, ~seed)
         case .ext:
+            if let number = Decimal128(value) { return hash(number, value) }
             guard let (type, bytes) = try? reader.readExt() else { return 0 }
             if type == -1, let time = Timestamp(bytes) {
                 return mixed(UInt64(bitPattern: time.seconds) ^ UInt64(time.nanoseconds) << 34)

@@ -4,7 +4,7 @@ import NexaWire
 /// Values as `$toString` writes them. Arrays and maps become JSON without white space, in which
 /// dates, binary data, NaN and the infinities are strings.
 enum ValueString {
-    /// Nil for a string, null, an array, a map, and an ext that is not a date.
+    /// Nil for a string, null, an array, a map, and an opaque ext.
     static func scalar(_ value: ValueBytes) -> String? {
         if let date = value.timestamp { return date.nanoseconds == 0 ? String(date.text.dropLast()) + ".000Z" : date.text }
         switch UpdateNumber(value) {
@@ -15,7 +15,9 @@ enum ValueString {
             if number.isInfinite { return sign + "Infinity" }
             guard number.magnitude < 1e16, let whole = Int64(exactly: number.magnitude) else { return "\(number)" }
             return sign + "\(whole)"
+        case .decimal(let number)?: return number.text
         case nil:
+            if let typed = TypedValue(value) { return typed.text }
             var reader = MessagePackReader(value)
             if value.kind == .bool { return value.isTrue ? "true" : "false" }
             return (try? reader.readBinBytes()).map { String(decoding: Base64.encode($0), as: UTF8.self) }

@@ -36,7 +36,8 @@ struct StartupState {
         if stored?.vote.leader == setup.id { setup.follow = nil }
         setup.hasCoordinator = configuration.coordination != nil
         setup.wantsSnapshot = configuration.startsWithSnapshot
-        if configuration.replicationCompression != .off { setup.features = [ReplicationFeature.lz4] }
+        setup.features = [ReplicationFeature.typedValues]
+        if configuration.replicationCompression != .off { setup.features.append(ReplicationFeature.lz4) }
         return setup
     }
 

@@ -42,7 +42,10 @@ extension UpdateFields {
         let field = fields[index]
         guard let increment = UpdateNumber(field.increment) else { return false }
         var sum: UpdateNumber? = increment
-        if !stored.isEmpty { sum = UpdateNumber(stored)?.adding(increment) }
+        if !stored.isEmpty {
+            guard let old = UpdateNumber(stored) else { return false }
+            sum = old.adding(increment)?.replacing(old)
+        }
         guard let sum else { return false }
         let start = sums.byteCount
         sum.write(to: sums)

@@ -38,7 +38,7 @@ extension FilterCompiler {
                 try compileElemMatch(inner, path, &condition, depth: depth + 1)
                 searchCount += 1
             } else {
-                try compileComparison(NEXA_FILTER_EQ, path, member, bindsKey: bindsKey)
+                try compileLiteral(path, member, bindsKey: bindsKey)
             }
             guard searchCount == 0 || searchCount == index + 1 else {
                 throw refuse(name, at: path, "cannot mix values and '$elemMatch' in its array")

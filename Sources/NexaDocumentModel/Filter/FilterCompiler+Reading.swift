@@ -43,7 +43,7 @@ extension FilterCompiler {
         case .null: return false
         case .bool: return (try? reader.readBool()) ?? false
         case .int, .float: return (try? reader.readDouble()) != 0
-        default: return true
+        default: return Decimal128(value)?.isZero != true
         }
     }
 

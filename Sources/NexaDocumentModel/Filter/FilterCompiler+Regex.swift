@@ -1,4 +1,4 @@
-// $regex with $options.
+// $regex with $options, and regular expressions as values.
 
 import CRegex
 import CSupport
@@ -6,12 +6,38 @@ import NexaStorage
 import NexaWire
 
 extension FilterCompiler {
+    package static func isRegex(_ value: UnsafeRawBufferPointer) -> Bool {
+        guard value.kind == .ext, case .regex = TypedValue(value) else { return false }
+        return true
+    }
+
+    /// A value without an operator: a regular expression is matched, any other is compared.
+    mutating func compileLiteral(_ path: FilterPath, _ operand: UnsafeRawBufferPointer, bindsKey: Bool) throws(DocumentError) {
+        if FilterCompiler.isRegex(operand) { return try compileRegex(operand, options: nil, path, bindsKey: bindsKey) }
+        try compileComparison(NEXA_FILTER_EQ, path, operand, bindsKey: bindsKey)
+    }
+
+    /// Refuses a regular expression as the next value, where it would be compared and not matched.
+    func refuseRegex(_ name: UnsafeRawBufferPointer, _ path: FilterPath, _ reader: MessagePackReader) throws(DocumentError) {
+        var reader = reader
+        guard reader.nextKind == .ext, FilterCompiler.isRegex(try value(&reader)) else { return }
+        throw refuse(name, at: path, "cannot take a regular expression: use '$not'")
+    }
+
     mutating func compileRegex(
         _ pattern: UnsafeRawBufferPointer?, options: UnsafeRawBufferPointer?, _ path: FilterPath, bindsKey: Bool
     ) throws(DocumentError) {
         guard let pattern else { throw refuse("$options", at: path, "needs a '$regex' beside it") }
-        guard let text = FilterCompiler.string(pattern) else { throw refuse("$regex", at: path, "needs a pattern, a string") }
-        let letters = options == nil ? [] : options.flatMap { FilterCompiler.string($0) }
+        var source = FilterCompiler.string(pattern)
+        var letters = options == nil ? [] : options.flatMap { FilterCompiler.string($0) }
+        if case .regex(let own, let ownLetters) = TypedValue(pattern) {
+            guard ownLetters.isEmpty || options == nil else {
+                throw refuse("$options", at: path, "cannot be given beside a regular expression that has options")
+            }
+            source = Array(own.utf8)
+            if options == nil { letters = Array(ownLetters.utf8) }
+        }
+        guard let text = source else { throw refuse("$regex", at: path, "needs a pattern, a string") }
         guard let options = letters.flatMap({ PatternOptions($0) }) else {
             throw refuse("$options", at: path, "needs a string of the letters i, m, s and x")
         }

@@ -9,7 +9,9 @@ extension FilterCompiler {
     /// other conditions are about a stored `_rev`, such as the strings of CouchDB.
     mutating func noteComputedField(_ path: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer? = nil) {
         let field = ComputedFields(path: path).intersection(subject.computedFields)
-        guard searches.count == 0, field == .id || (field == .revision && [.int, .float].contains(operand?.kind)) else { return }
+        guard searches.count == 0, field == .id || (field == .revision && operand.flatMap(UpdateNumber.init) != nil) else {
+            return
+        }
         program.computedFields.insert(field)
     }
 
@@ -42,7 +44,7 @@ extension FilterCompiler {
     /// every time of this century, and a number matches nothing. A prefix such as "2026-12" is valid.
     func checkTimeBound(_ operand: UnsafeRawBufferPointer, at path: FilterPath) throws(DocumentError) {
         guard case .stored = subject.times, searches.count == 0, subject.holdsTime(at: path.name) else { return }
-        guard operand.textBytes.map({ !TimeOperand.isPrefix($0) }) ?? [.int, .float].contains(operand.kind) else { return }
+        guard operand.textBytes.map({ !TimeOperand.isPrefix($0) }) ?? (UpdateNumber(operand) != nil) else { return }
         throw FilterCompiler.refuse(
             "Bad filter: '\(path.name.text)' is compared with a timestamp or an ISO 8601 string such as \"2026-11-22T14:22:46Z\"",
             path: path.name.text)

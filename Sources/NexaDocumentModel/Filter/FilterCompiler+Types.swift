@@ -8,12 +8,33 @@ extension FilterCompiler {
     private static let types: [(name: StaticString, number: Int64?, set: UInt32)] = [
         ("double", 1, NEXA_FILTER_TYPE_DOUBLE.rawValue), ("string", 2, NEXA_FILTER_TYPE_STRING.rawValue),
         ("object", 3, NEXA_FILTER_TYPE_MAP.rawValue), ("array", 4, NEXA_FILTER_TYPE_ARRAY.rawValue),
-        ("binData", 5, NEXA_FILTER_TYPE_BIN.rawValue), ("bool", 8, NEXA_FILTER_TYPE_BOOL.rawValue),
+        ("binData", 5, NEXA_FILTER_TYPE_BIN.rawValue | NEXA_FILTER_TYPE_UUID.rawValue),
+        ("objectId", 7, NEXA_FILTER_TYPE_OBJECT_ID.rawValue), ("bool", 8, NEXA_FILTER_TYPE_BOOL.rawValue),
         ("date", 9, NEXA_FILTER_TYPE_DATE.rawValue), ("null", 10, NEXA_FILTER_TYPE_NULL.rawValue),
+        ("regex", 11, NEXA_FILTER_TYPE_REGEX.rawValue),
         ("int", 16, NEXA_FILTER_TYPE_INT.rawValue), ("long", 18, NEXA_FILTER_TYPE_LONG.rawValue),
-        ("number", nil, NEXA_FILTER_TYPE_INT.rawValue | NEXA_FILTER_TYPE_LONG.rawValue | NEXA_FILTER_TYPE_DOUBLE.rawValue),
-        ("ext", nil, NEXA_FILTER_TYPE_EXT.rawValue),
+        ("decimal", 19, NEXA_FILTER_TYPE_DECIMAL.rawValue), ("number", nil, numberTypes),
+        ("uuid", nil, NEXA_FILTER_TYPE_UUID.rawValue), ("ext", nil, NEXA_FILTER_TYPE_EXT.rawValue),
     ]
+
+    private static let numberTypes: UInt32 =
+        NEXA_FILTER_TYPE_INT.rawValue | NEXA_FILTER_TYPE_LONG.rawValue | NEXA_FILTER_TYPE_DOUBLE.rawValue
+        | NEXA_FILTER_TYPE_DECIMAL.rawValue
+
+    /// BAD_FILTER for comparisons that could never hold: a regular expression as a bound, and the key of a stored document
+    /// with a UUID or an ObjectId.
+    func checkTypedOperand(_ operand: UnsafeRawBufferPointer, _ op: nexa_filter_op, at path: FilterPath) throws(DocumentError) {
+        guard limits.refusesOperatorsInLists, let typed = TypedValue(operand) else { return }
+        switch (typed, subject.times) {
+        case (.regex, _) where op != NEXA_FILTER_EQ:
+            throw FilterCompiler.refuse(
+                "Bad filter: a regular expression cannot be a bound of '\(text(path.name))'", path: text(path.name))
+        case (.uuid, .stored), (.objectID, .stored):
+            guard path.isKey, searches.count == 0 else { return }
+            throw FilterCompiler.refuse("Bad filter: '_id' is always a string: write \"\(typed.text)\"", path: "_id")
+        default: break
+        }
+    }
 
     /// One type or a list of them, each by its name or number.
     mutating func compileType(
@@ -65,6 +86,7 @@ extension FilterCompiler {
     /// A number cut toward zero; nil for other values and for numbers beyond 64 bits.
     private static func whole(_ value: UnsafeRawBufferPointer) -> Int64? {
         var reader = MessagePackReader(value)
+        if let decimal = Decimal128(value) { return decimal.truncated.flatMap { Int64(exactly: $0) } }
         guard reader.nextKind == .float else { return try? reader.readInt64() }
         return (try? reader.readDouble()).flatMap { Int64(exactly: $0.rounded(.towardZero)) }
     }

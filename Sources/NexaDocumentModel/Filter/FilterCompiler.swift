@@ -122,7 +122,7 @@ package struct FilterCompiler {
         if try holdsOperators(reader, path) {
             try compileOperators(path, &reader, depth: depth, bindsKey: bindsKey)
         } else {
-            try compileComparison(NEXA_FILTER_EQ, path, try value(&reader), bindsKey: bindsKey)
+            try compileLiteral(path, try value(&reader), bindsKey: bindsKey)
         }
     }
 
@@ -143,6 +143,7 @@ package struct FilterCompiler {
             case .lt: try compileComparison(NEXA_FILTER_LT, path, try value(&reader), bindsKey: bindsKey)
             case .lte: try compileComparison(NEXA_FILTER_LTE, path, try value(&reader), bindsKey: bindsKey)
             case .ne:
+                try refuseRegex(name, path, reader)
                 let node = begin(NEXA_FILTER_NOT)
                 try compileComparison(NEXA_FILTER_EQ, path, try value(&reader), bindsKey: false)
                 end(node)
@@ -156,11 +157,14 @@ package struct FilterCompiler {
                 end(begin(NEXA_FILTER_EXISTS, path))
                 if let node { end(node) }
             case .not:
-                guard reader.nextKind == .map, try holdsOperators(reader, path) else {
-                    throw refuse(name, at: path, "needs an object of operators")
-                }
                 let node = begin(NEXA_FILTER_NOT)
-                try compileOperators(path, &reader, depth: depth + 1, bindsKey: false)
+                if try holdsOperators(reader, path) {
+                    try compileOperators(path, &reader, depth: depth + 1, bindsKey: false)
+                } else if case let operand = try value(&reader), FilterCompiler.isRegex(operand) {
+                    try compileRegex(operand, options: nil, path, bindsKey: false)
+                } else {
+                    throw refuse(name, at: path, "needs an object of operators, or a regular expression")
+                }
                 end(node)
             case .type: try compileType(name, path, try value(&reader))
             case .mod: try compileMod(name, path, &reader)
@@ -183,6 +187,7 @@ package struct FilterCompiler {
     ) throws(DocumentError) {
         if let time = time(operand, at: path) { return compileComparison(op, path, with: time, original: operand) }
         if op != NEXA_FILTER_EQ { try checkTimeBound(operand, at: path) }
+        if operand.kind == .ext { try checkTypedOperand(operand, op, at: path) }
         appendComparison(op, path, operand)
         noteComputedField(path.name, operand: operand)
         if bindsKey { bindKey(op, path, CollectionOfOne(operand)) }
@@ -205,8 +210,8 @@ package struct FilterCompiler {
         guard program.members.count + count <= limits.memberCountMax else {
             throw tooComplex("has more than \(limits.memberCountMax) values in its arrays")
         }
-        let node = begin(NEXA_FILTER_IN, path)
         var members: [UnsafeRawBufferPointer] = []
+        var patterns: [UnsafeRawBufferPointer] = []
         members.reserveCapacity(count)
         for _ in 0..<count {
             let member = try value(&reader)
@@ -215,9 +220,18 @@ package struct FilterCompiler {
             {
                 throw refuse(name, at: path, "cannot hold operators in its array")
             }
+            if limits.refusesOperatorsInLists, member.kind == .ext {
+                try checkTypedOperand(member, NEXA_FILTER_EQ, at: path)
+                if FilterCompiler.isRegex(member) {
+                    patterns.append(member)
+                    continue
+                }
+            }
             members.append(member)
             noteComputedField(path.name, operand: member)
         }
+        let alternatives = patterns.isEmpty ? nil : begin(NEXA_FILTER_OR)
+        let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)
         defer { withExtendedLifetime(times) {} }
         members.sort { nexa_mp_compare($0.baseAddress, $0.count, $1.baseAddress, $1.count) < 0 }
@@ -228,7 +242,8 @@ package struct FilterCompiler {
             program.pool.append(contentsOf: member)
         }
         end(node)
-        if bindsKey { bindKey(NEXA_FILTER_EQ, path, members) }
+        for pattern in patterns { try compileRegex(pattern, options: nil, path, bindsKey: false) }
+        if let alternatives { end(alternatives) } else if bindsKey { bindKey(NEXA_FILTER_EQ, path, members) }
     }
 
     // MARK: Program parts

@@ -11,6 +11,7 @@ package struct FilterLimits: Sendable {
     /// Values of all `$in` and `$nin` lists together. They are sorted once, and each document needs a binary search.
     package var memberCountMax = 50_000
     /// Whether `$in` and `$nin` refuse maps that begin with an operator. A client that sends one expects it to be executed.
+    /// Without it, a regular expression in them is a value too.
     var refusesOperatorsInLists = true
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10

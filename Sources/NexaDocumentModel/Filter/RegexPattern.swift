@@ -23,6 +23,8 @@ struct PatternOptions: OptionSet {
             case UInt8(ascii: "m"): insert(.multiLine)
             case UInt8(ascii: "s"): insert(.dotAll)
             case UInt8(ascii: "x"): insert(.extended)
+            // Patterns are always Unicode.
+            case UInt8(ascii: "u"): break
             default: return nil
             }
         }

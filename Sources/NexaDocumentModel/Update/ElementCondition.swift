@@ -16,7 +16,7 @@ enum ElementCondition {
     /// The memory that the condition for `operand` needs.
     static func byteCount(of operand: UnsafeRawBufferPointer, _ operation: UpdateOperator) -> Int {
         var reader: MessagePackReader = MessagePackReader(operand)
-        if reader.nextKind == .map { return byteCount(ofFilter: operand) }
+        if reader.nextKind == .map || FilterCompiler.isRegex(operand) { return byteCount(ofFilter: operand) }
         return ValueSet.byteCount(ofValues: operation == .pullAll ? (try? reader.readArrayHeader()) ?? 0 : 1)
     }
 
@@ -30,13 +30,16 @@ enum ElementCondition {
             self = .equal(try ValueSet(values, budget))
             return
         }
-        guard var walk = FieldWalk(operand) else {
+        var isCondition: Bool = FilterCompiler.isRegex(operand)
+        if var walk = FieldWalk(operand) {
+            isCondition = walk.next() && walk.name.first == UInt8(ascii: "$")
+            if isCondition, walk.isNamed("$and") || walk.isNamed("$or") || walk.isNamed("$nor") { isCondition = false }
+        } else if !isCondition {
             self = .equal(try ValueSet([operand], budget))
             return
         }
-        let hasOperators = walk.next() && walk.name.first == UInt8(ascii: "$")
         do throws(DocumentError) {
-            if hasOperators && !walk.isNamed("$and") && !walk.isNamed("$or") && !walk.isNamed("$nor") {
+            if isCondition {
                 self = .value(try CompiledFilter.compile(condition: operand, path: path))
             } else {
                 self = .fields(try CompiledFilter.compile(operand))

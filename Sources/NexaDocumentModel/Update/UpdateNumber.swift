@@ -4,13 +4,14 @@ import NexaWire
 /// error.
 ///
 /// A result has to fit into a signed integer of 64 bits. Only if an operand is above that range, and so is stored as unsigned,
-/// the result may go up to 2^64 - 1.
+/// the result may go up to 2^64 - 1. With a decimal among the operands it is a decimal.
 package enum UpdateNumber {
     case integer(Int128)
     case float(Double)
+    case decimal(Decimal128)
 
     /// The most bytes that `write` needs.
-    package static let byteCountMax = 9
+    package static let byteCountMax = Decimal128.encodedByteCount
 
     /// Nil if the value is no number.
     @inline(__always)
@@ -42,6 +43,9 @@ package enum UpdateNumber {
         case .float:
             guard let number = try? reader.readDouble() else { return nil }
             self = .float(number)
+        case .ext:
+            guard let number = Decimal128(value) else { return nil }
+            self = .decimal(number)
         default: return nil
         }
     }
@@ -50,20 +54,41 @@ package enum UpdateNumber {
         switch self {
         case .integer(let number): number.asDouble
         case .float(let number): number
+        case .decimal(let number): number.asDouble
         }
     }
 
+    package var asDecimal: Decimal128 {
+        switch self {
+        case .integer(let number): Decimal128(number)
+        case .float(let number): Decimal128(written: number)
+        case .decimal(let number): number
+        }
+    }
+
+    package var isDecimal: Bool { if case .decimal = self { true } else { false } }
+
     /// Nil: overflow.
     package func adding(_ other: UpdateNumber) -> UpdateNumber? {
-        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(asDouble + other.asDouble) }
+        guard case .integer(let left) = self, case .integer(let right) = other else {
+            return isDecimal || other.isDecimal ? .decimal(asDecimal + other.asDecimal) : .float(asDouble + other.asDouble)
+        }
         return Self.checked(left + right, left, right)
     }
 
     /// Nil: overflow.
     package func multiplied(by other: UpdateNumber) -> UpdateNumber? {
-        guard case .integer(let left) = self, case .integer(let right) = other else { return .float(asDouble * other.asDouble) }
+        guard case .integer(let left) = self, case .integer(let right) = other else {
+            return isDecimal || other.isDecimal ? .decimal(asDecimal * other.asDecimal) : .float(asDouble * other.asDouble)
+        }
         let (product, overflow) = left.multipliedReportingOverflow(by: right)
         return overflow ? nil : Self.checked(product, left, right)
+    }
+
+    /// What an update stores for this result. As in MongoDB, a decimal that keeps its value keeps its digits too.
+    func replacing(_ old: UpdateNumber) -> UpdateNumber {
+        guard case .decimal(let result) = self, case .decimal(let before) = old else { return self }
+        return (result - before).isZero ? old : self
     }
 
     /// Zero of the same kind.
@@ -71,6 +96,7 @@ package enum UpdateNumber {
         switch self {
         case .integer: .integer(0)
         case .float: .float(0)
+        case .decimal(let number): .decimal(number * Decimal128(0))
         }
     }
 
@@ -82,6 +108,7 @@ package enum UpdateNumber {
     func write(to output: OutputBytes) {
         switch self {
         case .float(let number): output.writeDouble(number)
+        case .decimal(let number): output.append(count: Decimal128.encodedByteCount) { number.write(to: $0.baseAddress!) }
         case .integer(let number):
             if number > 0 { output.writeUInt(UInt64(number)) } else { output.writeInt(Int64(number)) }
         }

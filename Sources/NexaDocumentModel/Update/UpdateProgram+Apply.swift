@@ -285,7 +285,14 @@ extension UpdateProgram {
         case .binary: "bytes"
         case .array: "an array"
         case .map: "an object"
-        default: "a timestamp or other ext"
+        default:
+            switch TypedValue(value) {
+            case .uuid: "a UUID"
+            case .objectID: "an ObjectId"
+            case .decimal: "a number"
+            case .regex: "a regular expression"
+            case nil: "a timestamp or other ext"
+            }
         }
     }
 }

@@ -49,7 +49,7 @@ extension UpdateProgram {
         guard let result = operation == .inc ? number.adding(operand) : number.multiplied(by: operand) else {
             throw operation.refusal(nodes[node].path, "the result overflows a 64-bit integer")
         }
-        result.write(to: output)
+        result.replacing(number).write(to: output)
     }
 
     // MARK: $rename

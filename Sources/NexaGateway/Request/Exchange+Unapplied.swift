@@ -10,7 +10,7 @@ import NexaWire
 
 extension Exchange {
     /// Parameters that select the database or shape the response.
-    private static let commonParameters = ["database", "bigints", "include_vector", "bare", "rev"]
+    private static let commonParameters = ["database", "bigints", "keep_types", "include_vector", "bare", "rev"]
     private static let filterParameters = ["filter", "filters", "query"]
 
     /// Whether the request may change or delete existing documents, indexes or users.

@@ -18,6 +18,8 @@ struct Exchange: Sendable {
     let buffers = ExchangeBuffers()
     /// The options for writing JSON.
     let style: JSONText.Style
+    /// The options for reading JSON.
+    let types: JSONExtensions
 
     init(_ request: Request, _ route: Route, channel: any Channel, access: NodeAccess, node: NodeContext, requestID: String)
         throws(Problem)
@@ -30,11 +32,15 @@ struct Exchange: Sendable {
         parameters = try QueryParameters(request.query)
         self.route = route == .namedDocument ? try parameters.document() : route
         identity = try Identity(request.headers)
+        types = try parameters.types()
+        var style: JSONText.Style = .compact
+        if !types.isEmpty { style.forms = .named }
         switch parameters.text("bigints") {
-        case nil, "number": style = .compact
-        case "string": style = JSONText.Style(isExact: true, isCompact: true, writesLargeIntegersAsStrings: true)
+        case nil, "number": break
+        case "string": style.writesLargeIntegersAsStrings = true
         default: throw QueryParameters.bad("bigints", "must be number or string")
         }
+        self.style = style
         // An empty name would mean the default database: probably a variable of a script is not set.
         if isDestructive || method == .put, database == "" { throw QueryParameters.bad("database", "is empty") }
         try checkParameters(isNamedByParameters: route == .namedDocument)
@@ -119,7 +125,7 @@ struct Exchange: Sendable {
         let text = try await body()
         if text.readableBytes == 0 { return nil }
         return try await work(on: text.readableBytes) { () throws(Problem) in
-            try RequestMap(try Self.parse(text, .mongoTypesInQueries))
+            try RequestMap(try Self.parse(text, [types, .mongoTypesInQueries]))
         }
     }
 
@@ -154,9 +160,9 @@ struct Exchange: Sendable {
     }
 
     /// The JSON text of a parameter as MessagePack.
-    static func parse(parameter: (name: String, text: String)) throws(Problem) -> [UInt8] {
+    static func parse(parameter: (name: String, text: String), _ types: JSONExtensions = []) throws(Problem) -> [UInt8] {
         do throws(JSONError) {
-            return try JSONParser.parse(parameter.text, extensions: .mongoTypes)
+            return try JSONParser.parse(parameter.text, extensions: [types, .mongoTypes])
         } catch {
             throw Problem(error, of: "The parameter '\(parameter.name)'")
         }

@@ -27,7 +27,9 @@ struct QueryDescription {
 
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
     init(_ parameters: QueryParameters) throws(Problem) {
-        if let text = parameters.first("filter", "query", "filters") { filter = try Exchange.parse(parameter: text) }
+        if let text = parameters.first("filter", "query", "filters") {
+            filter = try Exchange.parse(parameter: text, try parameters.types())
+        }
         if let text = parameters.first("sort") {
             // JSON, or the short form: field,-field
             sort =

@@ -31,6 +31,10 @@ package struct QueryParameters {
 
     package func text(_ name: String) -> String? { values[name] }
 
+    /// `keep_types` chooses Extended JSON for the request and its response alike, so that a document
+    /// can be sent back as it was received.
+    func types() throws(Problem) -> JSONExtensions { try flag("keep_types") == true ? .keptTypes : [] }
+
     package func flag(_ name: String) throws(Problem) -> Bool? {
         switch values[name] {
         case nil: nil

@@ -13,7 +13,7 @@ extension Exchange {
         try checkTagless()
         let text: ByteBuffer = try await body()
         let frame: OutputBytes = try await work(on: text.readableBytes) { () throws(Problem) in
-            try operationsFrame(database ?? self.database, try RequestMap(try Self.parse(text)))
+            try operationsFrame(database ?? self.database, try RequestMap(try Self.parse(text, types)))
         }
         let response: LocalFrame = try await ask(frame, isWrite: true)
         let json: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in

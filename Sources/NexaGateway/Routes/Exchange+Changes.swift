@@ -15,6 +15,7 @@ import NexaWire
 extension Exchange {
     private static let changeParameters: [String] = [
         "database", "collection", "operations", "resume_after", "after", "heartbeat_ms", "include_vector", "bigints",
+        "keep_types",
     ]
     /// Below the idle timeouts of common proxies.
     private static let heartbeatMillisecondsDefault: Int = 10_000

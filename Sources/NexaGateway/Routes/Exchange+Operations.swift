@@ -37,7 +37,7 @@ extension Exchange {
 
     /// POST /compactions. Rejects unknown parameters and fields: a misspelled one would widen the scope.
     func startCompaction() async throws(Problem) -> Answer {
-        if let name = parameters.firstName(notIn: ["database", "bigints"]) {
+        if let name = parameters.firstName(notIn: ["database", "bigints", "keep_types"]) {
             throw QueryParameters.bad(name, "does not apply to this request: name the scope in the body")
         }
         let scope: RequestMap? = try await optionalMap()

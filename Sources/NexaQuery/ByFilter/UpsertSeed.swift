@@ -146,12 +146,12 @@ struct UpsertSeed {
                     if operators.isNamed("$eq") {
                         fields.append(Equality(path: walk.name, value: operators.value, isImplied: isImplied))
                     } else if operators.isNamed("$in") || operators.isNamed("$all"), let value = onlyValue(of: operators.value),
-                        !FilterCompiler.beginsWithOperator(value)
+                        !FilterCompiler.beginsWithOperator(value), !FilterCompiler.isRegex(value)
                     {
                         fields.append(Equality(path: walk.name, value: value, isImplied: true))
                     }
                 }
-            } else {
+            } else if !FilterCompiler.isRegex(walk.value) {
                 fields.append(Equality(path: walk.name, value: walk.value, isImplied: isImplied))
             }
         }

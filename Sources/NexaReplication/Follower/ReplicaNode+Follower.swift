@@ -128,6 +128,7 @@ extension ReplicaNode {
         guard welcome.epoch > 0, welcome.epoch < .tooHigh, welcome.history.lastEpoch <= welcome.epoch else {
             return stop(.protocolError, "a welcome without an epoch", into: &effects)
         }
+        noteFeatures(welcome.features, of: welcome.node)
         sawEpoch(welcome.epoch)
         guard welcome.epoch >= vote.epoch else {
             return stop(.staleEpoch, "epoch \(welcome.epoch) is below the voted epoch \(vote.epoch)", into: &effects)

@@ -84,6 +84,7 @@ extension ReplicaNode {
         guard downstreams.count < room(for: hello.node, of: setup.options.downstreamCountMax) else {
             return refuse(session, ReplicationStop(.tooMany, "too many followers"), into: &effects)
         }
+        noteFeatures(hello.features, of: hello.node)
         downstreams.append(
             Downstream(session: session, hello: hello, windowByteCount: window(asked: hello.windowByteCount), now: now))
         if let lsn = HelloDecision.question(view, hello) {

@@ -30,6 +30,8 @@ package enum HistoryLine {
             let start = scanner.position
             if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "'"), (try? scanner.quoted()) != nil {
                 for byte in scanner.bytes[start..<scanner.position] { result += byte == 10 ? Array("\\n".utf8) : [byte] }
+            } else if scanner.skipRegularExpression() {
+                result += scanner.bytes[start..<scanner.position]
             } else {
                 result.append(byte)
                 scanner.position = start + 1

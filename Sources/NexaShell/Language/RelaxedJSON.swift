@@ -2,7 +2,7 @@ import NexaWire
 
 /// Parses JSON in the form in which users type it: a superset of RFC 8259 with unquoted keys, single quotes, trailing commas,
 /// comments, hexadecimal numbers, NaN and Infinity, and with extended JSON as `nexadb import` reads it
-/// (`MongoTypes`).
+/// (`MongoTypes`), constructors such as `ISODate()`, and regular expressions.
 ///
 /// The scanner works on UTF-8 bytes and keeps its position, so that the shell's command parser can use it in the middle of a
 /// line. Integers stay integers (up to 2^64 - 1); numbers with a point or exponent become doubles. The depth of nesting is
@@ -12,6 +12,8 @@ package struct RelaxedJSON {
     package var position: Int
     /// The keys of the maps around the value that is being parsed, for errors.
     private var path: [String] = []
+    /// Whether `{$oid: ...}` and its like keep their types.
+    var keepsTypes = false
     private static let nestingMax = 100
 
     package init(_ text: String, position: Int = 0) {
@@ -99,7 +101,7 @@ package struct RelaxedJSON {
     /// Parses the next value.
     package mutating func value() throws(TextProblem) -> MessagePackValue { try value(depth: 0) }
 
-    private mutating func value(depth: Int) throws(TextProblem) -> MessagePackValue {
+    mutating func value(depth: Int) throws(TextProblem) -> MessagePackValue {
         skipSpace()
         guard depth <= Self.nestingMax else { throw problem("nested deeper than \(Self.nestingMax)") }
         guard let byte = next else { throw problem("expected a value, found the end") }
@@ -108,11 +110,12 @@ package struct RelaxedJSON {
         case UInt8(ascii: "["): return try array(depth)
         case UInt8(ascii: "\""), UInt8(ascii: "'"): return .string(try quoted())
         case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "+"), UInt8(ascii: "."): return try number()
-        default: return try word()
+        case UInt8(ascii: "/"): return try regularExpression()
+        default: return try word(depth)
         }
     }
 
-    private mutating func word() throws(TextProblem) -> MessagePackValue {
+    private mutating func word(_ depth: Int) throws(TextProblem) -> MessagePackValue {
         let start = position
         switch name() {
         case "true": return true
@@ -124,8 +127,12 @@ package struct RelaxedJSON {
             throw problem("\(subject) is undefined: write a value, or null", at: start)
         case "NaN": return .double(.nan)
         case "Infinity": return .double(.infinity)
-        case "ISODate", "Date", "new": throw problem("write a timestamp as {$date: \"2026-11-22T14:22:46Z\"}", at: start)
-        case "ObjectId": throw problem("write an ObjectId as a string, or as {$oid: \"...\"}", at: start)
+        case "new":
+            guard let type = name(), Self.constructors.contains(type) else {
+                throw problem("expected one of \(Self.constructors.joined(separator: ", ")) after new", at: start)
+            }
+            return try construct(type, at: start, depth: depth)
+        case let type? where Self.constructors.contains(type): return try construct(type, at: start, depth: depth)
         case let word?: throw problem("expected a value; a string needs quotes: \"\(word)\"", at: start)
         case nil: throw problem("expected a value")
         }
@@ -182,7 +189,8 @@ package struct RelaxedJSON {
         else { return nil }
         do throws(JSONError) {
             // In an array, because the parser takes a map at the top level for a document.
-            let bytes = try JSONParser.parse(JSONText.write(.array([.map(entries)])), extensions: .mongoTypes)
+            let bytes = try JSONParser.parse(
+                JSONText.write(.array([.map(entries)])), extensions: keepsTypes ? .keptTypes : .mongoTypes)
             guard case .array(let values) = try? MessagePackValue(decoding: bytes) else { return nil }
             if case .map = values[0] { return nil }
             return values[0]

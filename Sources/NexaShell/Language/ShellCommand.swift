@@ -81,6 +81,8 @@ package enum ShellCommand: Equatable {
         package var skip: Int64?
         /// The name of an index, or `none`.
         package var hint: String?
+        /// All documents are shown, also where a find shows one page.
+        package var isWhole = false
 
         package init(collection: String, filters: MessagePackValue? = nil) {
             self.collection = collection

@@ -88,8 +88,8 @@ extension ShellParser {
         return fields
     }
 
-    /// Parses the methods after `find`: `.sort({})`, `.limit(n)`, `.skip(n)`, `.project({})`, `.hint("name")`, `.pretty()`, and
-    /// at the end `.count()` or `.explain()`.
+    /// Parses the methods after `find`: `.sort({})`, `.limit(n)`, `.skip(n)`, `.project({})`, `.hint("name")`, `.pretty()`,
+    /// `.toArray()`, and at the end `.count()` or `.explain()`.
     private mutating func chain(_ first: ShellCommand.Find) throws(TextProblem) -> ShellCommand {
         var find = first
         while let (method, start) = try link() {
@@ -102,6 +102,7 @@ extension ShellParser {
             case "skip": find.skip = try number(arguments)
             case "hint": find.hint = try index(arguments)
             case "pretty": break
+            case "toArray": find.isWhole = true
             case "count": return .count(find)
             case "explain": return .explain(find)
             default: throw unknown("method of a find", method, among: ShellWords.chainMethods, at: start)
@@ -110,13 +111,21 @@ extension ShellParser {
         return .find(find)
     }
 
-    /// A search may be followed by `.explain()`.
+    /// A search may be followed by `.explain()`, a pipeline by `.toArray()`.
     private mutating func explained(_ command: ShellCommand, _ search: String) throws(TextProblem) -> ShellCommand {
         let explained: ShellCommand
         switch command {
         case .vectorSearch(let collection, let vector, let options):
             explained = .explainVectorSearch(collection: collection, vector: vector, options: options)
         case .textSearch(_, let collection, let fields): explained = .textSearch(.explain, collection: collection, fields: fields)
+        case .aggregate:
+            // A pipeline shows all of its rows anyway.
+            while let (method, start) = try link() {
+                let known: [String] = ["pretty", "toArray"]
+                guard known.contains(method) else { throw unknown("method of an aggregate", method, among: known, at: start) }
+                try checkLink(method, try arguments())
+            }
+            return command
         default: return command
         }
         guard let (method, start) = try link() else { return command }
@@ -131,7 +140,7 @@ extension ShellParser {
     private func checkLink(_ method: String, _ arguments: Arguments) throws(TextProblem) {
         let modes: [String] = ["queryPlanner", "executionStats", "allPlansExecution"]
         let isMode: Bool = method == "explain" && modes.contains(arguments.value(0)?.stringValue ?? "")
-        try expectAtMost(["count", "explain", "pretty"].contains(method) && !isMode ? 0 : 1, arguments, of: method)
+        try expectAtMost(["count", "explain", "pretty", "toArray"].contains(method) && !isMode ? 0 : 1, arguments, of: method)
     }
 
     /// The next method of a chain and its offset. A line that begins with a dot continues the chain only if a method of `find`

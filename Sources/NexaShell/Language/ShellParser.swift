@@ -9,8 +9,9 @@ package struct ShellParser {
     private init(_ text: String) { scanner = RelaxedJSON(text) }
 
     /// Parses all statements in `text`: one a line, or separated by `;`. Inside brackets a statement may contain line breaks.
-    package static func parse(_ text: String) throws(TextProblem) -> [ShellCommand] {
+    package static func parse(_ text: String, keepsTypes: Bool = false) throws(TextProblem) -> [ShellCommand] {
         var parser = ShellParser(text)
+        parser.scanner.keepsTypes = keepsTypes
         var commands: [ShellCommand] = []
         while true {
             parser.scanner.skipSpace()

@@ -23,7 +23,7 @@ package enum ShellWords {
     ]
     /// The options of `put` that belong to its operation, not to the request.
     package static let putConditions = ["filters", "if_match", "upsert"]
-    package static let chainMethods = ["count", "explain", "hint", "limit", "pretty", "project", "skip", "sort"]
+    package static let chainMethods = ["count", "explain", "hint", "limit", "pretty", "project", "skip", "sort", "toArray"]
     package static let conditions = [
         "$all", "$elemMatch", "$eq", "$exists", "$gt", "$gte", "$in", "$lt", "$lte", "$mod", "$ne", "$nin", "$not", "$options",
         "$regex", "$size", "$type",

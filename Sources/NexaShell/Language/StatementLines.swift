@@ -24,6 +24,7 @@ package struct StatementLines {
         while true {
             scanner.skipSpace()
             guard let byte = scanner.next else { return depth <= 0 }
+            if scanner.skipRegularExpression() { continue }
             switch byte {
             case UInt8(ascii: "\""), UInt8(ascii: "'"):
                 guard (try? scanner.quoted()) != nil else { return true }

@@ -39,9 +39,12 @@ struct Table {
         return entries.map { ($0.key.stringValue ?? JSONText.write($0.key), $0.value) }
     }
 
-    /// Strings without quotes, timestamps without the map around them, all other values as JSON.
+    /// Strings without quotes, timestamps and typed values without the map around them, all other values as JSON.
     static func text(_ value: MessagePackValue) -> String {
         if case .string(let text) = value { return text }
+        if case .ext(let type, let body) = value, let typed = body.withUnsafeBytes({ TypedValue(type: type, body: $0) }) {
+            return typed.text
+        }
         let text = JSONText.write(value)
         if case .ext(-1, _) = value, let date = text.split(separator: "\"").dropFirst(3).first { return String(date) }
         return text

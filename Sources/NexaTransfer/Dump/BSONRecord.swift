@@ -27,11 +27,13 @@ enum BSONRecord {
     }
 
     /// Appends the document as MessagePack.
-    static func encode(_ record: UnsafeRawBufferPointer, depthMax: Int, into output: OutputBytes) throws(RecordProblem) {
+    static func encode(_ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, into output: OutputBytes)
+        throws(RecordProblem)
+    {
         guard let json = json(record) else { throw RecordProblem("it is not valid BSON, or has a string that is not UTF-8") }
         defer { bson_free(json.baseAddress) }
         do throws(JSONError) {
-            try JSONParser.parse(UnsafeRawBufferPointer(json), into: output, depthMax: depthMax, extensions: .mongoTypes)
+            try JSONParser.parse(UnsafeRawBufferPointer(json), into: output, depthMax: depthMax, extensions: types)
         } catch {
             // An offset in the JSON means nothing to the user.
             throw RecordProblem(JSONFault.problem(error, in: UnsafeRawBufferPointer(json)).reason)

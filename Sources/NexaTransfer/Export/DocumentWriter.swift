@@ -9,6 +9,7 @@ struct DocumentWriter {
     private let selection: FieldSelection?
     private let hasByteOrderMark: Bool
     private let hasRawCells: Bool
+    private var style: JSONText.Style = .file
     private var count = 0
     /// Number of fields of a delimited file that need a formula escape.
     private(set) var formulaCount: UInt64 = 0
@@ -25,6 +26,7 @@ struct DocumentWriter {
         columns = plan.fields.map(ColumnPath.init)
         missingFields = columns
         selection = plan.selectsFields && !plan.format.isDelimited ? FieldSelection(columns) : nil
+        if plan.isExtendedJSON { style.forms = .mongoDB }
     }
 
     /// Writes the text before the first document.
@@ -47,12 +49,12 @@ struct DocumentWriter {
         switch format {
         case .msgpack: output.writeRaw(document)
         case .jsonl:
-            try JSONText.write(document, into: output, style: .file)
+            try JSONText.write(document, into: output, style: style)
             output.appendU8(UInt8(ascii: "\n"))
         case .json:
             if count > 0 { output.appendU8(UInt8(ascii: ",")) }
             output.appendU8(UInt8(ascii: "\n"))
-            try JSONText.write(document, into: output, style: .file)
+            try JSONText.write(document, into: output, style: style)
         case .csv, .tsv:
             for (index, column) in columns.enumerated() {
                 if index > 0 { output.appendU8(delimiter) }
@@ -90,7 +92,7 @@ struct DocumentWriter {
         return count == 0 ? nil : selected.bytes
     }
 
-    /// Writes strings, numbers and times as text, bytes as Base64, maps and arrays as JSON.
+    /// Writes strings, numbers, times and typed values as text, bytes as Base64, maps and arrays as JSON.
     private mutating func writeField(_ value: UnsafeRawBufferPointer, into output: OutputBytes) throws(MessagePackError) {
         var reader = MessagePackReader(value)
         switch reader.nextKind {
@@ -108,6 +110,9 @@ struct DocumentWriter {
         case .ext:
             if case (let type, let body) = try reader.readExt(), type == -1, let timestamp = Timestamp(body) {
                 writeText(timestamp.text, into: output)
+            } else if let typed = TypedValue(value) {
+                guard case .regex = typed else { return writeText(typed.text, into: output) }
+                Array(typed.text.utf8).withUnsafeBytes { writeString($0, into: output) }
             } else {
                 try writeJSON(value, into: output)
             }

@@ -41,6 +41,8 @@ package struct InputPlan: Sendable {
     var documentPath: [String] = []
     /// Whether to leave out empty fields of a delimited file.
     package var skipsEmpty = false
+    /// Whether the types of Extended JSON and BSON are kept: `JSONExtensions.keptTypes`.
+    package var keepsTypes = false
     package var cells: CellOptions = CellOptions()
     /// A file of vectors: the field for them, and the ids of the documents; nil: the numbers of the rows.
     package var vectorField = "vector"
@@ -138,6 +140,7 @@ package struct ImportPlan: Sendable {
             ("--literal-names", input.cells.hasPaths ? "false" : ""), ("--raw-cells", input.cells.hasRawCells ? "true" : ""),
             ("--batch-size", String(limits.records)), ("--batch-bytes", String(limits.bytes)),
             ("--field", input.vectorField == "vector" ? "" : input.vectorField), ("--ids", input.ids?.hash ?? ""),
+            ("--keep-types", input.keepsTypes ? "true" : ""),
             ("--records", input.records.map { $0.isEmpty ? "." : $0.joined(separator: ".") } ?? ""),
         ]
     }

@@ -10,12 +10,14 @@ enum JSONRecord {
 
     /// Appends the value as MessagePack. Common deviations from JSON are accepted in a second attempt, only if the strict
     /// parser fails, so that valid files cost nothing more.
-    static func encode(_ record: UnsafeRawBufferPointer, depthMax: Int, into output: OutputBytes) throws(RecordProblem) {
+    static func encode(_ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, into output: OutputBytes)
+        throws(RecordProblem)
+    {
         do throws(JSONError) {
-            return try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: .mongoTypes)
+            return try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
         } catch {}
         do throws(JSONError) {
-            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [.mongoTypes, .slips])
+            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips])
         } catch {
             throw JSONFault.problem(error, in: record)
         }

@@ -17,6 +17,7 @@ struct RecordEncoder {
     private let idPath: ColumnPath?
     private let importID: ImportID
     private let depthMax: Int
+    private let types: JSONExtensions
 
     /// `depthMax`: the limit for nested lists and maps in a document.
     init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
@@ -30,6 +31,7 @@ struct RecordEncoder {
         idPath = idField.map(ColumnPath.init)
         self.importID = importID
         self.depthMax = depthMax
+        types = input.keepsTypes ? .keptTypes : .mongoTypes
     }
 
     /// Whether the record is blank: such a record is skipped and not rejected.
@@ -51,7 +53,7 @@ struct RecordEncoder {
         do throws(RecordProblem) {
             switch format {
             case .jsonl, .json, .geojson:
-                try JSONRecord.encode(record, depthMax: depthMax, into: output)
+                try JSONRecord.encode(record, depthMax: depthMax, types: types, into: output)
                 if !documentPath.isEmpty { try JSONRecord.keepDocument(at: documentPath, from: start, in: output) }
             case .csv, .tsv:
                 try delimited.encode(record, into: output)
@@ -59,7 +61,7 @@ struct RecordEncoder {
             case .xlsx:
                 try sheet?.encode(record, into: output)
                 try check(UnsafeRawBufferPointer(rebasing: output.bytes[start...]))
-            case .bson: try BSONRecord.encode(record, depthMax: depthMax, into: output)
+            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, into: output)
             case .msgpack:
                 output.writeRaw(record)
                 try check(record)
@@ -133,15 +135,16 @@ struct RecordEncoder {
         return (try? reader.readStringBytes()).map { nexa_xxh3($0.baseAddress, $0.count, 0) }
     }
 
-    /// Checks the record's `_id`, which has to be a string. If the user has named `_id` as the id field, a whole number is
-    /// converted to a string.
+    /// Checks the record's `_id`, which has to be a string. A UUID or an ObjectId is converted to one, and so is a whole
+    /// number if the user has named `_id` as the id field.
     private func checkID(_ given: UnsafeRawBufferPointer, _ output: OutputBytes) throws(RecordProblem) {
         switch MessagePackReader(given).nextKind {
         case .string: return
         case .null: throw RecordProblem("its _id is null")
         case .int where idField == nil:
             throw RecordProblem("its _id is an integer, but ids are strings: --id-field _id converts it")
-        case .int:
+        case .int,
+            .ext where Self.identifier(given) != nil:
             let id = try Self.text(given, "_id")
             let start = given.baseAddress! - output.bytes.baseAddress!
             let rest = [UInt8](output.bytes[(start + given.count)...])
@@ -152,8 +155,17 @@ struct RecordEncoder {
         }
     }
 
-    /// The value as an id: a string, or the decimal digits of a whole number.
+    /// The text of a UUID or an ObjectId.
+    private static func identifier(_ value: UnsafeRawBufferPointer) -> String? {
+        switch TypedValue(value) {
+        case .uuid, .objectID: TypedValue(value)?.text
+        default: nil
+        }
+    }
+
+    /// The value as an id: a string, the text of an identifier, or the decimal digits of a whole number.
     private static func text(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> String {
+        if let text = identifier(value) { return text }
         switch try? MessagePackValue(decoding: value) {
         case .string(let text)? where !text.isEmpty: return text
         case .int(let number)?: return String(number)

@@ -12,6 +12,8 @@ package struct JSONExtensions: OptionSet, Sendable {
     package static let slips = JSONExtensions(rawValue: 2)
     /// `mongoTypes` in the filter or pipeline of a request, but not in the documents that it stores.
     package static let mongoTypesInQueries = JSONExtensions(rawValue: 4)
+    /// `mongoTypes` everywhere, and decimals, UUIDs, ObjectIds and regular expressions keep their types (`TypedValue`).
+    package static let keptTypes = JSONExtensions(rawValue: 8)
 }
 
 /// Blanks, comments and separators between values.

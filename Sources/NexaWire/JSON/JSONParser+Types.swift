@@ -15,7 +15,10 @@ extension JSONParser {
                 if count == 1 && key == "$date" {
                     replacement = try MongoTypes.date(&reader)
                 } else if readsMongoTypes {
-                    replacement = try MongoTypes.value(key, reader, entryCount: count)
+                    if keepsTypes && count == 1 { replacement = try MongoTypes.typedValue(key, reader)?.value }
+                    if replacement == nil {
+                        replacement = try MongoTypes.value(key, reader, entryCount: count, keepsTypes: keepsTypes)
+                    }
                 }
             } catch {
                 throw self.error(error.reason, at: open)

@@ -10,6 +10,7 @@ package struct JSONParser {
     private var position = 0
     private let depthMax: Int
     private(set) var readsMongoTypes: Bool
+    let keepsTypes: Bool
     private let readsQueries: Bool
     private let forgivesSlips: Bool
     let output: OutputBytes
@@ -60,8 +61,9 @@ package struct JSONParser {
     private init(text: UnsafeRawBufferPointer, depthMax: Int, extensions: JSONExtensions, output: OutputBytes) {
         self.text = text
         self.depthMax = depthMax
-        readsMongoTypes = extensions.contains(.mongoTypes)
-        readsQueries = extensions.contains(.mongoTypesInQueries)
+        keepsTypes = extensions.contains(.keptTypes)
+        readsMongoTypes = keepsTypes || extensions.contains(.mongoTypes)
+        readsQueries = !keepsTypes && extensions.contains(.mongoTypesInQueries)
         forgivesSlips = extensions.contains(.slips)
         self.output = output
     }

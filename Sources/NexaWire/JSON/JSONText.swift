@@ -6,12 +6,25 @@
 //     other ext         {"$ext": {"type": 13, "data": "base64"}}
 //     NaN, infinities   {"$double": "NaN" | "Infinity" | "-Infinity"}
 //
+// `Style.forms` chooses MongoDB's Extended JSON for some of them.
+//
 // Integers are exact to 64 bits; floats take the shortest text that reads back as the same value, always with a point or
 // exponent.
 
 /// Renders MessagePack as JSON.
 package enum JSONText {
+    /// How the types that JSON lacks are written.
+    package enum Forms: Sendable {
+        /// A `TypedValue` is an `$ext`, which every parser reads back as it was.
+        case own
+        /// A `TypedValue` is written in Extended JSON, which `JSONExtensions.keptTypes` reads back.
+        case named
+        /// All types as `mongoexport` writes them: relaxed Extended JSON, version 2.
+        case mongoDB
+    }
+
     package struct Style: Sendable {
+        package var forms: Forms
         /// Spaces per level; nil: all on one line.
         package var indent: Int?
         /// What is read back equals what was written: a float32 is written as the double that equals it (0.10000000149011612, not
@@ -30,6 +43,7 @@ package enum JSONText {
             indent: Int? = nil, isExact: Bool = false, isCompact: Bool = false, writesLargeIntegersAsStrings: Bool = false,
             marksPlainMaps: Bool = false
         ) {
+            forms = isExact ? .own : .named
             self.indent = indent
             self.isExact = isExact
             self.isCompact = isCompact
@@ -117,6 +131,7 @@ private struct Writer {
                 writeFloat(number, text: number.description)
             }
         case .string: writeString(try reader.readStringBytes())
+        case .binary where style.forms == .mongoDB: try writeBinary(try reader.readBinBytes(), subtype: "00")
         case .binary:
             openSingle("$binary")
             append("\"")
@@ -208,7 +223,15 @@ private struct Writer {
 
     private func writeExt(_ reader: inout MessagePackReader) throws(MessagePackError) {
         let (type, body) = try reader.readExt()
-        if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
+        if style.forms == .mongoDB, type == -1, let time = Timestamp(body), time.seconds < 0 || !time.hasPlainYear,
+            time.nanoseconds % 1_000_000 == 0,
+            let milliseconds = Int64(exactly: Int128(time.seconds) * 1000 + Int128(time.nanoseconds / 1_000_000))
+        {
+            try writeForm(["$date": ["$numberLong": .string(String(milliseconds))]])
+        } else if style.forms != .own, let typed = TypedValue(type: type, body: body) {
+            if style.forms == .mongoDB, case .uuid = typed { return try writeBinary(body, subtype: "04") }
+            try writeForm(typed.extendedJSON)
+        } else if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
             openSingle("$date")
             append("\"")
             append(timestamp.text)
@@ -225,11 +248,24 @@ private struct Writer {
         }
     }
 
+    private func writeBinary(_ bytes: UnsafeRawBufferPointer, subtype: String) throws(MessagePackError) {
+        let text = String(decoding: Base64.encode(bytes), as: UTF8.self)
+        try writeForm(["$binary": ["base64": .string(text), "subType": .string(subtype)]])
+    }
+
+    /// Writes the map that stands for a value: on one line, and without a mark.
+    private func writeForm(_ map: MessagePackValue) throws(MessagePackError) {
+        let bytes = OutputBytes(capacity: 64)
+        map.encode(into: bytes)
+        defer { withExtendedLifetime(bytes) {} }
+        try JSONText.write(bytes.bytes, into: output, style: JSONText.Style(isCompact: style.isCompact))
+    }
+
     private func writeFloat(_ number: Double, text: @autoclosure () -> String) {
         if number.isFinite {
             append(text())
         } else {
-            openSingle("$double")
+            openSingle(style.forms == .mongoDB ? "$numberDouble" : "$double")
             append(number.isNaN ? "\"NaN\"}" : number > 0 ? "\"Infinity\"}" : "\"-Infinity\"}")
         }
     }

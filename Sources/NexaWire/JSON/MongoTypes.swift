@@ -10,7 +10,8 @@
 //     $symbol                           text
 //     $undefined                        nil
 //
-// $timestamp, $regularExpression, $regex, $code, $dbPointer, $ref, $minKey and $maxKey have no counterpart, and stay maps.
+// With `JSONExtensions.keptTypes`, $oid, $uuid, $binary of subtype 4, $numberDecimal and $regularExpression become a
+// `TypedValue`. $timestamp, $regex, $code, $dbPointer, $ref, $minKey and $maxKey have no counterpart, and stay maps.
 
 package enum MongoTypes {
     /// Why the value in a map that names a type cannot be read or stored.
@@ -22,28 +23,28 @@ package enum MongoTypes {
 
     /// Names that, as the first key of a map, may make it something else than a map.
     package static func isTypeName(_ key: UnsafeRawBufferPointer) -> Bool {
-        guard key.first == UInt8(ascii: "$"), key.count <= 14 else { return false }
+        guard key.first == UInt8(ascii: "$"), key.count <= 18 else { return false }
         return typeNames.contains(String(decoding: key, as: UTF8.self))
     }
 
     private static let typeNames: Set<String> = [
-        "$binary", "$date", "$double", "$ext", "$numberDecimal", "$numberDouble", "$numberInt", "$numberLong", "$oid", "$symbol",
-        "$type", "$undefined", "$uuid",
+        "$binary", "$date", "$double", "$ext", "$numberDecimal", "$numberDouble", "$numberInt", "$numberLong", "$oid",
+        "$regularExpression", "$symbol", "$type", "$undefined", "$uuid",
     ]
 
     /// What the map stands for whose first key is `key`; `reader` stands behind that. nil: it is a map.
-    static func value(_ key: String, _ reader: MessagePackReader, entryCount: Int) throws(Fault) -> MessagePackValue? {
+    static func value(
+        _ key: String, _ reader: MessagePackReader, entryCount: Int, keepsTypes: Bool
+    ) throws(Fault) -> MessagePackValue? {
         var reader = reader
-        if entryCount == 2 { return try oldBinary(key, &reader) }
+        if entryCount == 2 { return try oldBinary(key, &reader, keepsTypes) }
         switch key {
-        case "$oid": return text(&reader).flatMap(hexadecimal(24)).map { .string($0) }
+        case "$oid": return text(&reader).flatMap(TypedValue.init(objectID:)).map { .string($0.text) }
         case "$numberLong", "$numberInt": return try integer(&reader)
         case "$numberDouble": return text(&reader).flatMap(double).map { .double($0) }
         case "$numberDecimal": return try text(&reader).flatMap { text throws(Fault) in try decimal(text) }
-        case "$binary": return try binary(&reader)
-        case "$uuid":
-            guard let digits = text(&reader)?.replacing("-", with: "") else { return nil }
-            return hexadecimal(32)(digits).map { .string(uuid($0)) }
+        case "$binary": return try binary(&reader, keepsTypes)
+        case "$uuid": return text(&reader).flatMap(TypedValue.init(uuid:)).map { .string($0.text) }
         case "$symbol": return text(&reader).map { .string($0) }
         case "$undefined": return (try? reader.readBool()) == true ? .null : nil
         default: return nil
@@ -52,12 +53,33 @@ package enum MongoTypes {
 
     private static func text(_ reader: inout MessagePackReader) -> String? { try? reader.readString() }
 
-    /// Takes text of `count` hexadecimal digits, and gives them in lower case.
-    private static func hexadecimal(_ count: Int) -> (String) -> String? {
-        { text in
-            let isRight = text.utf8.count == count && text.utf8.allSatisfy { Character(Unicode.Scalar($0)).isHexDigit }
-            return isRight ? text.lowercased() : nil
+    /// What the map of one entry stands for if types are kept. One that names such a type and is
+    /// malformed is a fault: as a map it would be stored, and never equal the value that was meant.
+    static func typedValue(_ key: String, _ reader: MessagePackReader) throws(Fault) -> TypedValue? {
+        var reader = reader
+        let (value, expected): (TypedValue?, String)
+        switch key {
+        case "$oid": (value, expected) = (text(&reader).flatMap(TypedValue.init(objectID:)), "a string of 24 hexadecimal digits")
+        case "$uuid": (value, expected) = (text(&reader).flatMap(TypedValue.init(uuid:)), "a string of 32 hexadecimal digits")
+        case "$numberDecimal":
+            value = text(&reader).flatMap { Decimal128(text: $0) }.map(TypedValue.decimal)
+            expected = "a string with a number of at most 34 digits"
+        case "$regularExpression":
+            value = pair("pattern", "options", &reader).flatMap { TypedValue(pattern: $0, options: $1) }
+            expected = "the string 'pattern' and the letters 'options'"
+        default: return nil
         }
+        guard let value else { throw Fault("\(key) needs \(expected)") }
+        return value
+    }
+
+    /// The strings of a map that has these two keys, in either order.
+    private static func pair(_ first: String, _ second: String, _ reader: inout MessagePackReader) -> (String, String)? {
+        guard (try? reader.readMapHeader()) == 2, let key = text(&reader), let value = text(&reader),
+            let otherKey = text(&reader), let otherValue = text(&reader)
+        else { return nil }
+        return (key, otherKey) == (first, second)
+            ? (value, otherValue) : (key, otherKey) == (second, first) ? (otherValue, value) : nil
     }
 
     // MARK: Numbers
@@ -115,52 +137,35 @@ package enum MongoTypes {
             guard (try? reader.readMapHeader()) == 1, text(&reader) == "$numberLong" else { return nil }
         }
         guard let milliseconds = try integer(&reader)?.intValue else { return nil }
-        let (seconds, rest) = milliseconds.quotientAndRemainder(dividingBy: 1000)
-        let timestamp = Timestamp(
-            seconds: seconds - (rest < 0 ? 1 : 0), nanoseconds: UInt32(rest < 0 ? rest + 1000 : rest) * 1_000_000)
-        return .ext(-1, timestamp.body)
+        return .ext(-1, Timestamp(unixMilliseconds: milliseconds).body)
     }
 
     // MARK: Bytes
 
     /// `{"base64": "...", "subType": "00"}`
-    private static func binary(_ reader: inout MessagePackReader) throws(Fault) -> MessagePackValue? {
-        guard (try? reader.readMapHeader()) == 2 else { return nil }
-        var base64: String?
-        var subtype: String?
-        for _ in 0..<2 {
-            switch text(&reader) {
-            case "base64": base64 = text(&reader)
-            case "subType": subtype = text(&reader)
-            default: return nil
-            }
-        }
-        guard let base64, let subtype else { return nil }
-        return try bytes(base64, subtype)
+    private static func binary(_ reader: inout MessagePackReader, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
+        guard let (base64, subtype) = pair("base64", "subType", &reader) else { return nil }
+        return try bytes(base64, subtype, keepsTypes)
     }
 
     /// `{"$binary": "...", "$type": "00"}`
-    private static func oldBinary(_ key: String, _ reader: inout MessagePackReader) throws(Fault) -> MessagePackValue? {
+    private static func oldBinary(_ key: String, _ reader: inout MessagePackReader, _ keepsTypes: Bool) throws(Fault)
+        -> MessagePackValue?
+    {
         guard key == "$binary" || key == "$type", let first = text(&reader), let other = text(&reader), let second = text(&reader)
         else { return nil }
         switch (key, other) {
-        case ("$binary", "$type"): return try bytes(first, second)
-        case ("$type", "$binary"): return try bytes(second, first)
+        case ("$binary", "$type"): return try bytes(first, second, keepsTypes)
+        case ("$type", "$binary"): return try bytes(second, first, keepsTypes)
         default: return nil
         }
     }
 
-    private static func bytes(_ base64: String, _ subtype: String) throws(Fault) -> MessagePackValue? {
+    private static func bytes(_ base64: String, _ subtype: String, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
         guard (1...2).contains(subtype.utf8.count), let subtype = UInt8(subtype, radix: 16) else { return nil }
         guard let bytes = Base64.decode(base64) else { throw Fault("$binary is not base64") }
         // The order of the bytes of subtype 3, which is older, depends on the language that wrote them.
         guard subtype == 4 && bytes.count == 16 else { return .binary(bytes) }
-        return .string(uuid(bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()))
-    }
-
-    /// With hyphens behind 8, 12, 16 and 20 of its 32 digits.
-    private static func uuid(_ digits: String) -> String {
-        let digits = Array(digits)
-        return [0..<8, 8..<12, 12..<16, 16..<20, 20..<32].map { String(digits[$0]) }.joined(separator: "-")
+        return keepsTypes ? TypedValue.uuid(bytes).value : .string(TypedValue.uuid(bytes).text)
     }
 }

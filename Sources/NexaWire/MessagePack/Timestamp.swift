@@ -9,6 +9,11 @@ package struct Timestamp: Sendable, Hashable {
     package var seconds: Int64
     package var nanoseconds: UInt32
 
+    package init(unixMilliseconds milliseconds: Int64) {
+        let (seconds, rest) = milliseconds.quotientAndRemainder(dividingBy: 1000)
+        self.init(seconds: seconds - (rest < 0 ? 1 : 0), nanoseconds: UInt32(rest < 0 ? rest + 1000 : rest) * 1_000_000)
+    }
+
     package init(seconds: Int64, nanoseconds: UInt32) {
         precondition(nanoseconds < 1_000_000_000)
         self.seconds = seconds

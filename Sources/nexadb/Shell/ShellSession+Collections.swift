@@ -7,7 +7,7 @@ extension ShellSession {
     /// Runs a find. If it shows only one page, `pending` stores the query for the next page, which `it` requests.
     mutating func runFind(_ find: ShellCommand.Find) throws -> Int {
         pending = nil
-        guard find.limit == nil, let findLimit else { return try query(payload(find.fields + readFields)) }
+        guard find.limit == nil, !find.isWhole, let findLimit else { return try query(payload(find.fields + readFields)) }
         var page = find
         // Requests one more document than it shows, to know whether there are more.
         page.limit = findLimit + 1

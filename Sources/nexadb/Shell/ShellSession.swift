@@ -14,6 +14,8 @@ struct ShellSession {
     var reads: ReadOptions
     var transaction: TransactionState = .idle
     var isTimed = false
+    /// See `--keep-types`.
+    var keepsTypes = false
     /// The number of documents that a find shows if it has no limit; nil: all.
     let findLimit: Int64?
     /// The number of documents per page on a terminal.

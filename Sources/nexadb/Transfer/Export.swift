@@ -37,6 +37,10 @@ struct Export: ParsableCommand {
     @Flag(help: "CSV and TSV: write a byte order mark, so that Excel detects UTF-8.") var bom = false
     @Flag(help: "CSV and TSV: write no apostrophe before text that a spreadsheet would evaluate as a formula.")
     var rawCells: Bool = false
+    @Flag(
+        name: .customLong("extended-json"),
+        help: "JSON: write MongoDB's Extended JSON, which mongoimport and import --keep-types read.")
+    var extendedJSON: Bool = false
     @Flag(help: "Report progress every few seconds, even if stderr is not a terminal.") var progress = false
     @Flag(help: "Show no progress.") var quiet = false
     @Flag(help: "Print the summary as JSON: on stdout, or on stderr where the documents go to stdout.") var json = false
@@ -95,6 +99,8 @@ struct Export: ParsableCommand {
         if let delimiter { plan.delimiter = try TextOptions.delimiterByte(delimiter, format) }
         if bom && !format.isDelimited { throw ValidationError("--bom is for csv and tsv") }
         if rawCells && !format.isDelimited { throw ValidationError("--raw-cells is for csv and tsv") }
+        if extendedJSON && format != .json && format != .jsonl { throw ValidationError("--extended-json is for json and jsonl") }
+        plan.isExtendedJSON = extendedJSON
         plan.hasByteOrderMark = bom
         plan.hasRawCells = rawCells
         plan.compression = compression

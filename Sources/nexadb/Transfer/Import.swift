@@ -38,6 +38,8 @@ struct Import: ParsableCommand {
         help: "insert: new documents only; upsert: fields replace those of a document that exists; replace: the whole document.")
     var mode: ImportMode = .insert
     @Option(help: ArgumentHelp("Field whose string or integer value becomes the _id.", valueName: "field")) var idField: String?
+    @Flag(help: "JSON and BSON: keep decimals, UUIDs, ObjectIds and regular expressions as such. An _id still becomes a string.")
+    var keepTypes: Bool = false
 
     @Option(
         help: ArgumentHelp(
@@ -209,6 +211,10 @@ struct Import: ParsableCommand {
         if noIndexRestore && kind != .bson { throw ValidationError("--no-index-restore is for bson") }
         var input = InputPlan(path: file, format: kind)
         let format = input.format
+        if keepTypes && ![.json, .jsonl, .geojson, .bson].contains(kind) {
+            throw ValidationError("--keep-types is for json, jsonl and bson")
+        }
+        input.keepsTypes = keepTypes
         input.mustHaveColumns = isText
         input.cells.isUpsert = mode == .upsert
         try text.apply(to: &input)

@@ -23,7 +23,7 @@ struct FilterRefusalTests {
             (["a": ["$mod": [2]]], "$mod", "a"),
             (["a": ["$mod": [2, 1, 0]]], "$mod", "a"), (["a": ["$mod": ["2", 1]]], "$mod", "a"),
             (["a": ["$mod": 2]], "$mod", "a"),
-            (["a": ["$type": "objectId"]], "$type", "a"), (["a": ["$type": 7]], "$type", "a"),
+            (["a": ["$type": "symbol"]], "$type", "a"), (["a": ["$type": 14]], "$type", "a"),
             (["a": ["$type": []]], "$type", "a"),
             (["a": ["$type": nil]], "$type", "a"), (["a": ["$all": [["$gt": 1]]]], "$all", "a"),
             (["a": ["$all": [1, ["$elemMatch": ["b": 1]]]]], "$all", "a"),

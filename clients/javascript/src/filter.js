@@ -92,8 +92,7 @@ function visit(value, path, ignoreUndefined, what) {
   const isMap = !isPlain && types.isMap(value);
   const names = isArray || isMap ? value.keys() : Object.keys(value);
   if (!isPlain && names.length === 0) {
-    const hint = types.isRegExp(value) ? "Write {$regex: '...'}" : 'An empty filter is written {}';
-    throw lost(what, path, `it is a ${value.constructor?.name ?? 'class'} object without entries. ${hint}`);
+    throw lost(what, path, `it is a ${value.constructor?.name ?? 'class'} object without entries. An empty filter is written {}`);
   }
   if (!isArray) {
     for (const symbol of Object.getOwnPropertySymbols(value)) {

@@ -12,6 +12,7 @@ const { BulkWriter } = require('./bulk');
 const { ChangeStream } = require('./watch');
 const { parseAddress } = require('./address');
 const { encode, decode, Extension, Timestamp, bigintsAsText } = require('./msgpack');
+const { Decimal128, ObjectId, UUID } = require('./msgpack/typed');
 const { fromBytes } = require('./vector');
 const { errorFromAnswer, ...errors } = require('./errors');
 
@@ -26,6 +27,9 @@ module.exports = Object.assign(NexaClient, {
   decode,
   Extension,
   Timestamp,
+  Decimal128,
+  ObjectId,
+  UUID,
   bigintsAsText,
   vectorFromBytes: fromBytes,
   ...errors,

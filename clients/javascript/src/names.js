@@ -9,6 +9,7 @@
  */
 
 const { types } = require('node:util');
+const { Extension } = require('./msgpack/values');
 const { ValidationError, TooLargeError } = require('./errors');
 
 const KEY_BYTES_MAX = 1024;
@@ -45,7 +46,10 @@ function checkText(text, field) {
 }
 
 function checkMap(value, what) {
-  if (value === null || typeof value !== 'object' || Array.isArray(value) || ArrayBuffer.isView(value) || types.isDate(value)) {
+  if (
+    value === null || typeof value !== 'object' || Array.isArray(value) || ArrayBuffer.isView(value) || types.isDate(value) ||
+    types.isRegExp(value) || value instanceof Extension
+  ) {
     throw new ValidationError(`${what} is a map: ${show(value)}`);
   }
   return value;

@@ -23,7 +23,7 @@ describe('a filter', () => {
     [{ token: { toJSON: undefined } }, 'token.toJSON'],
     [{ token: () => 'a' }, 'token'],
     [{ token: Symbol('a') }, 'token'],
-    [{ token: /a/ }, 'token'],
+    [{ token: /a/y }, 'token'],
     [{ $and: [new Login()] }, '$and.0'],
     [{ [Symbol('or')]: [{ a: 1 }] }, 'Symbol(or)'],
   ];

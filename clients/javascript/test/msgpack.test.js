@@ -220,7 +220,7 @@ describe('maps and lists', () => {
         () => {},
         Symbol('x'),
         new Set(),
-        /x/,
+        /x/y,
         new Uint16Array(2),
         new Boolean(true),
         Promise.resolve(),

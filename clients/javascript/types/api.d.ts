@@ -9,7 +9,7 @@ declare global {
 
 /** The values that a document can contain. */
 export type Value =
-  | null | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp
+  | null | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp | RegExp
   | readonly Value[] | { readonly [name: string]: Value | undefined };
 
 /** A document with unknown fields. */
@@ -36,7 +36,7 @@ export type NewDocument<T> = Omit<T, '_id'> & { _id?: string };
 
 // ------------------------------------------------------------------------------------------------------------------- filters
 
-type Scalar = null | undefined | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp;
+type Scalar = null | undefined | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp | RegExp;
 
 /** The greatest depth of dotted paths that the types check; deeper paths are accepted as any text. */
 type Previous = [never, 0, 1, 2, 3];
@@ -58,7 +58,10 @@ export type PathValue<T, P extends string> =
   : never;
 
 /** A condition on a value: the value, an element if it is an array, or operators. */
-export type Condition<V> = V | (V extends readonly (infer Element)[] ? Element : never) | Operators<V>;
+export type Condition<V> = V | (V extends readonly (infer Element)[] ? Element : never) | Pattern<V> | Operators<V>;
+
+/** A regular expression is a condition on text. */
+type Pattern<V> = V extends string | readonly string[] ? RegExp : never;
 
 type Comparable<V> = V extends readonly (infer Element)[] ? Element | V : V;
 
@@ -69,24 +72,25 @@ export interface Operators<V> {
   $gte?: Comparable<V>;
   $lt?: Comparable<V>;
   $lte?: Comparable<V>;
-  $in?: readonly (Comparable<V> | null)[];
-  $nin?: readonly (Comparable<V> | null)[];
+  $in?: readonly (Comparable<V> | Pattern<V> | null)[];
+  $nin?: readonly (Comparable<V> | Pattern<V> | null)[];
   $exists?: boolean;
-  $not?: Operators<V>;
+  $not?: Operators<V> | Pattern<V>;
   $size?: number;
-  $all?: readonly (Comparable<V> | null)[] | readonly Pick<Operators<V>, '$elemMatch'>[];
+  $all?: readonly (Comparable<V> | Pattern<V> | null)[] | readonly Pick<Operators<V>, '$elemMatch'>[];
   /** At least one element satisfies all conditions: operators for the element itself, or conditions on its fields. */
   $elemMatch?: V extends readonly (infer Element)[] ? ElementCondition<Element> : never;
   $type?: TypeName | number | readonly (TypeName | number)[];
   /** Divisor and remainder. */
   $mod?: readonly [number, number];
   /** A regular expression in the syntax of RE2, which has no back-references and no look-around. */
-  $regex?: string;
+  $regex?: string | RegExp;
   /** Any of the letters i, m, s and x. */
   $options?: string;
 }
 
-export type TypeName = 'double' | 'string' | 'object' | 'array' | 'binData' | 'bool' | 'date' | 'null' | 'int' | 'long' | 'number' | 'ext';
+export type TypeName = 'double' | 'string' | 'object' | 'array' | 'binData' | 'bool' | 'date' | 'null' | 'int' | 'long' | 'number'
+  | 'decimal' | 'objectId' | 'uuid' | 'regex' | 'ext';
 
 type ElementCondition<E> = Operators<E> | (E extends Scalar ? never : Conditions<E> & {
   $and?: readonly ElementCondition<E>[];
@@ -130,8 +134,8 @@ export interface UpdateOperators<T = AnyDocument> {
   $set?: ValuesAt<T>;
   $setOnInsert?: ValuesAt<T>;
   $unset?: At<T, any>;
-  $inc?: At<T, number | bigint>;
-  $mul?: At<T, number | bigint>;
+  $inc?: At<T, number | bigint | Decimal128>;
+  $mul?: At<T, number | bigint | Decimal128>;
   $min?: ValuesAt<T>;
   $max?: ValuesAt<T>;
   $rename?: At<T, string>;
@@ -922,6 +926,29 @@ export class Extension {
   constructor(type: number, data: Uint8Array);
   readonly type: number;
   readonly data: Uint8Array;
+}
+
+/** An exact decimal number of up to 34 digits. */
+export class Decimal128 extends Extension {
+  constructor(value: string | bigint);
+  /** Whether the bytes are the same: 1.0 differs from 1.00. */
+  equals(other: unknown): boolean;
+  toJSON(): string;
+}
+
+/** MongoDB's ObjectId, from 24 hexadecimal digits, from 12 bytes, or new. */
+export class ObjectId extends Extension {
+  constructor(value?: string | Uint8Array);
+  getTimestamp(): Date;
+  equals(other: unknown): boolean;
+  toJSON(): string;
+}
+
+/** A UUID, from its text, from 16 bytes, or random. */
+export class UUID extends Extension {
+  constructor(value?: string | Uint8Array);
+  equals(other: unknown): boolean;
+  toJSON(): string;
 }
 
 /** A timestamp that a `Date` cannot represent. */

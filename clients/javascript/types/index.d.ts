@@ -74,6 +74,9 @@ declare namespace NexaClient {
   export import ChangeStream = api.ChangeStream;
   export import Extension = api.Extension;
   export import Timestamp = api.Timestamp;
+  export import Decimal128 = api.Decimal128;
+  export import ObjectId = api.ObjectId;
+  export import UUID = api.UUID;
   export import bigintsAsText = api.bigintsAsText;
   export import encode = api.encode;
   export import decode = api.decode;

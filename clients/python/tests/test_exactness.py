@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import re
 import types
 
 import numpy
@@ -72,12 +73,15 @@ def test_a_value_is_stored_exactly(encode, value, stored):
 @pytest.mark.parametrize(
     "value",
     [
-        decimal.Decimal("0.1"),
+        decimal.Decimal("0." + "1" * 35),
+        decimal.Decimal("1E+6145"),
+        decimal.Decimal("1E-6177"),
+        re.compile(b"a"),
         {1},
         2**64,
         "\ud800",
         datetime.datetime(2026, 1, 1),  # noqa: DTZ001
-        datetime.date(2026, 1, 1),
+        datetime.time(12),
         memoryview(b"abcd")[::2],
         numpy.array([1j]),
         numpy.array([1e300]),

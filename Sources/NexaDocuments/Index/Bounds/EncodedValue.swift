@@ -39,7 +39,10 @@ package struct EncodedValue {
         case NEXA_ORDER_FALSE, NEXA_ORDER_TRUE: (first, last) = (NEXA_ORDER_FALSE, NEXA_ORDER_TRUE)
         case let kind: (first, last) = (kind, kind)
         }
-        let all = ValueRange(first, through: last)
+        var all = ValueRange(first, through: last)
+        if first == NEXA_ORDER_EXT, [ExtensionType.uuid, ExtensionType.objectID].contains(Int8(bitPattern: bytes[1] ^ 0x80)) {
+            all = ValueRange(beginningWith: Array(bytes[..<2]))
+        }
         switch op {
         // Other values that were cut to the same bytes may be above or below this one, so the range includes them.
         case NEXA_FILTER_GT: return ValueRange(isCut ? ValueCut(before: kept) : equal.upper, all.upper)

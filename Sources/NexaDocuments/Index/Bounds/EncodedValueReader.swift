@@ -2,7 +2,7 @@ import CSupport
 import NexaWire
 
 /// Decodes encoded values (`nexa_order_encode`) for people, in EXPLAIN. Values that compare equal have the same encoding: 1 may
-/// have been 1.0.
+/// have been 1.0. A decimal is shown as a double near it.
 package struct EncodedValueReader {
     private let bytes: [UInt8]
     package private(set) var position = 0
@@ -64,8 +64,7 @@ package struct EncodedValueReader {
         var shift = 121
         while let byte = byte() {
             let byte = byte ^ flip
-            guard shift >= 0 else { return nil }
-            bits |= UInt128(byte >> 1) << UInt128(shift)
+            if shift >= 0 { bits |= UInt128(byte >> 1) << UInt128(shift) }
             shift -= 7
             if byte & 1 == 0 { return Self.number(bits, isNegative: flip != 0) }
         }
@@ -76,7 +75,7 @@ package struct EncodedValueReader {
         let exponent = Int(truncatingIfNeeded: bits >> 116) - 1075
         let mantissa = UInt64(truncatingIfNeeded: bits >> 53) | 1 << 63
         if exponent == 1024 { return .double(isNegative ? -.infinity : .infinity) }
-        if (0...63).contains(exponent), mantissa.trailingZeroBitCount >= 63 - exponent {
+        if (0...63).contains(exponent), bits.trailingZeroBitCount >= 116 - exponent {
             let magnitude = mantissa >> UInt64(63 - exponent)
             if !isNegative { return Int64(exactly: magnitude).map { .int($0) } ?? .uint(magnitude) }
             if magnitude <= 1 << 63 { return .int(Int64(truncatingIfNeeded: 0 &- magnitude)) }

@@ -8,8 +8,9 @@ import subprocess
 import time
 from pathlib import Path
 
-from msgpack import Timestamp
+from msgpack import ExtType, Timestamp
 
+from .. import typed
 from ..node import ROOT
 from ..waiting import ticks
 from . import NEW_KEY, Case, pipeline_differences
@@ -35,6 +36,9 @@ def encode(document: dict | list) -> bytes:
             tag, data = b"\x08", bytes([value])
         elif kind is bytes:
             tag, data = b"\x05", INT32.pack(len(value)) + b"\0" + value
+        elif kind is ExtType:
+            tag, data = {typed.UUID: (b"\x05", INT32.pack(16) + b"\4" + value.data), typed.OBJECT_ID: (b"\x07", value.data),
+                         typed.DECIMAL: (b"\x13", value.data[4:]), typed.REGEX: (b"\x0b", value.data + b"\0")}[value.code]
         elif value is None:
             tag, data = b"\x0a", b""
         else:
@@ -67,10 +71,19 @@ def decode(data: bytes, at: int = 0) -> dict:
             size, value = 1, bool(data[at])
         elif tag == 0x05:
             size = INT32.unpack_from(data, at)[0] + 5
-            value = data[at + 5:at + size]
+            value = ExtType(typed.UUID, data[at + 5:at + size]) if data[at + 4] == 4 else data[at + 5:at + size]
+        elif tag == 0x07:
+            # The ObjectIds of cases are years old.
+            is_new = abs(int.from_bytes(data[at:at + 4], "big") - time.time()) < 86400
+            size, value = 12, NEW_KEY if is_new else ExtType(typed.OBJECT_ID, data[at:at + 12])
+        elif tag == 0x13:
+            size, value = 16, ExtType(typed.DECIMAL, typed.MARKER + data[at:at + 16])
+        elif tag == 0x0B:
+            size = data.index(0, data.index(0, at) + 1) + 1 - at
+            value = ExtType(typed.REGEX, data[at:at + size - 1])
         else:
-            size, value = {0x0A: (0, None), 0x07: (12, NEW_KEY), 0x06: (0, "(undefined)"), 0x11: (8, "(timestamp)"),
-                           0x13: (16, "(decimal)"), 0x7F: (0, "(max key)"), 0xFF: (0, "(min key)")}[tag]
+            size, value = {0x0A: (0, None), 0x06: (0, "(undefined)"), 0x11: (8, "(timestamp)"),
+                           0x7F: (0, "(max key)"), 0xFF: (0, "(min key)")}[tag]
         document[name], at = value, at + size
     return document
 

@@ -8,7 +8,8 @@
  * integers become numbers if that is exact, otherwise BigInts. A map with keys that are not strings becomes a `Map`.
  */
 
-const { Extension, Timestamp, DEPTH_MAX } = require('./values');
+const { Timestamp, DEPTH_MAX } = require('./values');
+const { fromExtension } = require('./typed');
 const { ProtocolError } = require('../errors');
 const { KeyCache } = require('./keycache');
 const { asciiText, ASCII_MAX } = require('./ascii');
@@ -258,7 +259,7 @@ class Decoder {
   readExtension(count) {
     const type = (this.readUInt8() << 24) >> 24;
     if (type === -1) return this.readTimestamp(count);
-    return new Extension(type, this.readBinary(count));
+    return fromExtension(type, this.readBinary(count));
   }
 
   readTimestamp(count) {

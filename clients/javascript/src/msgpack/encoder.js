@@ -11,6 +11,7 @@
 
 const { types } = require('node:util');
 const { Extension, Timestamp, DEPTH_MAX } = require('./values');
+const { regexToExtension } = require('./typed');
 const { ValidationError } = require('../errors');
 
 const f64 = new Float64Array(1);
@@ -247,7 +248,12 @@ class Encoder {
     if (types.isFloat32Array(value)) return this.writeBinary(float32Bytes(value));
     if (types.isAnyArrayBuffer(value)) return this.writeBinary(new Uint8Array(value));
     if (types.isDataView(value)) return this.writeBinary(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
-    if (ArrayBuffer.isView(value) || types.isSet(value) || types.isRegExp(value) || types.isPromise(value)) {
+    if (types.isRegExp(value)) {
+      const extension = regexToExtension(value);
+      if (extension === undefined) throw refusal('A RegExp with the flag y or v cannot be stored');
+      return this.writeExtension(extension.type, extension.data);
+    }
+    if (ArrayBuffer.isView(value) || types.isSet(value) || types.isPromise(value)) {
       throw refusal(`A ${value.constructor.name} has no form of its own: make it an array, a map or a Uint8Array`);
     }
     if (typeof value.toJSON === 'function') return this.writeValue(value.toJSON(), depth);
@@ -377,7 +383,7 @@ function hidesContent(value) {
 /** Only values that contain other values count for the depth; a Date or bytes do not. */
 function isContainer(value) {
   return !(ArrayBuffer.isView(value) || types.isDate(value) || value instanceof Timestamp || value instanceof Extension ||
-    types.isAnyArrayBuffer(value));
+    types.isAnyArrayBuffer(value) || types.isRegExp(value));
 }
 
 function put32(buffer, at, value) {

@@ -29,8 +29,8 @@ users.find({ name: { $in: 'x' } });
 users.find({ age: { $frob: 1 } });
 // @ts-expect-error an element of the wrong type
 users.find({ tags: { $elemMatch: { $eq: 3 } } });
-// @ts-expect-error a pattern is text
-users.find({ name: { $regex: /x/ } });
+// @ts-expect-error a pattern is text or a RegExp
+users.find({ name: { $regex: 1 } });
 // @ts-expect-error no such type
 users.find({ name: { $type: 'text' } });
 // @ts-expect-error no such field

@@ -57,6 +57,7 @@ from .errors import (
     WriteConcernError,
 )
 from .events import CommandEvent, ConnectionEvent, Listener
+from .objectid import ObjectId
 from .options import ClientOptions
 from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Page, Ranking, TextHit, UpdateResult
 from .uri import ConnectionString, parse_uri
@@ -105,6 +106,7 @@ __all__ = [
     "NexaError",
     "NotFoundError",
     "NotLeaderError",
+    "ObjectId",
     "OverloadedError",
     "Page",
     "PermissionError",

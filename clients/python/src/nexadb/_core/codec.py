@@ -1,7 +1,8 @@
 """MessagePack with `ormsgpack` if it is installed, otherwise with `msgpack`. Both give the same results.
 
 A `datetime` with a time zone becomes a timestamp (ext type -1) and is decoded as UTC. Timestamps outside the range of
-`datetime` are decoded as `msgpack.Timestamp`, other ext types as `msgpack.ExtType`. Vectors and arrays of floats become float32
+`datetime` are decoded as `msgpack.Timestamp`. A `date` becomes its midnight in UTC. `extensions` has decimals, UUIDs, ObjectIds and
+regular expressions; other ext types are decoded as `msgpack.ExtType`. Vectors and arrays of floats become float32
 bytes, other arrays become lists, and dataclasses and pydantic models become maps. The error for any other value names its path.
 Decoding accepts exactly one value, and its memory use is proportional to the number of received bytes.
 """
@@ -15,13 +16,14 @@ import functools
 import os
 import struct
 from collections.abc import Callable, Iterable, Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from typing import Any, cast, get_args
 
 import msgpack
 
 from ..errors import NexaError, ProtocolError, invalid
 from ..vector import Vector, float32_bytes, is_array
+from .extensions import from_extension, to_extension
 
 try:
     import ormsgpack
@@ -45,7 +47,8 @@ def timestamp(moment: datetime) -> msgpack.Timestamp:
 
 def _from_extension(code: int, data: bytes) -> object:
     if code != -1:
-        return msgpack.ExtType(code, bytes(data))
+        value = from_extension(code, bytes(data))
+        return msgpack.ExtType(code, bytes(data)) if value is None else value
     if len(data) == 12:
         nanoseconds, seconds = _TIMESTAMP_96.unpack(data)
     elif len(data) == 8:
@@ -118,7 +121,10 @@ def _needs_none(model: Any) -> bool:
 
 
 def _for_msgpack(value: object) -> object:
-    return timestamp(value) if isinstance(value, datetime) else _plain(value)
+    if isinstance(value, date):
+        return timestamp(value if isinstance(value, datetime) else datetime(value.year, value.month, value.day, tzinfo=timezone.utc))
+    extension = to_extension(value)
+    return _plain(value) if extension is None else msgpack.ExtType(*extension)
 
 
 _msgpack_packer: Callable[..., Any] = getattr(msgpack, "Packer")  # noqa: B009 - typed here, since its author does not
@@ -226,10 +232,15 @@ if ormsgpack is not None:
     _MARK = os.urandom(12)
     _MARK_BYTES = b"\xc4\x0c" + _MARK
     _packb, _unpackb = ormsgpack.packb, ormsgpack.unpackb
+    _Ext = ormsgpack.Ext
+
+    def _for_ormsgpack(value: object) -> object:
+        extension = to_extension(value)
+        return _plain(value) if extension is None else _Ext(*extension)
 
     def _ormsgpack_encode(value: object) -> bytes:
         try:
-            return _packb(value, _plain, _OPTIONS)
+            return _packb(value, _for_ormsgpack, _OPTIONS)
         except _UNSTORABLE:
             # ormsgpack does not support ext types below 0, such as timestamps. This call also rejects unsupported values.
             return _msgpack_encode(value)

@@ -1,0 +1,53 @@
+/* The library is the variant 000: arguments by value, and the rounding mode and the flags as arguments, so no global state. */
+#include "nexa_decimal.h"
+
+#include <stddef.h>
+
+#include <bid_conf.h>
+#include <bid_functions.h>
+
+static BID_UINT128 in(nexa_decimal a) {
+    return (BID_UINT128){{a.low, a.high}};
+}
+
+static nexa_decimal out(BID_UINT128 a) {
+    return (nexa_decimal){a.w[0], a.w[1]};
+}
+
+#define IGNORED_FLAGS (&(_IDEC_flags){0})
+
+nexa_decimal nexa_decimal_add(nexa_decimal a, nexa_decimal b) {
+    return out(bid128_add(in(a), in(b), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_subtract(nexa_decimal a, nexa_decimal b) {
+    return out(bid128_sub(in(a), in(b), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_multiply(nexa_decimal a, nexa_decimal b) {
+    return out(bid128_mul(in(a), in(b), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_divide(nexa_decimal a, nexa_decimal b) {
+    return out(bid128_div(in(a), in(b), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_remainder(nexa_decimal a, nexa_decimal b) {
+    return out(bid128_fmod(in(a), in(b), IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_square_root(nexa_decimal a) {
+    return out(bid128_sqrt(in(a), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_quantize(nexa_decimal a, nexa_decimal model, nexa_decimal_rounding rounding) {
+    return out(bid128_quantize(in(a), in(model), rounding, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_from_double(double a) {
+    return out(binary64_to_bid128(a, BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+double nexa_decimal_to_double(nexa_decimal a) {
+    return bid128_to_binary64(in(a), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS);
+}

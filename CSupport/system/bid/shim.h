@@ -1,0 +1,3 @@
+// Intel's Decimal Floating-Point Math Library.
+#include <bid_conf.h>
+#include <bid_functions.h>

@@ -1,0 +1,120 @@
+/// The MessagePack extension types that have a meaning, besides timestamps.
+///
+///     96  UUID                 16 bytes, in the order of its text
+///     97  ObjectId             12 bytes
+///     98  decimal              "d128", then the 16 bytes of `Decimal128`
+///     99  regular expression   the pattern in UTF-8, 00, the letters of the options in order
+///
+/// With any other body they are opaque, as all other extensions are. Only decimals have index keys
+/// of their own: the marker keeps what an application stored as type 98 from becoming a number.
+package enum ExtensionType {
+    package static let uuid: Int8 = 96
+    package static let objectID: Int8 = 97
+    package static let decimal: Int8 = 98
+    package static let regex: Int8 = 99
+}
+
+/// A value of one of the types in `ExtensionType`, decoded. Not for the hot path: it allocates.
+package enum TypedValue: Sendable {
+    case uuid([UInt8])
+    case objectID([UInt8])
+    case decimal(Decimal128)
+    case regex(pattern: String, options: String)
+
+    package init?(type: Int8, body: UnsafeRawBufferPointer) {
+        switch type {
+        case ExtensionType.uuid where body.count == 16: self = .uuid(Array(body))
+        case ExtensionType.objectID where body.count == 12: self = .objectID(Array(body))
+        case ExtensionType.decimal:
+            guard let number = Decimal128(body: body) else { return nil }
+            self = .decimal(number)
+        case ExtensionType.regex:
+            guard let end = body.lastIndex(of: 0), let pattern = String(validating: body[..<end], as: UTF8.self),
+                body[(end + 1)...].allSatisfy(Self.isOption)
+            else { return nil }
+            self = .regex(pattern: pattern, options: String(decoding: body[(end + 1)...], as: UTF8.self))
+        default: return nil
+        }
+    }
+
+    /// From a MessagePack value; nil if it has another type.
+    package init?(_ value: UnsafeRawBufferPointer) {
+        var reader = MessagePackReader(value)
+        guard reader.nextKind == .ext, let (type, body) = try? reader.readExt() else { return nil }
+        self.init(type: type, body: body)
+    }
+
+    /// From 32 hexadecimal digits, with or without hyphens.
+    package init?(uuid text: String) {
+        guard let bytes = Self.bytes(hexadecimal: text.utf8.filter { $0 != UInt8(ascii: "-") }, count: 16) else { return nil }
+        self = .uuid(bytes)
+    }
+
+    /// From 24 hexadecimal digits.
+    package init?(objectID text: String) {
+        guard let bytes = Self.bytes(hexadecimal: Array(text.utf8), count: 12) else { return nil }
+        self = .objectID(bytes)
+    }
+
+    /// Nil unless the options are lower-case letters.
+    package init?(pattern: String, options: String) {
+        guard options.utf8.allSatisfy(Self.isOption) else { return nil }
+        self = .regex(pattern: pattern, options: String(options.sorted()))
+    }
+
+    package var value: MessagePackValue {
+        switch self {
+        case .uuid(let bytes): .ext(ExtensionType.uuid, bytes)
+        case .objectID(let bytes): .ext(ExtensionType.objectID, bytes)
+        case .decimal(let number): .ext(ExtensionType.decimal, number.body)
+        case .regex(let pattern, let options): .ext(ExtensionType.regex, Array(pattern.utf8) + [0] + Array(options.utf8))
+        }
+    }
+
+    /// The name that `$type` has for it. As in MongoDB, a UUID is binary data.
+    package var typeName: StaticString {
+        switch self {
+        case .uuid: "binData"
+        case .objectID: "objectId"
+        case .decimal: "decimal"
+        case .regex: "regex"
+        }
+    }
+
+    /// The usual text of the value, without its type.
+    package var text: String {
+        switch self {
+        case .uuid(let bytes):
+            [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { Self.hexadecimal(bytes[$0]) }.joined(separator: "-")
+        case .objectID(let bytes): Self.hexadecimal(bytes[...])
+        case .decimal(let number): number.text
+        case .regex(let pattern, let options): "/\(pattern)/\(options)"
+        }
+    }
+
+    /// The map that stands for it in MongoDB's Extended JSON.
+    var extendedJSON: MessagePackValue {
+        switch self {
+        case .uuid: ["$uuid": .string(text)]
+        case .objectID: ["$oid": .string(text)]
+        case .decimal: ["$numberDecimal": .string(text)]
+        case .regex(let pattern, let options):
+            ["$regularExpression": ["pattern": .string(pattern), "options": .string(options)]]
+        }
+    }
+
+    private static func isOption(_ byte: UInt8) -> Bool { (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) }
+
+    private static func hexadecimal(_ bytes: ArraySlice<UInt8>) -> String {
+        let digits: StaticString = "0123456789abcdef"
+        return String(
+            decoding: bytes.flatMap { [digits.utf8Start[Int($0 >> 4)], digits.utf8Start[Int($0 & 15)]] }, as: UTF8.self)
+    }
+
+    private static func bytes(hexadecimal text: [UInt8], count: Int) -> [UInt8]? {
+        guard text.count == 2 * count else { return nil }
+        let digits = text.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+        guard digits.count == text.count else { return nil }
+        return (0..<count).map { UInt8(digits[2 * $0] << 4 | digits[2 * $0 + 1]) }
+    }
+}

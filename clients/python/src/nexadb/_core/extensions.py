@@ -1,0 +1,77 @@
+"""UUIDs, ObjectIds, decimals and regular expressions as MessagePack extensions (docs/reference/protocol.md)."""
+
+from __future__ import annotations
+
+import re
+from decimal import Decimal
+from typing import cast
+from uuid import UUID
+
+from ..objectid import ObjectId
+
+_UUID, _OBJECT_ID, _DECIMAL, _REGEX = 96, 97, 98, 99
+_DECIMAL_MARKER = b"d128"
+_DIGIT_COUNT_MAX, _EXPONENT_MIN, _EXPONENT_MAX = 34, -6176, 6111
+_OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE}
+
+
+def to_extension(value: object) -> tuple[int, bytes] | None:
+    """The type and the body; None for a value of another type."""
+    if isinstance(value, Decimal):
+        return _DECIMAL, _DECIMAL_MARKER + _decimal_bits(value).to_bytes(16, "little")
+    if isinstance(value, UUID):
+        return _UUID, value.bytes
+    if isinstance(value, ObjectId):
+        return _OBJECT_ID, value.binary
+    if isinstance(value, re.Pattern):
+        pattern = cast("re.Pattern[str] | re.Pattern[bytes]", value)
+        if not isinstance(pattern.pattern, str):
+            raise TypeError("a regular expression matches text, not bytes")
+        options = "".join(letter for letter, flag in _OPTIONS.items() if pattern.flags & flag)
+        return _REGEX, f"{pattern.pattern}\0{options}".encode()
+    return None
+
+
+def from_extension(code: int, data: bytes) -> object | None:
+    """None for another extension, and for a regular expression that `re` cannot compile."""
+    if code == _DECIMAL and len(data) == 20 and data.startswith(_DECIMAL_MARKER):
+        return _decimal(int.from_bytes(data[4:], "little"))
+    if code == _UUID and len(data) == 16:
+        return UUID(bytes=data)
+    if code == _OBJECT_ID and len(data) == 12:
+        return ObjectId(data)
+    if code == _REGEX and b"\0" in data:
+        pattern, _, options = data.rpartition(b"\0")
+        try:
+            return re.compile(pattern.decode(), sum({_OPTIONS[letter] for letter in options.decode() if letter != "u"}))
+        except (re.error, KeyError, ValueError, OverflowError, RecursionError):
+            return None
+    return None
+
+
+def _decimal_bits(value: Decimal) -> int:
+    sign, digits, exponent = value.as_tuple()
+    if not isinstance(exponent, int):
+        return 0x7C << 120 if value.is_nan() else sign << 127 | 0x78 << 120
+    significant = "".join(map(str, digits)).rstrip("0")
+    if not significant:
+        return sign << 127 | (min(max(exponent, _EXPONENT_MIN), _EXPONENT_MAX) - _EXPONENT_MIN) << 113
+    # Trailing zeros may be added or dropped to bring the digits and the exponent into their ranges.
+    highest = exponent + len(digits) - len(significant)
+    lowest = max(highest - (_DIGIT_COUNT_MAX - len(significant)), _EXPONENT_MIN)
+    if lowest > min(highest, _EXPONENT_MAX):
+        raise ValueError("a decimal has at most 34 digits, and lies between 1E-6176 and 1E+6145")
+    exponent = min(max(exponent, lowest), _EXPONENT_MAX)
+    coefficient: int = int(significant) * 10 ** (highest - exponent)
+    return sign << 127 | (exponent - _EXPONENT_MIN) << 113 | coefficient
+
+
+def _decimal(bits: int) -> Decimal:
+    sign = "-" if bits >> 127 else ""
+    if bits >> 123 & 15 == 15:
+        return Decimal("NaN" if bits >> 122 & 1 else f"{sign}Infinity")
+    # A coefficient of more than 34 digits stands for 0. The form that begins with 11 has no other.
+    is_long = bits >> 125 & 3 == 3
+    coefficient = bits & (1 << 113) - 1
+    exponent = (bits >> (111 if is_long else 113) & 0x3FFF) + _EXPONENT_MIN
+    return Decimal(f"{sign}{0 if is_long or coefficient >= 10**_DIGIT_COUNT_MAX else coefficient}E{exponent}")
