@@ -39,6 +39,7 @@ mod macros;
 mod net;
 mod options;
 mod scalars;
+mod typed;
 mod uri;
 mod value;
 mod wire;
@@ -59,6 +60,7 @@ pub use api::watch::{ChangeEvent, ChangeStream, OperationType, UpdateDescription
 pub use error::{Error, ErrorKind, Result};
 pub use options::{Address, Credentials, Options, ReadPreference, TlsOptions, WriteConcern};
 pub use scalars::{Binary, Position, Timestamp, Vector};
+pub use typed::{Decimal, ObjectId, Regex, Uuid};
 pub use value::{Document, Value};
 pub use wire::codec::{from_value, to_value};
 pub use wire::types::RequestType;

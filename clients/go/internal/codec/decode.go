@@ -184,6 +184,9 @@ func (s *scanner) dynamic() any {
 	case extKind:
 		var t time.Time
 		if raw := s.data[start:s.pos]; msgpack.Unmarshal(raw, &t) != nil {
+			if value := typed(raw); value != nil {
+				return value
+			}
 			return append(msgpack.RawMessage{}, raw...)
 		}
 		return t.UTC()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"sort"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ const (
 
 // pointerChainMax ends a cycle that consists of pointers alone, and so adds no level.
 const pointerChainMax = 32
+
+var regexpType = reflect.TypeOf((*regexp.Regexp)(nil)).Elem()
 
 type encoder struct {
 	buf  bytes.Buffer
@@ -68,6 +71,8 @@ func (e *encoder) value(v reflect.Value, levels int) error {
 	}
 	info := infoOf(v.Type())
 	switch kind := v.Kind(); {
+	case kind == reflect.Struct && e.mode == Filter && v.Type() == regexpType:
+		return e.regex(addressable(v).Addr().Interface().(*regexp.Regexp))
 	case info.encode != byKind:
 		return e.custom(v, info.encode, levels)
 	case kind == reflect.Bool:

@@ -12,4 +12,5 @@ mod streams;
 mod support;
 mod tour;
 mod transactions;
+mod typed;
 mod uris;

@@ -80,7 +80,7 @@ final class Decoder {
                 ExtensionTypeHeader header = unpacker.unpackExtensionTypeHeader();
                 return header.isTimestampType()
                         ? unpacker.unpackTimestamp(header)
-                        : new Extension(header.getType(), readBytes(header.getLength()));
+                        : TypedValues.decode(header.getType(), readBytes(header.getLength()));
             default:
                 unpacker.unpackNil();
                 return null;

@@ -6,12 +6,15 @@ import io.nexadb.errors.ValidationException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.reflect.Array;
+import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.Map;
+import java.util.UUID;
+import java.util.regex.Pattern;
 import org.msgpack.core.MessageBufferPacker;
 import org.msgpack.core.MessagePack;
 
@@ -86,6 +89,12 @@ final class Encoder {
             packer.packTimestamp(time);
         } else if (value instanceof Enum<?> constant) {
             write(constant.name(), depth);
+        } else if (value instanceof UUID id) {
+            write(TypedValues.of(id), depth);
+        } else if (value instanceof ObjectId id) {
+            write(TypedValues.of(id), depth);
+        } else if (value instanceof Pattern pattern) {
+            write(TypedValues.of(pattern), depth);
         } else if (value instanceof Raw raw) {
             packer.writePayload(raw.bytes());
         } else if (value instanceof Extension extension) {
@@ -104,6 +113,8 @@ final class Encoder {
             packer.packFloat(number.floatValue());
         } else if (number instanceof BigInteger big && big.bitLength() <= (big.signum() < 0 ? 63 : 64)) {
             packer.packBigInteger(big);
+        } else if (number instanceof BigDecimal decimal) {
+            write(TypedValues.of(decimal), 0);
         } else {
             throw new PathException("this " + number.getClass().getName() + " cannot be stored exactly");
         }

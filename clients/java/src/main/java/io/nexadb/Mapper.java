@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.UUID;
 import java.util.stream.Stream;
 
 /** Converts between records and decoded values. A conversion never changes a value; it fails. */
@@ -50,7 +51,8 @@ final class Mapper {
     private static final Set<Type> WRAPPERS = Set.of(Optional.class, List.class, Collection.class, Set.class);
     private static final List<Class<?>> VALUE_CLASSES = List.of(
             Boolean.class, Byte.class, Short.class, Integer.class, Long.class, BigInteger.class, Float.class,
-            Double.class, String.class, Instant.class, Extension.class, ArrayList.class, Document.class);
+            Double.class, String.class, Instant.class, Extension.class, ArrayList.class, Document.class,
+            BigDecimal.class, UUID.class);
 
     /** The reflective view of a record class. The lists are in the order of its components. */
     private record Shape(Constructor<?> constructor, List<String> names, List<Type> types, List<Method> accessors) {
@@ -265,6 +267,8 @@ final class Mapper {
             result = number.byteValue();
         } else if (target == BigInteger.class) {
             result = BigInteger.valueOf(number.longValue());
+        } else if (target == BigDecimal.class && Double.isFinite(number.doubleValue())) {
+            result = exact(number);
         } else {
             return null;
         }
@@ -275,13 +279,16 @@ final class Mapper {
         if (Double.compare(a.doubleValue() + 0.0, b.doubleValue() + 0.0) != 0) {
             return false;
         }
-        // Integers from 2^53 on are rounded by doubleValue.
-        return Math.abs(a.doubleValue()) < 0x1p53 || !Double.isFinite(a.doubleValue()) || exact(a).equals(exact(b));
+        // Decimals, and integers from 2^53 on, are rounded by doubleValue.
+        if (!Double.isFinite(a.doubleValue())) {
+            return !(a instanceof BigDecimal);
+        }
+        return Math.abs(a.doubleValue()) < 0x1p53 && !(a instanceof BigDecimal) || exact(a).compareTo(exact(b)) == 0;
     }
 
-    private static BigInteger exact(Number number) {
+    private static BigDecimal exact(Number number) {
         boolean isFloat = number instanceof Double || number instanceof Float;
-        return isFloat ? new BigDecimal(number.doubleValue()).toBigInteger() : new BigInteger(number.toString());
+        return isFloat ? new BigDecimal(number.doubleValue()) : new BigDecimal(number.toString());
     }
 
     /** Also accepts the node's own times, which are in UTC without a zone. */

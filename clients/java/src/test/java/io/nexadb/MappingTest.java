@@ -10,6 +10,8 @@ import io.nexadb.errors.ValidationException;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.time.Instant;
+import java.util.Arrays;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -17,6 +19,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import org.junit.Test;
 
 public class MappingTest {
@@ -94,8 +97,27 @@ public class MappingTest {
     }
 
     @Test
+    public void typedValuesHaveTheDocumentedBytes() {
+        Map.of(new BigDecimal("-12.50"), "6264313238e204" + "00".repeat(12) + "3cb0",
+                new UUID(0, 1), "60" + "00".repeat(15) + "01",
+                new ObjectId("0".repeat(22) + "FF"), "61" + "00".repeat(11) + "ff").forEach((value, hex) -> {
+                    byte[] bytes = HexFormat.of().parseHex(hex);
+                    assertEquals(value, roundTrip(new Extension(bytes[0], Arrays.copyOfRange(bytes, 1, bytes.length))));
+                    assertEquals(value, roundTrip(value));
+                });
+        assertEquals(new BigDecimal("1.0E+6112"), roundTrip(new BigDecimal("1E+6112")));
+        assertEquals(new Extension((byte) 99, new byte[] {'a', 0, 'i'}),
+                roundTrip(Pattern.compile("a", Pattern.CASE_INSENSITIVE)));
+        assertEquals(Long.valueOf(2), Document.of("n", new BigDecimal("2.00")).get("n", Long.class));
+        assertEquals(new BigDecimal("2"), Document.of("n", 2L).get("n", BigDecimal.class));
+        Support.fails(MappingException.class, "does not fit",
+                () -> Document.of("n", new BigDecimal("0.1")).get("n", Double.class));
+    }
+
+    @Test
     public void valuesThatCannotBeStoredExactlyAreRejectedWithTheirPath() {
-        for (Object value : List.of(new BigDecimal("0.1"), BigInteger.TWO.pow(64), "\uD83D", "\uDE00\uD83D",
+        for (Object value : List.of(new BigDecimal("1".repeat(35)), new BigDecimal("1E+6145"),
+                new BigDecimal("1E-6177"), BigInteger.TWO.pow(64), "\uD83D", "\uDE00\uD83D",
                 Optional.empty(), new Object(), Map.of(1, 2))) {
             Support.fails(ValidationException.class, "'a.1'", () -> roundTrip(Map.of("a", List.of(0, value))));
         }
@@ -127,7 +149,7 @@ public class MappingTest {
         }
         record Sorted(TreeMap<String, Long> sorted) {
         }
-        record Keyed(UUID key) {
+        record Keyed(StringBuilder key) {
         }
         record Nested(List<Keyed[]> all) {
         }

@@ -1,0 +1,37 @@
+package io.nexadb;
+
+import io.nexadb.errors.ValidationException;
+import java.time.Instant;
+import java.util.Locale;
+import java.util.regex.Pattern;
+
+/**
+ * MongoDB's ObjectId: twelve bytes that begin with the second of their creation.
+ *
+ * @param hex its 24 hexadecimal digits
+ */
+public record ObjectId(String hex) {
+    private static final Pattern DIGITS = Pattern.compile("[0-9a-fA-F]{24}");
+
+    /** Checks the digits and converts them to lower case. */
+    public ObjectId {
+        if (hex == null || !DIGITS.matcher(hex).matches()) {
+            throw new ValidationException("an ObjectId is 24 hexadecimal digits, not " + hex);
+        }
+        hex = hex.toLowerCase(Locale.ROOT);
+    }
+
+    /**
+     * Returns the second of its creation.
+     *
+     * @return the time in its first four bytes
+     */
+    public Instant time() {
+        return Instant.ofEpochSecond(Long.parseLong(hex, 0, 8, 16));
+    }
+
+    @Override
+    public String toString() {
+        return hex;
+    }
+}

@@ -1,0 +1,96 @@
+package io.nexadb;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.math.MathContext;
+import java.math.RoundingMode;
+import java.nio.ByteBuffer;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.UUID;
+import java.util.regex.Pattern;
+
+/** Decimals, UUIDs, ObjectIds and regular expressions as MessagePack extensions. */
+final class TypedValues {
+    private static final byte UUID_TYPE = 96;
+    private static final byte OBJECT_ID_TYPE = 97;
+    private static final byte DECIMAL_TYPE = 98;
+    private static final byte REGEX_TYPE = 99;
+    private static final byte[] DECIMAL_MARKER = "d128".getBytes(US_ASCII);
+    private static final int DIGITS_MAX = 34;
+    private static final int SCALE_MIN = -6111;
+    private static final int SCALE_MAX = 6176;
+    private static final int COEFFICIENT_BITS = 113;
+
+    private TypedValues() {
+    }
+
+    static Extension of(UUID id) {
+        ByteBuffer bytes = ByteBuffer.allocate(16);
+        bytes.putLong(id.getMostSignificantBits()).putLong(id.getLeastSignificantBits());
+        return new Extension(UUID_TYPE, bytes.array());
+    }
+
+    static Extension of(ObjectId id) {
+        return new Extension(OBJECT_ID_TYPE, HexFormat.of().parseHex(id.hex()));
+    }
+
+    static Extension of(Pattern pattern) {
+        int flags = pattern.flags();
+        if ((flags & (Pattern.LITERAL | Pattern.CANON_EQ | Pattern.UNICODE_CHARACTER_CLASS)) != 0) {
+            throw new PathException("the node lacks a flag of this Pattern");
+        }
+        String options = ((flags & Pattern.CASE_INSENSITIVE) != 0 ? "i" : "")
+                + ((flags & Pattern.MULTILINE) != 0 ? "m" : "") + ((flags & Pattern.DOTALL) != 0 ? "s" : "")
+                + ((flags & Pattern.COMMENTS) != 0 ? "x" : "");
+        return new Extension(REGEX_TYPE, Encoder.utf8(pattern.pattern() + "\0" + options));
+    }
+
+    /** Trailing zeros may be added or dropped to bring the digits and the scale into their ranges. */
+    static Extension of(BigDecimal number) {
+        BigDecimal fitted = number.round(new MathContext(DIGITS_MAX));
+        int scale = Math.min(Math.max(fitted.scale(), SCALE_MIN), SCALE_MAX);
+        if (fitted.signum() == 0 || Math.abs((long) fitted.scale() - scale) <= DIGITS_MAX) {
+            fitted = fitted.setScale(scale, RoundingMode.DOWN);
+        }
+        if (fitted.scale() != scale || fitted.precision() > DIGITS_MAX || fitted.compareTo(number) != 0) {
+            throw new PathException("a decimal has at most 34 digits, and lies between 1E-6176 and 1E+6145");
+        }
+        BigInteger bits = BigInteger.valueOf((fitted.signum() < 0 ? 1 << 14 : 0) | SCALE_MAX - scale)
+                .shiftLeft(COEFFICIENT_BITS).or(fitted.unscaledValue().abs());
+        byte[] data = Arrays.copyOf(DECIMAL_MARKER, 20);
+        for (int i = 0; i < 16; i++) {
+            data[4 + i] = bits.shiftRight(8 * i).byteValue();
+        }
+        return new Extension(DECIMAL_TYPE, data);
+    }
+
+    /** What Java's types cannot hold exactly, such as NaN or a regular expression, stays an extension. */
+    static Object decode(byte type, byte[] data) {
+        Object value = null;
+        if (type == UUID_TYPE && data.length == 16) {
+            ByteBuffer bytes = ByteBuffer.wrap(data);
+            value = new UUID(bytes.getLong(), bytes.getLong());
+        } else if (type == OBJECT_ID_TYPE && data.length == 12) {
+            value = new ObjectId(HexFormat.of().formatHex(data));
+        } else if (type == DECIMAL_TYPE && data.length == 20 && Arrays.equals(data, 0, 4, DECIMAL_MARKER, 0, 4)) {
+            value = decimal(data);
+        }
+        return value == null ? new Extension(type, data) : value;
+    }
+
+    /** A negative zero becomes zero. */
+    private static BigDecimal decimal(byte[] data) {
+        byte[] reversed = new byte[16];
+        for (int i = 0; i < 16; i++) {
+            reversed[i] = data[19 - i];
+        }
+        int exponent = (reversed[0] & 0x7F) << 7 | (reversed[1] & 0xFF) >> 1;
+        reversed[1] &= 1;
+        BigInteger coefficient = new BigInteger(data[19] < 0 ? -1 : 1, reversed, 1, 15);
+        BigDecimal number = new BigDecimal(coefficient, SCALE_MAX - exponent);
+        return number.scale() >= SCALE_MIN && number.precision() <= DIGITS_MAX ? number : null;
+    }
+}
