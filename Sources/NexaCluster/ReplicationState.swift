@@ -138,7 +138,7 @@ package final class ReplicationState: Sendable {
     /// Whether there is an `olderNode`.
     @inline(__always)
     package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
-    /// `ReplicaNode.nodeWithoutTypedValues`.
+    /// `ReplicaNode.olderNode`.
     var olderNode: String? { lock.withLock { older } }
 
     package static let otherClusterAdvice =

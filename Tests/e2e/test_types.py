@@ -196,8 +196,9 @@ def test_an_export_is_imported_without_loss(node, db, name, tmp_path, written, r
 
 def test_a_cluster_refuses_them_until_all_members_know_them(proxied, monkeypatch):
     add = proxy.Line.add
-    # Hides the feature in the handshake.
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(line, data.replace(b"\xactyped-values", b"\xacunknown.word")))
+    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
+    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
+        line, data.replace(b"\xactyped-values", b"\xacunknown.word").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
     nodes = proxied(2)
     with PlainClient(nodes[0].port) as db:
         db.create("c", {"_id": "a", "opaque": ExtType(98, bytes(16))})
@@ -206,7 +207,7 @@ def test_a_cluster_refuses_them_until_all_members_know_them(proxied, monkeypatch
             if is_down:
                 nodes[1].stop()
             for value in VALUES.values():
-                with pytest.raises(Refused, match="upgrade n2 first"):
+                with pytest.raises(Refused, match="newer version on the node 'n2'"):
                     db.update("c", "a", {"$push": {"list": {"v": value}}})
         monkeypatch.undo()
         nodes[1].start()

@@ -36,8 +36,7 @@ struct StartupState {
         if stored?.vote.leader == setup.id { setup.follow = nil }
         setup.hasCoordinator = configuration.coordination != nil
         setup.wantsSnapshot = configuration.startsWithSnapshot
-        setup.features = [ReplicationFeature.typedValues]
-        if configuration.replicationCompression != .off { setup.features.append(ReplicationFeature.lz4) }
+        if configuration.replicationCompression != .off { setup.features = [ReplicationFeature.lz4] }
         return setup
     }
 

@@ -41,7 +41,7 @@ final class StatusPublisher {
     func publishProgress() {
         publishDurableLSNs()
         replicationState.publish(feedsUnsynced: replica.node.feedsUnsynced)
-        replicationState.publish(olderNode: replica.node.nodeWithoutTypedValues)
+        replicationState.publish(olderNode: replica.node.olderNode)
         publishHistory()
         // No effect announces the commit point that was recovered from disk, and an idle cluster never raises it.
         if replicationState.committedLSN == 0, replica.node.log.committed > 0 { publishCommitted(replica.node.log.committed) }

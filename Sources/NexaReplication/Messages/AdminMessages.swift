@@ -18,8 +18,6 @@ package struct NodeStatus: Equatable, Sendable {
         package var isVoter: Bool
         /// Whether it starts elections. Not part of NODE_STATUS.
         package var isElectable: Bool = true
-        /// Those of its hello. Not part of NODE_STATUS.
-        package var features: [String] = []
 
         package init(
             node: NodeID, name: String, state: String, written: LSN, durable: LSN, applied: LSN, lagByteCount: UInt64,

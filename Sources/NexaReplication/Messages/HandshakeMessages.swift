@@ -19,8 +19,10 @@ package enum ReplicationFeature {
     package static let damaged = "damaged"
     /// The follower applies renames of collections, validators and changes of a TTL.
     package static let collections = "collections"
+    /// The sender compares and indexes decimals, UUIDs, ObjectIds and regular expressions as such.
+    package static let typedValues = "typed-values"
     /// The features without which a follower would misread some records. A leader refuses to write those.
-    package static let formats: [String] = [collections]
+    package static let formats: [String] = [collections, typedValues]
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

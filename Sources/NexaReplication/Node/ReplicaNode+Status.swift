@@ -30,7 +30,6 @@ extension ReplicaNode {
                 lag: marks.passed(downstream.durable).map { now - min(now, $0) } ?? 0,
                 isVoter: configuration.isVoter(downstream.node))
             peer.isElectable = downstream.isElectable
-            peer.features = downstream.features
             return peer
         }
         var status = NodeStatus(

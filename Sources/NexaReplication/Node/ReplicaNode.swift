@@ -86,7 +86,7 @@ package struct ReplicaNode: Sendable {
     /// On the founder: the voters that have reported, since it started, that they are not newcomers.
     var knownMembers: [NodeID] = []
     var downstreams: [Downstream] = []
-    var nodesWithoutTypedValues: [NodeID] = []
+    var olderNodes: [NodeID] = []
     var slots = SlotTable()
     var repair = RepairState()
     var retainedFrom: LSN = .max

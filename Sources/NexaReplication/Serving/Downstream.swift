@@ -43,7 +43,6 @@ struct Downstream: Sendable {
     /// Its external coordinator names the leader of this epoch.
     var recordEpoch: Epoch = 0
     let knowsMembers: Bool
-    let features: [String]
     /// See `ReplicationFeature.unsynced`.
     let takesUnsynced: Bool
     /// The commit point that the last frame told.
@@ -65,7 +64,6 @@ struct Downstream: Sendable {
         node = hello.node
         name = hello.name
         address = hello.address
-        features = hello.features
         knowsMembers = hello.features.contains(ReplicationFeature.members)
         takesUnsynced = hello.features.contains(ReplicationFeature.unsynced)
         depth = hello.depth

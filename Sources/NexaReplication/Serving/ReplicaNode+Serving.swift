@@ -166,7 +166,7 @@ extension ReplicaNode {
                         truncateTo: truncateTo, chain: chain, end: end, committed: log.committed,
                         windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
                         retryAfter: setup.options.reconnectDelay,
-                        features: setup.features + (isDamaged ? [ReplicationFeature.damaged] : []),
+                        features: setup.features + ReplicationFeature.formats + (isDamaged ? [ReplicationFeature.damaged] : []),
                         via: role == .leader ? [] : following.via))))
     }
 

@@ -17,7 +17,7 @@ extension Executor {
         guard !collection.isEmpty else { throw DocumentError(RequestFields.missing(.collection)) }
         let name: CollectionName = CollectionName(database: database, collection: collection)
         try call.applyWriteConcern(fields, node)
-        try replicationState.requireFeature(ReplicationFeature.collections, for: call.type.name)
+        try replicationState.requireCurrentFormats(for: call.type.name)
         func run(
             _ kind: IdempotencyRecord.Kind, _ subject: String, _ result: CollectionName, _ message: MessagePackValue,
             _ change: (OperationNote?) throws(DocumentError) -> LSN

@@ -125,7 +125,7 @@ extension Executor {
             fields, payload, known: CollectionOptions.validatorFields, isStrict: false
         )
         .validator(replacing: nil)
-        if validator != nil { try replicationState.requireFeature(ReplicationFeature.collections, for: "A validator") }
+        if validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, node.durability)
         let lsn = try worker.changeCatalog(

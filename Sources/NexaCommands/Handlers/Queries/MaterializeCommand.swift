@@ -19,7 +19,7 @@ extension Executor {
         spec.atLeast = engine.appliedLSN
         spec.input = try searchInput(for: spec, session)
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
-        if work.isReplacing { try replicationState.requireFeature(ReplicationFeature.collections, for: "$out") }
+        if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
         return .work(LongWork(.materialize(work)))
     }
 

@@ -1,25 +1,20 @@
-extension ReplicationFeature {
-    /// The sender compares and indexes decimals, UUIDs, ObjectIds and regular expressions as such.
-    package static let typedValues = "typed-values"
-}
-
-/// Which nodes lack `ReplicationFeature.typedValues`.
+/// Which nodes lack one of `ReplicationFeature.formats`.
 ///
 /// Only a handshake shows that. Such a member is remembered while it is down, until it returns
 /// upgraded or is removed. One that this process has never talked to counts as upgraded: otherwise
 /// a failed member would block these writes after each restart of the leader.
 extension ReplicaNode {
     /// The name of such a member or direct follower.
-    package var nodeWithoutTypedValues: String? {
-        for node in nodesWithoutTypedValues {
+    package var olderNode: String? {
+        for node in olderNodes {
             if let name = nameIfInvolved(node) { return name }
         }
         return nil
     }
 
     mutating func noteFeatures(_ features: [String], of node: NodeID) {
-        nodesWithoutTypedValues = nodesWithoutTypedValues.filter { $0 != node && nameIfInvolved($0) != nil }
-        if !features.contains(ReplicationFeature.typedValues) { nodesWithoutTypedValues.append(node) }
+        olderNodes = olderNodes.filter { $0 != node && nameIfInvolved($0) != nil }
+        if !ReplicationFeature.formats.allSatisfy(features.contains) { olderNodes.append(node) }
     }
 
     private func nameIfInvolved(_ node: NodeID) -> String? {
