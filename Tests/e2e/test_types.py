@@ -112,6 +112,16 @@ def test_other_extensions_with_the_same_codes_stay_opaque(node, db, name):
     assert run(node, "export", name, "-", "--extended-json").count('"$ext"') == len(others)
 
 
+def test_a_validator_knows_them(db, name):
+    rules = {"price": {"bsonType": "decimal", "minimum": 0, "multipleOf": decimal("0.05")}, "ref": {"bsonType": "objectId"}, "key": {"bsonType": "binData"}}
+    db.call(wire.CREATE_COLLECTION, {"collection": name, "validator": {"$jsonSchema": {"properties": rules}}})
+    db.create(name, VALUES)
+    for field, value, rule in [("price", 12.5, "type"), ("price", decimal("-0.05"), "minimum"), ("price", decimal("NaN"), "minimum|multiple"),
+                               ("price", decimal("0.051"), "multiple"), ("ref", OID, "type"), ("key", object_id(OID), "type")]:
+        with pytest.raises(Refused, match=f"{field}.*({rule})"):
+            db.create(name, {**VALUES, field: value})
+
+
 def test_an_id_is_still_a_string(db, name):
     insert(db, name, [{}])
     for value in (object_id(OID), uuid(UID), decimal(1)):

@@ -48,7 +48,9 @@ extension UnsafeRawBufferPointer {
     /// Of a regular expression; nil for other values.
     var regexParts: (pattern: UnsafeRawBufferPointer, options: UnsafeRawBufferPointer)? {
         var reader = MessagePackReader(self)
-        guard FilterCompiler.isRegex(self), let body = try? reader.readExt().1, let end = body.lastIndex(of: 0) else { return nil }
+        guard FilterCompiler.isRegex(self), let body = try? reader.readExt().1, let end = body.lastIndex(of: 0) else {
+            return nil
+        }
         return (Self(rebasing: body[..<end]), Self(rebasing: body[(end + 1)...]))
     }
 

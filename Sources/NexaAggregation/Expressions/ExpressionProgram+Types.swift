@@ -52,7 +52,9 @@ extension ExpressionProgram {
         case .toUUID: return try toUUID(value, op)
         case .toBool: return single.bool(value.isTrue)
         default:
-            if let date = value.date ?? value.objectIDTime ?? value.textBytes.flatMap({ DateText(guessing: $0) })?.instant(in: utc) {
+            if let date = value.date ?? value.objectIDTime
+                ?? value.textBytes.flatMap({ DateText(guessing: $0) })?.instant(in: utc)
+            {
                 return try self.value(date)
             }
             guard let number = UpdateNumber(value) else {

@@ -108,8 +108,10 @@ struct SchemaCompiler {
             rules.append((rule, keyword, "must be \(relation) \(Self.shown(limit))"))
         }
         if let given = schema["multipleOf"] {
-            guard given.doubleValue ?? 0 > 0, let divisor = given.encoded().withUnsafeBytes(SchemaNumber.init), divisor.isFinite
-            else { throw refusal("multipleOf", "must be a positive integer or double") }
+            let bytes: [UInt8] = given.encoded()
+            guard bytes.withUnsafeBytes({ UpdateNumber($0)?.asDouble }) ?? 0 > 0,
+                let divisor = bytes.withUnsafeBytes(SchemaNumber.init), divisor.isFinite
+            else { throw refusal("multipleOf", "must be a positive number") }
             rules.append((.multipleOf(divisor), "multipleOf", "must be a multiple of \(Self.shown(given))"))
         }
         if let given = schema["pattern"] {

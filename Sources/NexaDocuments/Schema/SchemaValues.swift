@@ -59,8 +59,12 @@ struct SchemaNumber {
     private var exponent: Int = 0
     private(set) var isFinite: Bool = true
 
-    /// Nil if the value is no integer and no float.
+    /// Nil if the value is no number.
     init?(_ value: UnsafeRawBufferPointer) {
+        if let decimal = Decimal128(value) {
+            (coefficient, exponent, isFinite) = (decimal.coefficient, decimal.exponent, decimal.isFinite)
+            return
+        }
         var reader: MessagePackReader = MessagePackReader(value)
         if reader.nextKind == .int {
             var unsigned: MessagePackReader = reader
@@ -100,7 +104,7 @@ struct SchemaNumber {
 
     static func isNaN(_ value: UnsafeRawBufferPointer) -> Bool {
         var reader: MessagePackReader = MessagePackReader(value)
-        return reader.nextKind == .float && (try? reader.readDouble())?.isNaN == true
+        return reader.nextKind == .float ? (try? reader.readDouble())?.isNaN == true : Decimal128(value)?.isNaN == true
     }
 }
 

@@ -147,7 +147,7 @@ struct Import: ParsableCommand {
         let dumped = metadata.indexes.map { ImportIndex($0.name, request: $0.request) }
         var refused = dumped.compactMap { index in index.objection.map { "index '\(index.text)': \($0)" } }
         var validator: ImportValidator? = metadata.validation.map(ImportValidator.init)
-        if let objection = validator?.objection(convertedTypes: ["objectId", "decimal", "regex"]) {
+        if let objection = validator?.objection(keepsTypes: keepTypes) {
             refused.append("validator: \(objection)")
             validator = nil
         }

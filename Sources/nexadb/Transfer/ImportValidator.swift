@@ -9,10 +9,13 @@ struct ImportValidator {
     /// The fields of ALTER_COLLECTION.
     let fields: MessagePackValue
 
-    /// Why it is not restored; nil if it is. `convertedTypes` are the types that the import turns into others.
-    func objection(convertedTypes: [String]) -> String? {
+    /// Why it is not restored; nil if it is.
+    func objection(keepsTypes: Bool) -> String? {
         let definition: MessagePackValue = fields["validator"] ?? .null
-        if let type = convertedTypes.first(where: { Self.demands($0, in: definition) }) {
+        // An `_id` is converted in any case.
+        let converted: MessagePackValue = keepsTypes ? definition["$jsonSchema"]?["properties"]?["_id"] ?? .null : definition
+        let types: [String] = keepsTypes ? ["objectId", "binData"] : ["objectId", "decimal", "regex"]
+        if let type = types.first(where: { Self.demands($0, in: converted) }) {
             return "it demands the type '\(type)', which the import converts"
         }
         do throws(DocumentError) { _ = try Validator(definition) } catch { return error.message }
