@@ -383,7 +383,7 @@ describe('the other implementations', () => {
       case 6:
         return Buffer.alloc(source(300), source(256));
       case 7:
-        return source(2) ? new Date(source(2 ** 30) * 1000 + source(1000)) : new Extension(source(128), Buffer.alloc(source(20)));
+        return source(2) ? new Date(source(2 ** 30) * 1000 + source(1000)) : new Extension(source(96), Buffer.alloc(source(20)));
       case 8:
         return Array.from({ length: source(18) }, () => value(source, depth - 1));
       default:

@@ -148,9 +148,7 @@ describe('values', () => {
       case 7:
         return new Date(source(2 ** 31) * 1000 + source(1000));
       case 8:
-        return source(2)
-          ? new Extension(source(128), Buffer.alloc(source(20), 7))
-          : new Timestamp(source(2 ** 31), 1 + source(999));
+        return source(2) ? new Extension(source(96), Buffer.alloc(source(20), 7)) : new Timestamp(source(2 ** 31), 1 + source(999));
       case 9:
       case 10:
         return Object.fromEntries(

@@ -61,9 +61,9 @@ def _decimal_bits(value: Decimal) -> int:
     lowest = max(highest - (_DIGIT_COUNT_MAX - len(significant)), _EXPONENT_MIN)
     if lowest > min(highest, _EXPONENT_MAX):
         raise ValueError("a decimal has at most 34 digits, and lies between 1E-6176 and 1E+6145")
-    exponent = min(max(exponent, lowest), _EXPONENT_MAX)
-    coefficient: int = int(significant) * 10 ** (highest - exponent)
-    return sign << 127 | (exponent - _EXPONENT_MIN) << 113 | coefficient
+    fitted = min(max(exponent, lowest), _EXPONENT_MAX)
+    coefficient: int = int(significant) * 10 ** (highest - fitted)
+    return sign << 127 | (fitted - _EXPONENT_MIN) << 113 | coefficient
 
 
 def _decimal(bits: int) -> Decimal:
