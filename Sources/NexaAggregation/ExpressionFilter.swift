@@ -8,7 +8,7 @@ final class ExpressionFilter: FilterExpressions {
     private var compiler: ExpressionCompiler
     private let program: ExpressionProgram
     private let stage: Int
-    private let now: Int64
+    let now: Int64
     private var lookCount: Int = 0
 
     init(_ compiler: ExpressionCompiler, now: Int64) {
@@ -35,12 +35,10 @@ final class ExpressionFilter: FilterExpressions {
         defer { lookCount = program.work.lookCount }
         return lookCount != program.work.lookCount
     }
-
-    func makeSibling(_ context: WorkContext) -> any FilterExpressions { ExpressionFilter(context, now: now) }
 }
 
 /// For `WorkContext.makeExpressions`.
 @Sendable
-package func makeFilterExpressions(_ context: WorkContext) -> any FilterExpressions {
-    ExpressionFilter(context, now: WallClock.system.microseconds())
+package func makeFilterExpressions(_ context: WorkContext, now: Int64?) -> any FilterExpressions {
+    ExpressionFilter(context, now: now ?? WallClock.system.microseconds())
 }

@@ -20,12 +20,20 @@ extension CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
         var subject: FilterSubject = FilterSubject(documents: shape, text: text)
-        subject.context = memory.context
+        subject.makeExpressions = memory.context.filterExpressions
         let compiled = try compile(filter, on: subject)
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
         memory.shrink(to: byteCount)
         return compiled
+    }
+
+    /// Checks the filter of a request for a collection that does not exist. Its result is empty,
+    /// with `$text` too, as in MongoDB.
+    package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
+        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder)
+        subject.makeExpressions = context.filterExpressions
+        _ = try compile(filter, on: subject)
     }
 
     /// The memory of the filter, of its bounds, and of the DFA states that its patterns may cache.
@@ -36,5 +44,13 @@ extension CompiledFilter {
         }
         return 2 * Int(program.pool_len) + Self.memberByteCount * Int(program.member_count + program.node_count) + patterns
             + (text?.query.byteCount ?? 0)
+    }
+}
+
+extension WorkContext {
+    /// The time of an expression has no small bound, so it never runs on an event loop.
+    fileprivate func filterExpressions() throws(DocumentError) -> any FilterExpressions {
+        guard mode != .inline, let makeExpressions else { throw .wouldBlock }
+        return makeExpressions(self, nil)
     }
 }

@@ -11,8 +11,8 @@ package protocol FilterExpressions: AnyObject {
     func holds(_ number: Int32, in document: UnsafeRawBufferPointer) throws(DocumentError) -> Bool
     /// Whether so much work has been done since the last call that a scan should read its clock.
     func takeWork() -> Bool
-    /// An empty evaluator with the same `$$NOW`, for another thread's copy of the filter.
-    func makeSibling(_ context: WorkContext) -> any FilterExpressions
+    /// `$$NOW` in microseconds since 1970, which another thread's copy of the filter has to share.
+    var now: Int64 { get }
 }
 
 /// The expressions of a compiled filter. The C program cannot throw, so an error waits here.
@@ -41,11 +41,7 @@ package final class ExpressionCondition {
 extension FilterCompiler {
     mutating func compileExpression(_ name: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer) throws(DocumentError) {
         guard searches.count == 0 else { throw refuse(name, "cannot be used inside '$elemMatch'") }
-        if subject.expressions == nil, let context = subject.context {
-            // The time of an expression has no small bound, so it never runs on an event loop.
-            guard context.mode != .inline, let make = context.makeExpressions else { throw .wouldBlock }
-            subject.expressions = make(context)
-        }
+        if subject.expressions == nil { subject.expressions = try subject.makeExpressions?() }
         guard let evaluator = subject.expressions else {
             throw refuse(name, "is allowed only in the filter of a query or of a write by filter, and in $match")
         }

@@ -70,13 +70,3 @@ extension FilterCompiler {
         return (search, language)
     }
 }
-
-extension CompiledFilter {
-    /// Checks the filter of a request for a collection that does not exist. Its result is empty,
-    /// with `$text` too, as in MongoDB.
-    package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
-        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder)
-        subject.context = context
-        _ = try compile(filter, on: subject)
-    }
-}

@@ -8,9 +8,9 @@ package struct FilterSubject {
     package var times = Times.none
     /// What `$text` searches; nil: it is refused.
     package var text: (any TextSchemaSource)?
-    /// Evaluates `$expr`; nil: `context` makes an evaluator if one is needed. Without both it is refused.
+    /// Evaluates `$expr`; nil: `makeExpressions` is called if one is needed. Without both it is refused.
     package var expressions: (any FilterExpressions)?
-    package var context: WorkContext?
+    package var makeExpressions: (() throws(DocumentError) -> any FilterExpressions)?
 
     package enum Times {
         case none

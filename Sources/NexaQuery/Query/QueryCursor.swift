@@ -186,13 +186,14 @@ package final class QueryCursor {
             matches.isDivisible(context)
         else { return }
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
+        let now: Int64? = matches.filter.expressions?.evaluator.now
         matches.divide(engine, context, cutoff: cutoff) {
-            [mode, shape, sortKeys, text = matches.textSchema, expressions = matches.filter.expressions?.evaluator]
+            [mode, shape, sortKeys, text = matches.textSchema, make = now == nil ? nil : context.makeExpressions]
             (context: WorkContext) throws(DocumentError) -> (
                 CompiledFilter, (any MorselEncoder)?
             ) in
             let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, shape: shape, text: text, expressions: expressions?.makeSibling(context))
+                try CompiledFilter.compile(bytes, shape: shape, text: text, expressions: make?(context, now))
             }
             guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
             let keys: [SortSpec.Key] = sortKeys.map { key in

@@ -49,8 +49,7 @@ enum RequestHelp {
             Updates the first match; updateMany updates all.
         db.c.replaceOne({n: 1}, {n: 2})
             Replaces the first match.
-        db.c.bulkWrite([{updateMany: {filter: {n: 2}, update: {$inc: {n: 1}}}}],
-        {ordered: false})
+        db.c.bulkWrite([{deleteMany: {filter: {n: 2}}}], {ordered: false})
             Runs a list of writes.
         db.c.findOneAndUpdate({}, {n: 2}, {returnDocument: "after", sort: {n: 1}})
             Also returns the document, by default the old one; likewise
