@@ -83,6 +83,18 @@ struct IndexTests {
         }
     }
 
+    @Test func aProjectionTakesOperators() async throws {
+        try await ClientNode.run { client, _ in
+            let users = client.collection("users")
+            try await users.createMany([["tags": [1, 2, 3]]])
+            var options = QueryOptions()
+            options.projectionDocument = ["tags": ["$slice": -1]]
+            var found: [DocumentValue?] = []
+            for try await user in users.find([:], options) { found.append(user["tags"]) }
+            #expect(found == [.array([3])])
+        }
+    }
+
     @Test func aPipelineGivesItsRowsOneByOne() async throws {
         try await ClientNode.run { client, _ in
             let users = client.collection("users")

@@ -14,8 +14,6 @@ public struct QueryOptions: Sendable {
         case including([String])
         /// All except these.
         case excluding([String])
-        /// Any projection of the query language, such as `["tags": ["$slice": 3]]`.
-        case document(Document)
     }
 
     public var sort: [Order]
@@ -23,6 +21,9 @@ public struct QueryOptions: Sendable {
     public var skip: Int?
     /// Nil: all fields.
     public var projection: Projection?
+    /// Used instead of `projection`: any projection of the query language, such as
+    /// `["tags": ["$slice": 3]]`.
+    public var projectionDocument: Document?
     /// Documents per chunk of a cursor; nil: the node chooses.
     public var batchSize: Int?
     /// The name of the index to use, or `none` to examine all documents; nil: the node chooses.
@@ -47,7 +48,8 @@ extension Request {
     ) -> Request {
         query(
             database: database, collection: collection, filters: filter, sort: options.sort.value, limit: options.limit,
-            skip: options.skip, projection: options.projection?.value, hint: options.hint, page: page)
+            skip: options.skip, projection: options.projectionDocument.map(DocumentValue.document) ?? options.projection?.value,
+            hint: options.hint, page: page)
     }
 }
 
@@ -70,7 +72,6 @@ extension QueryOptions.Projection {
         switch self {
         case .including(let fields): .document(Document(fields.map { ($0, 1) }))
         case .excluding(let fields): .document(Document(fields.map { ($0, 0) }))
-        case .document(let projection): .document(projection)
         }
     }
 }
