@@ -14,8 +14,8 @@ mkdir -p $out/bin $out/obj $out/findings $out/logs
 swiftc=$(command -v swiftc)
 clang=$(dirname "$(readlink -f "$swiftc")")/clang
 [ -x "$clang" ] || clang=clang
-libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -lstdc++ -lstemmer -lutf8proc"
-c_flags="-gline-tables-only -O1 -std=gnu17 -D_GNU_SOURCE -ICSupport/include -ICSupport/text/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
+libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -lstdc++ -lstemmer -lutf8proc -lbidgcc000"
+c_flags="-gline-tables-only -O1 -std=gnu17 -D_GNU_SOURCE -ICSupport/include -ICSupport/text/include -ICSupport/decimal/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
 swift_flags="-gline-tables-only -O -swift-version 6 -parse-as-library -package-name nexadb -sanitize=fuzzer,address -enable-experimental-feature Lifetimes
     -enable-upcoming-feature ExistentialAny -enable-upcoming-feature MemberImportVisibility
     -I $out/obj -Xcc -ICSupport/include -Xcc -ICSupport/regex/include -Xcc -fmodule-map-file=$out/obj/module.modulemap"
@@ -27,10 +27,10 @@ stale() {
     [ ! -e "$product" ] || [ -n "$(find "$@" -newer "$product" -print -quit)" ]
 }
 
-if stale $out/obj/csupport.stamp CSupport/src CSupport/include CSupport/regex CSupport/text Tests/Fuzz/run.sh; then
+if stale $out/obj/csupport.stamp CSupport/src CSupport/include CSupport/regex CSupport/text CSupport/decimal Tests/Fuzz/run.sh; then
     echo "building the C core"
     rm -f $out/obj/c_*.o
-    for source in CSupport/src/*.c CSupport/text/*.c; do
+    for source in CSupport/src/*.c CSupport/text/*.c CSupport/decimal/*.c; do
         $clang $c_flags -fsanitize=fuzzer-no-link -c "$source" -o "$out/obj/c_$(basename "$source" .c).o"
     done
     $clang -g -O1 -std=c++17 -ICSupport/regex/include -fsanitize=address -fsanitize=fuzzer-no-link -c CSupport/regex/nexa_regex.cc -o $out/obj/c_nexa_regex.o
@@ -38,6 +38,7 @@ if stale $out/obj/csupport.stamp CSupport/src CSupport/include CSupport/regex CS
         printf 'module CSupport {\n    header "%s/CSupport/include/CSupport.h"\n    export *\n}\n' "$PWD"
         printf 'module CRegex {\n    header "%s/CSupport/regex/include/nexa_regex.h"\n    export *\n}\n' "$PWD"
         printf 'module CText {\n    header "%s/CSupport/text/include/CText.h"\n    export *\n}\n' "$PWD"
+        printf 'module CDecimal {\n    header "%s/CSupport/decimal/include/nexa_decimal.h"\n    export *\n}\n' "$PWD"
     } >$out/obj/module.modulemap
     touch $out/obj/csupport.stamp
 fi
@@ -65,7 +66,7 @@ module NexaStorage Manifest/{VersionEdit,VersionEdit+Coding,FieldCoding,Manifest
     Snapshot/CheckpointManifest.swift Version/StoreLayout.swift Iterator/PrefixSuccessor.swift
 module NexaWire .
 module NexaText .
-module NexaDocumentModel Filter Basics/{Bytes,DocumentError}.swift \
+module NexaDocumentModel Filter Update/{UpdateNumber,Decimal128+Arithmetic}.swift Basics/{Bytes,DocumentError}.swift \
     Document/{ComputedFields,DocumentView,FieldWalk,Timestamp,Timestamp+Calendar}.swift
 module NexaDocuments Changes/{ChangePosition,ResumeToken}.swift
 module NexaReplication Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
