@@ -42,6 +42,9 @@ private func directForm(of type: any Any.Type) -> (any DirectlyDecodable.Type)? 
     if type == Vector.self { return Vector.self }
     if type == Date.self { return Date.self }
     if type == Data.self { return Data.self }
+    if type == DecimalValue.self { return DecimalValue.self }
+    if type == UUIDValue.self { return UUIDValue.self }
+    if type == ObjectID.self { return ObjectID.self }
     return nil
 }
 
