@@ -6,8 +6,10 @@ import NexaWire
 /// The stages that read another collection: `$lookup`, `$graphLookup` and `$unionWith`.
 extension PipelineCompiler {
     mutating func lookup(_ value: ValueBytes) throws(DocumentError) -> Stage {
+        let (keyNames, hasPipeline): ([String], Bool) = (["localField", "foreignField"], findValue("pipeline", in: value) != nil)
         let given: StageOptions = try options(
-            "$lookup", value, required: ["from", "as"], optional: ["localField", "foreignField", "let", "pipeline"])
+            "$lookup", value, required: ["from"] + (hasPipeline ? [] : keyNames) + ["as"],
+            optional: (hasPipeline ? keyNames : []) + ["let", "pipeline"])
         let collection: Collection? = try joinedCollection(given, "from")
         let target: JoinStage.Target = try target(given, "as")
         var equality: (local: LocalValues, foreign: FieldPath)?

@@ -193,8 +193,10 @@ def test_a_position_that_is_gone_is_named(make_node):
             if answer.code:
                 break
         assert answer.code == "HISTORY_LOST" and answer.value["oldest_lsn"] > 1
-        # The oldest place there is.
-        oldest = link.ask(wire.SUBSCRIBE_CHANGES, {"resume_after": answer.value["resume_token"]})
+        # The oldest place there is. A flush that is still running may move it once more.
+        while (oldest := link.ask(wire.SUBSCRIBE_CHANGES, {"resume_after": answer.value["resume_token"]})).code == "HISTORY_LOST":
+            assert oldest.value["oldest_lsn"] > answer.value["oldest_lsn"]
+            answer = oldest
         assert oldest.type == wire.SUCCESS
 
 
