@@ -17,8 +17,9 @@ final class BucketAutoStage: Stage {
         case collecting, sorting, replaying, over
     }
 
-    /// A value is sorted as `{k: {k: value}}`, because an array would sort by its smallest element.
-    private static let wrapper: [UInt8] = [0x81, 0xA1, 0x6B, 0x81, 0xA1, 0x6B]
+    /// A value is sorted as `{k: value}`. An array would sort by its smallest element, so it becomes
+    /// the only element of another one.
+    private static let wrapper: [UInt8] = [0x81, 0xA1, 0x6B]
     private static let order: SortSpec = SortSpec(
         keys: [SortSpec.Key(path: Array("k".utf8).withUnsafeBytes { FieldPath($0)! }, isDescending: false)])
 
@@ -61,6 +62,7 @@ final class BucketAutoStage: Stage {
         try records.endRecord()
         made.release()
         try made.append(Self.wrapper)
+        if key.isArray { made.output.writeArrayHeader(1) }
         try made.append(key)
         let sorter: ExternalSort = sorter!
         try withUnsafeBytes(of: records.count.bigEndian) { ordinal throws(DocumentError) in
@@ -83,7 +85,8 @@ final class BucketAutoStage: Stage {
         guard try sorter.resume(work.isTimeUp) else { return .pause }
         guard let boundaries else { return .more }
         while let wrapped = sorter.current?.document.bytes {
-            try boundaries.add(ValueBytes(rebasing: wrapped.dropFirst(Self.wrapper.count)))
+            let value: ValueBytes = ValueBytes(rebasing: wrapped.dropFirst(Self.wrapper.count))
+            try boundaries.add(value.isArray ? ValueBytes(rebasing: value.dropFirst()) : value)
             try sorter.advance()
             if try work.isTimeUp(after: wrapped.count) { return .pause }
         }
