@@ -235,9 +235,11 @@ def test_the_log_lists_a_rename_and_a_restore_undoes_it(make_node, tmp_path):
         before = moment()
         rename(link, "a", "b", drop_target=True)
         link.put("b", "4")
-        rows = [(row["operation"], row["name"]) for row in repository.ok("log", "--log-from", node.data)]
-        assert rows[-6:] == [("insert", "a"), ("alter-collection", "b"), ("drop-collection", "b"), ("rename-from", "a"), ("rename-to", "b"),
-                             ("insert", "b")]
+        # Inserts of one second share a row.
+        rows = repository.ok("log", "--log-from", node.data)
+        assert sum(row["count"] for row in rows if (row["operation"], row["name"]) == ("insert", "a")) == 2
+        assert [(row["operation"], row["name"]) for row in rows[-5:]] == [
+            ("alter-collection", "b"), ("drop-collection", "b"), ("rename-from", "a"), ("rename-to", "b"), ("insert", "b")]
     for target, expected in [(before, (["1", "3"], ["2"], ADULTS)), ("latest", ([], ["1", "3", "4"], None))]:
         restored = make_node(f"restored-{len(target)}")
         repository.ok("restore", restored.data, "--log-from", node.data, "--to", target)

@@ -400,8 +400,9 @@ def test_abandoned_streams_leave_nothing_behind(node, many):
             assert c.wire.recv().type == wire.STREAM_START
     with PlainClient(node.port) as c:
         deadline = time.monotonic() + 5
-        while (c.call(wire.STATUS, {})["streams"] or node.descriptors() > before + 2) and time.monotonic() < deadline:
-            pass
-        status = c.call(wire.STATUS, {})
+        while time.monotonic() < deadline:
+            status = c.call(wire.STATUS, {})
+            if not status["streams"] and not status["engine"]["snapshots"] and node.descriptors() <= before + 2:
+                break
     assert status["streams"] == 0 and status["engine"]["snapshots"] == 0 and status["connections"] <= 2
     assert node.descriptors() <= before + 2
