@@ -150,11 +150,12 @@ let server: [Target] = [
     module("NexaAccess", ["NexaCluster"]),
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaWitness", ["NexaSettings"]),
+    module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(
         "NexaCommands",
         [
-            "NexaAccess", "NexaAggregation", "NexaProfiling", "NexaTextSearch", "NexaTransactions", "NexaVectorSearch",
-            .product(name: "HeapModule", package: "swift-collections"),
+            "NexaAccess", "NexaAggregation", "NexaProfiling", "NexaResources", "NexaTextSearch", "NexaTransactions",
+            "NexaVectorSearch",
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(

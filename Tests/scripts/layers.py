@@ -17,7 +17,7 @@ LINE_COUNT_MAX = 12_000
 #: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
 LAYERS: list[set[str]] = [
     {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaConsole"},
-    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell", "NexaObjectStore"},
+    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell", "NexaObjectStore", "NexaResources"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer"},
     {"NexaDocumentModel", "NexaReplication"},
     {"NexaDocuments", "NexaTestKit"},

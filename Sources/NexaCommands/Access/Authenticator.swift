@@ -9,6 +9,7 @@ import Logging
 import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
+import NexaResources
 import NexaSettings
 import NexaSystem
 import NexaWire

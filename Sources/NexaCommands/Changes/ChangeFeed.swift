@@ -12,6 +12,7 @@
 import Logging
 import NexaCluster
 import NexaDocuments
+import NexaResources
 import NexaStorage
 import NexaSystem
 import NexaWAL

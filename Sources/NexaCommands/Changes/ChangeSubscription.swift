@@ -7,6 +7,7 @@
 
 import NexaDocumentModel
 import NexaDocuments
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem

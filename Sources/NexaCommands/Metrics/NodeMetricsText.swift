@@ -5,6 +5,7 @@ import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaTracing

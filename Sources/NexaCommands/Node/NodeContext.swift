@@ -8,6 +8,7 @@ import NexaCluster
 import NexaDocuments
 import NexaProfiling
 import NexaReplication
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem

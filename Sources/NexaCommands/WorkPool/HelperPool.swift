@@ -1,6 +1,7 @@
 import Glibc
 import NexaDocumentModel
 import NexaDocuments
+import NexaResources
 import NexaSettings
 import NexaSystem
 

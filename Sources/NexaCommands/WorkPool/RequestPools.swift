@@ -1,3 +1,4 @@
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaWire

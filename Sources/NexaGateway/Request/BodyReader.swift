@@ -5,6 +5,7 @@
 import HTTPTypes
 import NIOCore
 import NexaCommands
+import NexaResources
 import NexaWire
 import Synchronization
 

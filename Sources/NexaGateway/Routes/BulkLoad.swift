@@ -5,6 +5,7 @@
 
 import NIOCore
 import NexaCommands
+import NexaResources
 import NexaServer
 import NexaWire
 

@@ -8,6 +8,7 @@ import HTTPTypes
 import NIOCore
 import NexaCommands
 import NexaDocumentModel
+import NexaResources
 import NexaServer
 import NexaSystem
 import NexaWire

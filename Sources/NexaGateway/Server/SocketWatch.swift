@@ -5,6 +5,7 @@
 
 import NIOCore
 import NexaCommands
+import NexaResources
 import NexaSystem
 
 final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {

@@ -2,6 +2,7 @@
 /// that buffer less than a step never touch the node's `BufferBudget`.
 
 import NexaCommands
+import NexaResources
 
 struct BufferAccount {
     static let stepByteCount = 64 << 10

@@ -13,6 +13,7 @@
 import NIOCore
 import NexaCommands
 import NexaDocumentModel
+import NexaResources
 import NexaSettings
 import NexaSystem
 import NexaWire

@@ -6,6 +6,7 @@ import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaResources
 import NexaSystem
 import NexaWire
 

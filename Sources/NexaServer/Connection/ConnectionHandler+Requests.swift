@@ -8,6 +8,7 @@ import NIOCore
 import NexaCommands
 import NexaDocumentModel
 import NexaProfiling
+import NexaResources
 import NexaSystem
 import NexaTransactions
 import NexaWire

@@ -14,6 +14,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
 import NexaQuery
+import NexaResources
 import NexaStorage
 import NexaSystem
 import NexaWire

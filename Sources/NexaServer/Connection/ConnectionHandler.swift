@@ -14,6 +14,7 @@ import NIOCore
 import NexaCommands
 import NexaDocumentModel
 import NexaProfiling
+import NexaResources
 import NexaSystem
 import NexaTransactions
 import NexaWire

@@ -14,6 +14,7 @@
 ///   exceed one maximum frame, while held with input buffered, or while draining.
 
 import NexaCommands
+import NexaResources
 import NexaWire
 
 /// What to do with the next bytes.

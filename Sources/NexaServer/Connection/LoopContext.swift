@@ -8,6 +8,7 @@ import NIOCore
 import NexaCluster
 import NexaCommands
 import NexaProfiling
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem

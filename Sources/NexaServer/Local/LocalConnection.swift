@@ -11,6 +11,7 @@ import NIOCore
 import NexaAccess
 import NexaCommands
 import NexaDocuments
+import NexaResources
 import NexaWire
 
 /// One frame of a response.

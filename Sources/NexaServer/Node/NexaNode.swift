@@ -14,6 +14,7 @@ import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem

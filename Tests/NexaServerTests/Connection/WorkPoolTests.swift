@@ -1,4 +1,5 @@
 import NexaCommands
+import NexaResources
 import NexaServer
 import NexaSystem
 import Synchronization

@@ -1,4 +1,4 @@
-import NexaCommands
+import NexaResources
 import Testing
 
 struct UsableCoresTests {

@@ -3,6 +3,7 @@ import NIOCore
 import NexaCluster
 import NexaDocumentModel
 import NexaReplication
+import NexaResources
 import NexaStorage
 import NexaSystem
 import NexaWire

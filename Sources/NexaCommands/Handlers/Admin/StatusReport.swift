@@ -3,6 +3,7 @@
 import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaWire

@@ -10,7 +10,7 @@ package enum UsableCores {
     /// Determined once, at first use.
     package static let count = min(System.coreCount, limit(reading: text) ?? .max)
     /// A quota sets `count`: the process may run on more cores, but is throttled if it does.
-    static let isQuota: Bool = count < text(of: "/proc/self/status").flatMap(affinityCount) ?? 0
+    package static let isQuota: Bool = count < text(of: "/proc/self/status").flatMap(affinityCount) ?? 0
 
     /// The lowest of the affinity's core count and the quotas of the process's cgroup and its
     /// ancestors, rounded up; nil if there is none. `read` returns the text of a file, if any.

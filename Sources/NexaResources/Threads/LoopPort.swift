@@ -62,10 +62,10 @@ package final class LoopPort: Sendable {
     package func noteOldestChange(_ lsn: LSN?) { oldest.store(lsn ?? .max, ordering: .relaxed) }
 
     /// The value last published by `noteOldestChange`.
-    var oldestChange: LSN { oldest.load(ordering: .relaxed) }
+    package var oldestChange: LSN { oldest.load(ordering: .relaxed) }
 
     /// On any thread: records were read that subscriptions may have waited for.
-    func changesRead() {
+    package func changesRead() {
         guard watcherCount.load(ordering: .acquiring) > 0 else { return }
         guard !isReadPosted.exchange(true, ordering: .acquiringAndReleasing) else { return }
         eventLoop.execute {
