@@ -158,7 +158,7 @@ package final class OpenTransaction: Sendable {
         switch conflict.cause {
         case .document(let key), .scanned(let key):
             reason = "a concurrent write of document '\(key)' in \(collection)"
-            details.append(.init("id", .string(key)))
+            details.append(.init("id", key.value))
         case .index(let name):
             reason = "a concurrent write in the range that it read of index '\(name)' in \(collection)"
             details.append(.init("index", .string(name)))

@@ -4,14 +4,14 @@ import NexaWire
 /// The history of a transaction's conflicts. The client passes it from a conflict to the next
 /// BEGIN, so the node keeps nothing between attempts. It is opaque to clients, but not trusted.
 ///
-///     [conflicts, microseconds of the last attempt, [[database, collection, key or nil], ...]]
+///     [conflicts, microseconds of the last attempt, [[database, collection, id or nil], ...]]
 package struct RetryToken: Equatable, Sendable {
     /// A document, or a whole collection if `key` is nil.
     package struct Target: Equatable, Sendable {
         package let collection: CollectionName
-        package let key: String?
+        package let key: DocumentKey?
 
-        package init(_ collection: CollectionName, key: String?) { (self.collection, self.key) = (collection, key) }
+        package init(_ collection: CollectionName, key: DocumentKey?) { (self.collection, self.key) = (collection, key) }
 
         func overlaps(_ other: Target) -> Bool { collection == other.collection && (key == nil || other.key ?? key == key) }
     }
@@ -36,13 +36,14 @@ package struct RetryToken: Equatable, Sendable {
         (conflictCount, self.microseconds) = (Int(count), Int(microseconds))
         for target in targets {
             guard let database = target[0]?.stringValue, let name = target[1]?.stringValue else { return nil }
-            self.targets.append(Target(CollectionName(database: database, collection: name), key: target[2]?.stringValue))
+            self.targets.append(
+                Target(CollectionName(database: database, collection: name), key: target[2].flatMap { DocumentKey($0) }))
         }
     }
 
     package var encoded: [UInt8] {
         let list: [MessagePackValue] = targets.map {
-            [.string($0.collection.database), .string($0.collection.collection), $0.key.map { .string($0) } ?? .null]
+            [.string($0.collection.database), .string($0.collection.collection), $0.key?.value ?? .null]
         }
         return MessagePackValue.array([.int(Int64(conflictCount)), .int(Int64(microseconds)), .array(list)]).encoded()
     }

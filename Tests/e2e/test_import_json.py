@@ -105,10 +105,11 @@ def test_documents_in_each_line_take_the_id_beside_them(node, name, tmp_path):
     assert dump(node, name) == [{"n": 1, "_id": "x"}, {"n": 2, "_id": "y"}]
 
 
-def test_whole_numbers_become_ids_when_that_is_asked_for(node, name, tmp_path):
+def test_integer_ids_become_strings_when_that_is_asked_for(node, name, tmp_path):
     (tmp_path / "in.jsonl").write_text('{"a": 1, "_id": {"$numberLong": "7"}, "b": [2]}\n{"_id": 8}\n{"_id": "x"}\n')
-    assert "--id-field _id" in load(node, name, tmp_path / "in.jsonl", code=1).stderr
-    load(node, name, tmp_path / "in.jsonl", "--id-field", "_id", "--restart")
+    load(node, f"{name}_typed", tmp_path / "in.jsonl")
+    assert [each["_id"] for each in dump(node, f"{name}_typed")] == [7, 8, "x"]
+    load(node, name, tmp_path / "in.jsonl", "--id-field", "_id")
     assert dump(node, name) == [{"a": 1, "_id": "7", "b": [2]}, {"_id": "8"}, {"_id": "x"}]
 
 

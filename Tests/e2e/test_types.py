@@ -122,16 +122,6 @@ def test_a_validator_knows_them(db, name):
             db.create(name, {**VALUES, field: value})
 
 
-def test_an_id_is_still_a_string(db, name):
-    insert(db, name, [{}])
-    for value in (object_id(OID), uuid(UID), decimal(1)):
-        with pytest.raises(Refused, match="must be a string"):
-            db.create(name, {"_id": value})
-    for condition in (object_id(OID), {"$in": ["a", object_id(OID)]}):
-        with pytest.raises(Refused, match=f"'_id' is always a string: write .*{OID}"):
-            keys(db, name, {"_id": condition})
-
-
 def test_a_join_compares_a_stored_pattern_and_converts_an_objectid(db, name):
     insert(db, name, [{"a": regex("^x"), "ref": object_id(OID)}, {"a": "x"}])
     db.create(name, {"_id": OID})
@@ -186,11 +176,11 @@ def test_the_shell_has_the_constructors_of_mongosh(node, db, name, tmp_path):
 
 
 def test_a_mongodump_is_exported_as_mongoexport_writes_it(node, name):
-    """Both files were written by MongoDB's tools, from one collection. An ObjectId as `_id` becomes its text."""
+    """Both files were written by MongoDB's tools, from one collection."""
     run(node, "import", name, DUMP / "things.bson", "--keep-types")
     exported = [json.loads(line) for line in run(node, "export", name, "-", "--extended-json").splitlines()]
     original = [json.loads(line) for line in (DUMP / "things.jsonl").read_text().splitlines()]
-    assert [each["_id"] for each in exported] == [each["_id"]["$oid"] for each in original]
+    assert [each["_id"] for each in exported] == [each["_id"] for each in original]
     assert [repr(own(each)) for each in exported] == [repr(own(each)) for each in original]
 
 

@@ -162,8 +162,12 @@ type Plan struct {
 	Keys int64 `nexadb:"keys,omitempty"`
 	// The inclusive start of the key range.
 	From string `nexadb:"from,omitempty"`
+	// The exclusive start of the key range, if that is not a string.
+	After string `nexadb:"after,omitempty"`
 	// The exclusive end of the key range.
 	Below string `nexadb:"below,omitempty"`
+	// The inclusive end of the key range, if that is not a string.
+	Through string `nexadb:"through,omitempty"`
 	// The index used.
 	Index string `nexadb:"index,omitempty"`
 	// The ranges scanned in it.

@@ -123,8 +123,8 @@ final class EquiJoin {
     private func search(_ local: LocalValues, _ sink: Stage) throws(DocumentError) -> Flow {
         if documents.scan == nil {
             let values: ContiguousArray<ValueBytes> = local.values.elements
-            if isByKey, values.count == 1, let key = values[0].textBytes {
-                try fetch(key: key, sink)
+            if isByKey, values.count == 1 {
+                try DocumentKey.withKey(of: values[0]) { key throws(DocumentError) in try fetch(key: key ?? .none, sink) }
                 try source.checkAlive(collection!, work)
                 return .more
             }
@@ -155,9 +155,7 @@ final class EquiJoin {
         keys.removeAll()
         keys.append(key, in: collection.id)
         let lsn: LSN = max(source.engine.visibleLSN, source.atLeast)
-        // A numeric `_id` has the same key as its text, but does not equal it.
-        guard let document = try reader.document(keys[0], at: lsn), var fields = FieldWalk(document.bytes), fields.next(),
-            fields.value.textBytes != nil,
+        guard let document = try reader.document(keys[0], at: lsn),
             Presence(of: collection, source.store.clock, source.snapshot)?.includes(document.bytes) ?? true
         else { return }
         _ = try sink.take(computed.added(to: document, in: &buffer))

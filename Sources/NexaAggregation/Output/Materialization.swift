@@ -150,7 +150,7 @@ package final class Materialization {
             do throws(DocumentError) {
                 // A write would take it for absent, and give the row a new key in each run.
                 if findValue("_id", in: row)?.kind == .null {
-                    throw destination.refuse("needs a string as '_id', not null: set one, or remove the field with $unset")
+                    throw destination.refuse("needs an id as '_id', not null: set one, or remove the field with $unset")
                 }
                 if merge == nil { try batch.append(row) }
                 if try merge?.append(row, in: collection, at: lsn, to: batch) ?? true { places.append(end) }

@@ -34,13 +34,13 @@ struct MergeOperations {
 
     /// Appends the operation for a row; false if there is none. Reads at `lsn` or later.
     func append(_ row: ValueBytes, in collection: Collection, at lsn: LSN, to batch: RowBuffer) throws(DocumentError) -> Bool {
-        let key: UnsafeRawBufferPointer? = findValue("_id", in: row)?.textBytes
-        if merge.on.isEmpty, let key, merge.whenMatched == .replace, merge.whenNotMatched == .insert {
-            try write("put", row, key: key, revision: nil, to: batch)
+        let hasID: Bool = DocumentKey.withKey(of: findValue("_id", in: row) ?? .none) { $0 != nil }
+        if merge.on.isEmpty, hasID, merge.whenMatched == .replace, merge.whenNotMatched == .insert {
+            try write("put", row, key: nil, revision: nil, to: batch)
             return true
         }
         var isWritten: Bool?
-        if !merge.on.isEmpty || key != nil {
+        if !merge.on.isEmpty || hasID {
             var request: MatchRequest = MatchRequest()
             request.atLeast = lsn
             var scan: MatchScan = try MatchScan(store, collection, try identifier(of: row), request)
@@ -61,12 +61,12 @@ struct MergeOperations {
     private func append(_ row: ValueBytes, matching stored: DocumentView, to batch: RowBuffer) throws(DocumentError) -> Bool {
         if merge.whenMatched == .keepExisting { return false }
         if merge.whenMatched == .fail {
-            throw failure(.duplicate, "finds document '\(stored.key.text)', and 'whenMatched' is \"fail\"")
+            throw failure(.duplicate, "finds document '\(stored.key.idText)', and 'whenMatched' is \"fail\"")
         }
         let document: ValueBytes = try merge.update?.apply(to: stored, row) ?? row
-        if let id = findValue("_id", in: document), !(id.textBytes.map { areEqual($0, stored.key) } ?? false) {
+        if let id = findValue("_id", in: document), !DocumentKey.isKey(stored.key, of: id) {
             throw destination.refuse(
-                "would change the '_id' of document '\(stored.key.text)': remove '_id' from the rows with $unset")
+                "would change the '_id' of document '\(stored.key.idText)': remove '_id' from the rows with $unset")
         }
         try write("put", document, key: stored.key, revision: stored.lsn, to: batch)
         return true
@@ -111,7 +111,7 @@ struct MergeOperations {
         output.append(document)
         if let key {
             output.writeString("key")
-            output.writeString(bytes: key)
+            output.writeID(key: key)
         }
         if let revision {
             output.writeString("if_match")

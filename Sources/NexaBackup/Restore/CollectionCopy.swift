@@ -129,7 +129,7 @@ package struct CollectionCopy {
                 let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(entries.key)
                 guard let view = DocumentView(key: key, value: entries.value, lsn: 0),
                     let document = try? MessagePackValue(decoding: view.bytes)
-                else { throw .damaged("the document '\(key.text)' of \(collection.name) cannot be decoded") }
+                else { throw .damaged("the document '\(key.idText)' of \(collection.name) cannot be decoded") }
                 operations.append(["op": "create", "data": document, "created_at": document["_created_at"] ?? .null])
                 byteCount += entries.value.count
                 try BackupError.storing { () throws(StorageError) in try entries.next() }

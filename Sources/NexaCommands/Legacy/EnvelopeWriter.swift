@@ -38,7 +38,7 @@ enum EnvelopeWriter {
     static func writeStored(_ key: Bytes, in collection: Collection, _ message: StaticString, _ output: OutputBytes) {
         beginMap(fieldCount: 2, collection.names, output)
         output.writeString("document_id")
-        output.writeString(bytes: key)
+        output.writeID(key: key)
         output.writeString("message")
         output.writeString(message)
     }
@@ -60,7 +60,7 @@ enum EnvelopeWriter {
     static func beginSearchResult(_ key: Bytes, score: Double, _ output: OutputBytes) {
         output.writeMapHeader(3)
         output.writeString("document_id")
-        output.writeString(bytes: key)
+        output.writeID(key: key)
         output.writeString("similarity")
         output.writeDouble(score)
         output.writeString("document")

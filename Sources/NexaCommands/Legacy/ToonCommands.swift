@@ -175,9 +175,7 @@ extension Executor {
             request.ownsItems = true
             (written, result) = (collection, try worker.batch(request))
         }
-        let keys = (0..<min(result.keys.count, 100)).map {
-            MessagePackValue.string(String(decoding: result.keys[$0], as: UTF8.self))
-        }
+        let keys = (0..<min(result.keys.count, 100)).map { MessagePackValue(key: result.keys[$0]) }
         return (written, keys, result.lsn)
     }
 

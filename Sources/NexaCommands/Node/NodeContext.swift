@@ -5,6 +5,7 @@
 import Logging
 import NIOCore
 import NexaCluster
+import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
 import NexaReplication
@@ -83,6 +84,9 @@ package final class NodeContext: Sendable {
         self.logger = logger
         self.identity = identity
         self.replicationState = replicationState
+        store.typedIDGate.check = { () throws(DocumentError) in
+            if replicationState.hasOlderNode { try replicationState.requireCurrentFormats(for: "An id that is not a string") }
+        }
         self.tls = tls
         self.tracer = tracer
         authenticator = Authenticator(

@@ -14,9 +14,20 @@ extension RequestFields {
     /// The names of `collection`, or the requested ones if it does not exist.
     func names(of collection: Collection?, _ session: Session) -> CollectionNames { collection?.names ?? requestedNames(session) }
 
+    /// The key of the id in a field; nil when absent. Valid until the next call.
+    @inline(__always)
+    func key(_ field: RequestField) throws(DocumentError) -> Bytes? {
+        if let text = shortString(field) { return text }
+        guard let id: Bytes = raw(field) else { return nil }
+        guard let key = DocumentKey.key(of: id, scratch: keyScratch) else {
+            throw DocumentError.badField(field, "'\(field.name)' must be \(DocumentKey.types)")
+        }
+        return key
+    }
+
     @inline(__always)
     func requiredKey(_ missing: StaticString) throws(DocumentError) -> Bytes {
-        guard let key = try text(.key), !key.isEmpty else {
+        guard let key = try key(.key), !key.isEmpty else {
             throw DocumentError(.badRequest, "\(missing)", details: [.init("field", "key")])
         }
         guard key.count <= NameRules.keyByteCountMax else {

@@ -31,7 +31,7 @@ enum PlainWriter {
     static func writeDeleted(_ key: Bytes, _ output: OutputBytes) {
         output.writeMapHeader(2)
         output.writeString("id")
-        output.writeString(bytes: key)
+        output.writeID(key: key)
         output.writeString("deleted")
         output.writeBool(true)
     }
@@ -47,7 +47,7 @@ enum PlainWriter {
     static func beginSearchResult(_ key: Bytes, score: Double, _ output: OutputBytes) {
         output.writeMapHeader(3)
         output.writeString("id")
-        output.writeString(bytes: key)
+        output.writeID(key: key)
         output.writeString("score")
         output.writeDouble(score)
         output.writeString("document")
@@ -58,7 +58,7 @@ enum PlainWriter {
         output.writeMapHeader(2)
         for name: StaticString in ["id", "_id"] {
             output.writeString(name)
-            output.writeString(bytes: key)
+            output.writeID(key: key)
         }
     }
 }

@@ -1,7 +1,7 @@
 /// What a name of a database or collection, and the key of a document, may look like.
 ///
 ///     name  = [A-Za-z_] [A-Za-z0-9_.-]*      1 to 120 bytes
-///     key   = 1 to 1,024 bytes of UTF-8       (the UTF-8 was checked when the payload was validated)
+///     key   = 1 to 1,024 bytes               (see `DocumentKey`)
 ///
 ///     user  = [A-Za-z0-9_] [A-Za-z0-9_.@+-]* 1 to 120 bytes
 ///
@@ -27,7 +27,7 @@ package enum NameRules {
         }
     }
 
-    /// Whether `bytes`, known to be UTF-8, may be the key of a document.
+    /// Whether `bytes`, made by `DocumentKey`, may be the key of a document.
     package static func isValidKey(_ bytes: UnsafeRawBufferPointer) -> Bool {
         (1...keyByteCountMax).contains(bytes.count)
     }

@@ -64,7 +64,7 @@ extension ComputedFields {
         output.append(UnsafeRawBufferPointer(rebasing: document.bytes[walk.bodyStart...]))
         if missing.contains(.id) {
             output.writeString("id")
-            output.writeString(bytes: document.key)
+            output.writeID(key: document.key)
         }
         if missing.contains(.revision) {
             output.writeString("_rev")

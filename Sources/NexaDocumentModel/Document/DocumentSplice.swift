@@ -75,8 +75,8 @@ package struct DocumentSplice {
     }
 
     /// Bytes of the stored value, flags included.
-    package func valueByteCount(keyByteCount: Int) -> Int {
-        1 + StoredLayout.mapHeaderByteCount(fieldCount + 3) + StoredLayout.ownFieldsByteCount(keyByteCount: keyByteCount)
+    package func valueByteCount(key: UnsafeRawBufferPointer) -> Int {
+        1 + StoredLayout.mapHeaderByteCount(fieldCount + 3) + StoredLayout.ownFieldsByteCount(key: key)
             + runByteCount
     }
 
@@ -91,9 +91,13 @@ package struct DocumentSplice {
         cursor += 1
         cursor += StoredLayout.writeMapHeader(fieldCount + 3, to: cursor)
         cursor += StoredLayout.writeName("_id", to: cursor)
-        cursor += StoredLayout.writeStringHeader(key.count, to: cursor)
-        cursor.copyMemory(from: keyBase, byteCount: key.count)
-        cursor += key.count
+        if DocumentKey.isTyped(key) {
+            cursor += DocumentKey.writeTypedID(key, to: cursor)
+        } else {
+            cursor += StoredLayout.writeStringHeader(key.count, to: cursor)
+            cursor.copyMemory(from: keyBase, byteCount: key.count)
+            cursor += key.count
+        }
         cursor += StoredLayout.writeName("_created_at", to: cursor)
         cursor += StoredLayout.writeTimestamp(createdAt, to: cursor)
         cursor += StoredLayout.writeName("_updated_at", to: cursor)

@@ -22,7 +22,7 @@ extension DocumentView {
         output.writeMapHeader(walk.fieldCount + change)
         if addsID {
             output.writeString("id")
-            output.writeString(bytes: key)
+            output.writeID(key: key)
         }
         if dropped.isEmpty {
             output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart...]))
@@ -36,12 +36,12 @@ extension DocumentView {
         }
     }
 
-    /// The usual case, with one check for room in the output: adds `id`, equal to `_id`, in front of a document with a short key
-    /// and at most 14 fields. False for other documents: then nothing was written.
+    /// The usual case, with one check for room in the output: adds `id`, equal to `_id`, in front of a document with a short
+    /// string as key and at most 14 fields. False for other documents: then nothing was written.
     @inline(__always)
     private func appendSmall(to output: OutputBytes) -> Bool {
         let head = bytes[0]
-        guard head & 0xF0 == 0x80, head != 0x8F, key.count < 32 else { return false }
+        guard head & 0xF0 == 0x80, head != 0x8F, key.count < 32, !DocumentKey.isTyped(key) else { return false }
         output.append(atMost: bytes.count + 4 + key.count) { target in
             target.storeBytes(of: head + 1, as: UInt8.self)
             // The texts `id` and the key.

@@ -20,7 +20,7 @@ package struct DocumentFlags: OptionSet, Sendable {
 
 /// A stored document, as borrowed bytes: valid until the next call on the object that made the view.
 package struct DocumentView {
-    /// The document's key: the text of `_id`, without MessagePack header.
+    /// The document's key: see `DocumentKey`.
     package let key: UnsafeRawBufferPointer
     /// The MessagePack map.
     package let bytes: UnsafeRawBufferPointer

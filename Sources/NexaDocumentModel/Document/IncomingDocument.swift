@@ -75,21 +75,32 @@ package struct IncomingDocument {
     }
 
     /// The key that the document brings along: `_id`, else, where the dialect says so, `id`. No bytes if it brings none.
-    ///
-    /// Keys are text. A number is refused rather than converted: READ would not find it under the number again.
-    package func givenKey() throws(DocumentError) -> UnsafeRawBufferPointer {
+    /// `scratch`: as for `DocumentKey.key`.
+    package func givenKey(_ scratch: UnsafeMutableRawPointer) throws(DocumentError) -> UnsafeRawBufferPointer {
         let fromID = idValue.count == 0
         let value = fromID ? (usesIDField ? ownIDValue : .none) : idValue
         guard value.count > 0 else { return .none }
-        var reader = MessagePackReader(value)
-        guard let key = try? reader.readStringBytes() else {
-            let name = fromID ? "id" : "_id"
-            throw DocumentError(
-                .badRequest, "'\(name)' is the document key and must be a string: write \"7\" instead of 7",
-                details: [.init("path", .string(name))])
-        }
+        guard let key = DocumentKey.key(of: value, scratch: scratch) else { throw Self.notAnID(fromID ? "id" : "_id", value) }
         try Self.checkKey(key)
         return key
+    }
+
+    /// As `givenKey`, as a copy; nil if the document brings none.
+    package func copyOfGivenKey() throws(DocumentError) -> [UInt8]? {
+        try withUnsafeTemporaryAllocation(byteCount: DocumentKey.scratchByteCount, alignment: 1) {
+            scratch throws(DocumentError) in
+            let key: UnsafeRawBufferPointer = try givenKey(scratch.baseAddress!)
+            return key.isEmpty ? nil : Array(key)
+        }
+    }
+
+    package static func notAnID(_ name: String, _ value: UnsafeRawBufferPointer = .none) -> DocumentError {
+        var walk: FieldWalk? = FieldWalk(value)
+        let isJSON: Bool = walk?.next() == true && ["$oid", "$uuid", "$numberLong"].contains(walk?.name.text)
+        let hint: String = isJSON ? ": Extended JSON needs keep_types" : ""
+        return DocumentError(
+            .badRequest, "'\(name)' is the document key and must be \(DocumentKey.types)\(hint)",
+            details: [.init("path", .string(name))])
     }
 
     package static func checkKey(_ key: UnsafeRawBufferPointer) throws(DocumentError) {

@@ -3,7 +3,7 @@ import NexaWire
 
 /// The bytes of the server's own fields in a stored document, written and found again:
 ///
-///     a3 "_id"           string header, key
+///     a3 "_id"           the id
 ///     ab "_created_at"   ba, 26 bytes
 ///     ab "_updated_at"   ba, 26 bytes
 ///
@@ -46,13 +46,22 @@ package struct StoredLayout {
 
     package static func damage(_ document: DocumentView) -> DocumentError {
         DocumentError(
-            .corruption, "The stored document '\(document.key.text)' does not have the layout of a document; run `nexadb check`")
+            .corruption, "The stored document '\(document.key.idText)' does not have the layout of a document; run `nexadb check`"
+        )
     }
 
     // MARK: Writing
 
-    static func ownFieldsByteCount(keyByteCount: Int) -> Int {
-        4 + stringHeaderByteCount(keyByteCount) + keyByteCount + 2 * timestampFieldByteCount
+    @inline(__always)
+    static func ownFieldsByteCount(key: UnsafeRawBufferPointer) -> Int {
+        4 + (DocumentKey.isTyped(key) ? typedIDByteCount(key) : stringHeaderByteCount(key.count) + key.count)
+            + 2 * timestampFieldByteCount
+    }
+
+    private static func typedIDByteCount(_ key: UnsafeRawBufferPointer) -> Int {
+        withUnsafeTemporaryAllocation(byteCount: DocumentKey.typedIDByteCountMax, alignment: 1) {
+            DocumentKey.writeTypedID(key, to: $0.baseAddress!)
+        }
     }
 
     /// Writes a name of at most 31 bytes as a string.

@@ -56,12 +56,12 @@ extension UpdateFields {
         row.writeMapHeader((key.isEmpty ? 0 : 1) + (layout.map { $0.fieldCount - 3 } ?? 0) + (addsID ? 1 : 0))
         if !key.isEmpty {
             row.writeString("_id")
-            row.writeString(bytes: key)
+            row.writeID(key: key)
         }
         if let seed, let layout { row.append(UnsafeRawBufferPointer(rebasing: seed.bytes[layout.userFieldsStart...])) }
         if addsID {
             row.writeString("id")
-            row.writeString(bytes: key)
+            row.writeID(key: key)
         }
         try run(on: row.bytes)
         return pipeline!.result
@@ -129,7 +129,7 @@ extension UpdateFields {
             if walk.isNamed("_created_at") || walk.isNamed("_updated_at") { continue }
             if let old, walk.isNamed("_rev"), ComputedFields.isRevision(walk.entry, of: old) { continue }
             if walk.isNamed("id") {
-                if computesID, Self.isText(walk.value, key) { continue }
+                if computesID, DocumentKey.isKey(key, of: walk.value) { continue }
                 program.flags.insert(.ownID)
             }
             if walk.isNamed("vector") { program.flags.insert(.vector) }

@@ -92,7 +92,7 @@ package struct UpdateFields {
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
             case UInt8(ascii: "i") where walk.isNamed("id"):
                 // A document read in the plain dialect carries `id`; writing it back must not make it a field of its own.
-                if usesIDField && Self.isText(walk.value, key) { continue }
+                if usesIDField && DocumentKey.isKey(key, of: walk.value) { continue }
                 setsOwnID = true
             default: break
             }
@@ -218,14 +218,8 @@ package struct UpdateFields {
 
     // MARK: Refusals
 
-    static func isText(_ value: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer) -> Bool {
-        var reader = MessagePackReader(value)
-        guard let text = try? reader.readStringBytes() else { return false }
-        return areEqual(text, key)
-    }
-
     package static func checkID(_ value: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer) throws(DocumentError) {
-        guard isText(value, key) else {
+        guard DocumentKey.isKey(key, of: value) else {
             throw DocumentError(
                 .badUpdate, "'_id' is immutable: create a new document under the other key",
                 details: [.init("path", "_id")])

@@ -1,5 +1,5 @@
-// Conditions on the fields that the server keeps: `_id`, the computed `id` and `_rev`, and the
-// times `_created_at` and `_updated_at`.
+// Conditions on the fields that the server keeps beside `_id`: the computed `id` and `_rev`,
+// and the times `_created_at` and `_updated_at`.
 
 import CSupport
 import NexaWire
@@ -13,26 +13,6 @@ extension FilterCompiler {
             return
         }
         program.computedFields.insert(field)
-    }
-
-    /// Narrows the keys of the matches by a comparison that each of them meets.
-    mutating func bindKey(_ op: nexa_filter_op, _ path: FilterPath, _ operands: some Sequence<UnsafeRawBufferPointer>) {
-        func narrow(_ range: inout KeyRange) {
-            // Keys are strings, and values of different types never match.
-            let keys = operands.compactMap { FilterCompiler.string($0) }
-            guard op != NEXA_FILTER_EQ, let key = keys.first else { return range.require(oneOf: keys) }
-            switch op {
-            case NEXA_FILTER_GT: range.require(atLeast: KeyRange.successor(of: key))
-            case NEXA_FILTER_GTE: range.require(atLeast: key)
-            case NEXA_FILTER_LT: range.require(below: key)
-            default: range.require(below: KeyRange.successor(of: key))
-            }
-        }
-        if path.isKey {
-            if operands.allSatisfy({ $0.textBytes != nil }) { narrow(&keyRange) }
-        } else if ComputedFields(path: path.name) == .id {
-            narrow(&program.computedIDRange)
-        }
     }
 
     /// The operand as a server time, if that is what `path` holds.

@@ -17,23 +17,15 @@ extension FilterCompiler {
         ("uuid", nil, NEXA_FILTER_TYPE_UUID.rawValue), ("ext", nil, NEXA_FILTER_TYPE_EXT.rawValue),
     ]
 
-    private static let numberTypes: UInt32 =
+    static let numberTypes: UInt32 =
         NEXA_FILTER_TYPE_INT.rawValue | NEXA_FILTER_TYPE_LONG.rawValue | NEXA_FILTER_TYPE_DOUBLE.rawValue
         | NEXA_FILTER_TYPE_DECIMAL.rawValue
 
-    /// BAD_FILTER for comparisons that could never hold: a regular expression as a bound, and the key of a stored document
-    /// with a UUID or an ObjectId.
+    /// BAD_FILTER for a regular expression as a bound: the comparison could never hold.
     func checkTypedOperand(_ operand: UnsafeRawBufferPointer, _ op: nexa_filter_op, at path: FilterPath) throws(DocumentError) {
-        guard limits.refusesOperatorsInLists, let typed = TypedValue(operand) else { return }
-        switch (typed, subject.times) {
-        case (.regex, _) where op != NEXA_FILTER_EQ:
-            throw FilterCompiler.refuse(
-                "Bad filter: a regular expression cannot be a bound of '\(text(path.name))'", path: text(path.name))
-        case (.uuid, .stored), (.objectID, .stored):
-            guard path.isKey, searches.count == 0 else { return }
-            throw FilterCompiler.refuse("Bad filter: '_id' is always a string: write \"\(typed.text)\"", path: "_id")
-        default: break
-        }
+        guard limits.refusesOperatorsInLists, op != NEXA_FILTER_EQ, FilterCompiler.isRegex(operand) else { return }
+        throw FilterCompiler.refuse(
+            "Bad filter: a regular expression cannot be a bound of '\(text(path.name))'", path: text(path.name))
     }
 
     /// One type or a list of them, each by its name or number.

@@ -83,7 +83,7 @@ package struct FilterCompiler {
         // An expression can fail. It sees only documents that the other conditions accept, with any plan.
         for (name, operand) in expressions {
             try checkNodeCount()
-            try compileExpression(name, operand)
+            if try !compileKeyComparison(operand, bindsKey: bindsKey) { try compileExpression(name, operand) }
         }
         end(node)
     }
@@ -220,12 +220,9 @@ package struct FilterCompiler {
             {
                 throw refuse(name, at: path, "cannot hold operators in its array")
             }
-            if limits.refusesOperatorsInLists, member.kind == .ext {
-                try checkTypedOperand(member, NEXA_FILTER_EQ, at: path)
-                if FilterCompiler.isRegex(member) {
-                    patterns.append(member)
-                    continue
-                }
+            if limits.refusesOperatorsInLists, member.kind == .ext, FilterCompiler.isRegex(member) {
+                patterns.append(member)
+                continue
             }
             members.append(member)
             noteComputedField(path.name, operand: member)
@@ -269,7 +266,7 @@ package struct FilterCompiler {
     }
 
     /// Adds a dotted path to the program.
-    private mutating func path(_ name: UnsafeRawBufferPointer) throws(DocumentError) -> FilterPath {
+    mutating func path(_ name: UnsafeRawBufferPointer) throws(DocumentError) -> FilterPath {
         let dotCount = name.reduce(0) { $0 + ($1 == UInt8(ascii: ".") ? 1 : 0) }
         var buffer = [nexa_segment](repeating: nexa_segment(), count: min(limits.pathSegmentCountMax, dotCount + 1))
         let count = nexa_path_split(name.baseAddress, name.count, &buffer, buffer.count)

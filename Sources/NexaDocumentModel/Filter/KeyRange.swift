@@ -1,6 +1,6 @@
 // What a filter says about `_id`, so that a query can scan a range of keys, or read a few, instead of a whole collection.
 
-/// Bounds on `_id` that every match of a filter lies within: bytes of the key's text, in key order.
+/// Bounds on `_id` that every match of a filter lies within: keys (`DocumentKey`), in their order.
 package struct KeyRange: Sendable, Equatable {
     /// Inclusive; nil: from the first key.
     package private(set) var lower: [UInt8]?

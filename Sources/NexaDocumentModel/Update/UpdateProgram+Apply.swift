@@ -25,7 +25,7 @@ extension UpdateProgram {
     ) throws(DocumentError) {
         if isNew, insertsOtherID {
             throw DocumentError(
-                .badUpdate, "$setOnInsert of '_id' must be a string equal to the key or the '_id' of the filter",
+                .badUpdate, "$setOnInsert of '_id' must equal the key or the '_id' of the filter",
                 details: [.init("operator", "$setOnInsert"), .init("path", "_id")])
         }
         self.microseconds = microseconds

@@ -58,12 +58,12 @@ extension UpdateProgram {
     ) throws(DocumentError) -> Bool {
         let sets = operation == .set || operation == .setOnInsert
         if path.first == UInt8(ascii: "i") {
-            return sets && usesIDField && Self.isNamed(path, "id") && UpdateFields.isText(value, key)
+            return sets && usesIDField && Self.isNamed(path, "id") && DocumentKey.isKey(key, of: value)
         }
         guard path.first == UInt8(ascii: "_"), sets else { return false }
         if Self.isNamed(path, "_id") {
             if operation == .set { try UpdateFields.checkID(value, key) }
-            if !UpdateFields.isText(value, key) { insertsOtherID = true }
+            if !DocumentKey.isKey(key, of: value) { insertsOtherID = true }
             return true
         }
         return Self.isNamed(path, "_created_at") || Self.isNamed(path, "_updated_at")

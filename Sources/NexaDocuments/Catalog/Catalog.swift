@@ -297,7 +297,7 @@ package final class Catalog: Sendable {
     }
 
     func isEmpty(_ collection: Collection) throws(DocumentError) -> Bool {
-        // Keys of documents are UTF-8, which has no byte FF: so this is behind all of them.
+        // No key of a document begins with FF, so this is above all of them.
         let (first, last) = (collection.keySpace.lower, collection.keySpace.lower + [0xFF])
         return try DocumentError.mapping { () throws(StorageError) in
             try first.span.withUnsafeBytes { first throws(StorageError) in

@@ -16,6 +16,8 @@ package final class DocumentStore: Sendable {
     package let upserts = UpsertLatches()
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     package let uniqueLatches = KeyLatches()
+    /// Checked before a document is stored whose id is not a string.
+    package let typedIDGate: FormatGate = FormatGate()
     package let vectorOptions: VectorIndexOptions
     package let textOptions: TextIndexOptions
     /// The memory for cached pages of text indexes.

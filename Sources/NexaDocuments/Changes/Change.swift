@@ -85,7 +85,7 @@ package struct Change {
             output.writeString("documentKey")
             output.writeMapHeader(1)
             output.writeString("_id")
-            output.writeString(bytes: key)
+            output.writeID(key: key)
         }
         if let document, showsDocument {
             output.writeString("fullDocument")

@@ -150,7 +150,7 @@ extension DocumentWorker {
         var reader = MessagePackReader(remembered.outcome)
         do throws(MessagePackError) {
             guard try reader.readArrayHeader() == 2 else { throw MessagePackError(.wrongType, at: 0) }
-            let keys = try BatchKeys(decoding: &reader, of: remembered.outcome)
+            let keys = try BatchKeys(decoding: &reader, into: &pendingValue)
             let errors = try [BatchItemError](decoding: &reader)
             return BatchResult(lsn: remembered.lsn, count: keys.count, keys: keys, errors: errors)
         } catch {

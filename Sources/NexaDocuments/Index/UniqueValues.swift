@@ -140,9 +140,9 @@ final class UniqueValues {
     }
 
     static func duplicate(_ owner: [UInt8], _ index: Index) -> DocumentError {
-        let id = String(decoding: owner, as: UTF8.self)
+        let key: DocumentKey = DocumentKey(bytes: owner)
         return DocumentError(
-            .duplicate, "Document '\(id)' has the same value, and index '\(index.definition.name)' is unique",
-            details: [.init("id", .string(id)), .init("index", .string(index.definition.name))])
+            .duplicate, "Document '\(key)' has the same value, and index '\(index.definition.name)' is unique",
+            details: [.init("id", key.value), .init("index", .string(index.definition.name))])
     }
 }

@@ -104,7 +104,8 @@ extension TextIndex {
     {
         do throws(TextError) { try terms.collect(document, schema: definition.schema) } catch {
             throw DocumentError(
-                .tooLarge, "\(error.message) '\(definition.name)' (_id '\(key.text)')", details: [.init("id", .string(key.text))])
+                .tooLarge, "\(error.message) '\(definition.name)' (_id '\(key.idText)')",
+                details: [.init("id", MessagePackValue(key: key))])
         }
     }
 }

@@ -132,7 +132,8 @@ extension DocumentWorker {
                 return .conflict(TransactionConflict(nil, .catalog))
             }
             if let expired = try firstExpired(writes, since: transaction.workspace.microseconds, options) {
-                return .conflict(TransactionConflict(CollectionName(expired.collection), .document(expired.key.text)))
+                return .conflict(
+                    TransactionConflict(CollectionName(expired.collection), .document(DocumentKey(bytes: expired.key))))
             }
             let unique: [Index] = collections.filter(\.hasKeptIndexes).flatMap(\.keptIndexes).filter(\.definition.isUnique)
             return try withUniqueLatches(of: unique, options) { () throws(DocumentError) in

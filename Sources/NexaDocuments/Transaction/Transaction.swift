@@ -82,9 +82,9 @@ package final class Transaction: @unchecked Sendable {
 package struct TransactionConflict: Sendable {
     package enum Cause: Equatable, Sendable {
         /// A document that it read by its key.
-        case document(String)
+        case document(DocumentKey)
         /// A document in a key range that it scanned.
-        case scanned(String)
+        case scanned(DocumentKey)
         /// A range of the index with this name.
         case index(String)
         /// A collection or index was dropped, renamed or changed.
@@ -99,8 +99,8 @@ package struct TransactionConflict: Sendable {
 
     init(_ conflict: Validation.Conflict, _ catalog: CatalogView) {
         let id: UInt32 = conflict.key.withUnsafeBytes { KeySpace.id(of: $0) } ?? KeySpace.catalogID
-        let key: String = String(decoding: conflict.key.dropFirst(Collection.prefixByteCount), as: UTF8.self)
-        if let collection = catalog.collection(id: id), !key.isEmpty {
+        let key: DocumentKey = DocumentKey(bytes: conflict.key.dropFirst(Collection.prefixByteCount))
+        if let collection = catalog.collection(id: id), !key.bytes.isEmpty {
             self.init(CollectionName(collection), conflict.isPoint ? .document(key) : .scanned(key))
         } else if let (collection, index) = catalog.index(id: id) {
             self.init(CollectionName(collection), .index(index.definition.name))

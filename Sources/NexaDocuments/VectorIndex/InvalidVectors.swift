@@ -104,7 +104,7 @@ package final class InvalidVectorCount {
             byteCount += documents.value.count
             if isInvalid(UnsafeRawBufferPointer(rebasing: documents.value.dropFirst())) {
                 result.count += 1
-                if result.firstID == nil { result.firstID = DocumentWorker.documentKey(documents.key).text }
+                if result.firstID == nil { result.firstID = DocumentWorker.documentKey(documents.key).idText }
             }
             try documents.next()
         }

@@ -91,11 +91,11 @@ package struct IndexCheck {
         while documents.isValid {
             let key = DocumentWorker.documentKey(documents.key)
             guard let document = DocumentView(key: key, value: documents.value, lsn: documents.lsn) else {
-                return "the stored document '\(key.text)' is empty"
+                return "the stored document '\(key.idText)' is empty"
             }
             documentCount += 1
             do throws(DocumentError) { try values.load(document.bytes, index) } catch {
-                return "document '\(key.text)': \(error.message)"
+                return "document '\(key.idText)': \(error.message)"
             }
             batch.removeAll()
             for place in 0..<values.count { IndexEntry.put(values[place], of: key, in: index, to: batch) }
@@ -131,7 +131,7 @@ package struct IndexCheck {
                     else { return false }
                     return (0..<values.count).contains { areEqual(values[$0], own) }
                 }
-                if !isMade { return "an entry refers to document '\(documentKey.text)', which does not produce it" }
+                if !isMade { return "an entry refers to document '\(documentKey.idText)', which does not produce it" }
             }
             try entries.next()
         }

@@ -47,6 +47,7 @@ struct BatchGuard {
 
     private static func failure(_ key: UnsafeRawBufferPointer, _ reason: String) -> DocumentError {
         DocumentError(
-            .conflict, "Document '\(key.text)' \(reason)", details: [.init("id", .string(key.text)), .init("field", "filters")])
+            .conflict, "Document '\(key.idText)' \(reason)",
+            details: [.init("id", MessagePackValue(key: key)), .init("field", "filters")])
     }
 }

@@ -22,8 +22,8 @@ struct BatchOperation {
     /// The `_created_at` of a restored document, as text; no bytes: the current time.
     private(set) var createdAt: UnsafeRawBufferPointer = .none
 
-    /// Reads the map. BAD_REQUEST names the field at fault.
-    init(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
+    /// Reads the map. BAD_REQUEST names the field at fault. `key` may lie in `scratch`.
+    init(_ bytes: UnsafeRawBufferPointer, scratch: UnsafeMutableRawPointer) throws(DocumentError) {
         guard var walk = FieldWalk(bytes) else { throw Self.bad("op", "An operation must be an object with 'op'") }
         while walk.next() {
             var reader = MessagePackReader(walk.value)
@@ -38,8 +38,10 @@ struct BatchOperation {
                 }
                 collection = text
             } else if walk.isNamed("key") || walk.isNamed("document_id") || walk.isNamed("_id") || walk.isNamed("id") {
-                guard let text = try? reader.readStringBytes() else { throw Self.bad("key", "A key must be a string") }
-                key = text
+                guard let given = DocumentKey.key(of: walk.value, scratch: scratch) else {
+                    throw Self.bad("key", "A key must be \(DocumentKey.types)")
+                }
+                key = given
             } else if walk.isNamed("data") || walk.isNamed("document") {
                 data = walk.value
             } else if walk.isNamed("updates") {

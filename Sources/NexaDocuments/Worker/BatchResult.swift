@@ -42,17 +42,18 @@ extension BatchKeys {
     /// Appends the list of the keys.
     package func encode(into output: OutputBytes) {
         output.writeArrayHeader(count)
-        for index in 0..<count { output.writeString(bytes: self[index]) }
+        for index in 0..<count { output.writeID(key: self[index]) }
     }
 
-    /// Reads what `encode` wrote; the keys lie in `bytes`, which are the reader's.
-    init(decoding reader: inout MessagePackReader, of bytes: UnsafeRawBufferPointer) throws(MessagePackError) {
+    /// Reads what `encode` wrote, and keeps the keys in `arena`.
+    init(decoding reader: inout MessagePackReader, into arena: inout ByteArena) throws(MessagePackError) {
         var ranges: ContiguousArray<Range<Int>> = []
+        arena.removeAll()
         for _ in 0..<(try reader.readArrayHeader()) {
-            let key = try reader.readStringBytes()
-            ranges.append(reader.position - key.count..<reader.position)
+            let start: Int = try reader.readKey().bytes.withUnsafeBytes { arena.append($0) }
+            ranges.append(start..<arena.byteCount)
         }
-        self.init(bytes: bytes, ranges: ranges, prefixByteCount: 0)
+        self.init(bytes: arena.bytes(at: 0, count: arena.byteCount), ranges: ranges, prefixByteCount: 0)
     }
 }
 

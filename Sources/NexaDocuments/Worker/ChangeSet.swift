@@ -26,9 +26,11 @@ package struct ChangeSet: ~Copyable {
     let indexes: IndexChanges
 
     private let budget: WriteBudget
+    private let typedIDGate: FormatGate
 
     init(_ store: DocumentStore, _ budget: WriteBudget = WriteBudget()) {
         self.budget = budget
+        typedIDGate = store.typedIDGate
         indexes = IndexChanges(store, budget)
     }
 
@@ -53,7 +55,8 @@ package struct ChangeSet: ~Copyable {
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
-        let byteCount = splice.valueByteCount(keyByteCount: key.count)
+        if DocumentKey.isTyped(key), validates { try typedIDGate.check() }
+        let byteCount = splice.valueByteCount(key: key)
         guard byteCount <= DocumentSplice.documentByteCountMax else {
             throw DocumentError(
                 .tooLarge, "The document has \(byteCount) bytes, more than the limit of \(DocumentSplice.documentByteCountMax)")

@@ -132,7 +132,7 @@ extension DocumentWorker {
     }
 
     private func planOperation(_ bytes: UnsafeRawBufferPointer, _ index: Int, _ request: BatchRequest) throws(DocumentError) {
-        let operation = try BatchOperation(bytes)
+        let operation = try BatchOperation(bytes, scratch: operationScratch)
         var target = request.collection
         if operation.collection.count > 0 {
             let creates = operation.operation != .delete
@@ -163,7 +163,7 @@ extension DocumentWorker {
         _ collection: Collection?, _ index: Int, _ options: WriteOptions
     ) throws(DocumentError) {
         guard let collection else { throw Self.withoutCollection }
-        var given = try incoming.givenKey()
+        var given = try incoming.givenKey(idScratch)
         if operation == .put, given.count == 0, let key, key.count == 0, key.baseAddress != nil {
             throw BatchOperation.bad("key", "'key' is empty: a put names its document, or leaves 'key' out for a new one")
         }
@@ -354,6 +354,6 @@ extension DocumentWorker {
     }
 
     private static func missing(_ key: UnsafeRawBufferPointer) -> DocumentError {
-        DocumentError(.conflict, "Document '\(key.text)' does not exist", details: [.init("id", .string(key.text))])
+        DocumentError(.conflict, "Document '\(key.idText)' does not exist", details: [.init("id", MessagePackValue(key: key))])
     }
 }

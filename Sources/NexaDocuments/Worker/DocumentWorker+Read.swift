@@ -26,7 +26,7 @@ extension DocumentWorker {
         return try stored(engineKey(collectionID, key), at: lsn, mayBlock: mayBlock)
     }
 
-    /// Appends a MessagePack list with a document, or nil, for each text in the list `keys`; answers how many were found. On an
+    /// Appends a MessagePack list with a document, or nil, for each id in the list `keys`; answers how many were found. On an
     /// error the output is as before. RESULT_TOO_LARGE when the list would grow beyond `byteCountMax`.
     package func multiRead(
         _ collection: Collection, keys: UnsafeRawBufferPointer, at lsn: LSN, shape: DocumentShape, mayBlock: Bool,
@@ -47,7 +47,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> Int {
         var reader = MessagePackReader(keys)
         guard let count = try? reader.readArrayHeader() else {
-            throw DocumentError(.badRequest, "'keys' must be an array of strings", details: [.init("field", "keys")])
+            throw DocumentError(.badRequest, "'keys' must be an array of ids", details: [.init("field", "keys")])
         }
         guard count <= Self.multiReadKeyCountMax else {
             throw DocumentError(.tooLarge, "MULTI_READ takes at most \(Self.multiReadKeyCountMax) keys, not \(count)")
@@ -58,9 +58,10 @@ extension DocumentWorker {
         output.writeArrayHeader(count)
         for index in 0..<count {
             let rest: MessagePackReader = reader
-            guard let key = try? reader.readStringBytes() else {
+            guard let key = nextKey(&reader, idScratch) else {
                 throw DocumentError(
-                    .badRequest, "'keys' must be an array of strings", details: [.init("path", .string("keys.\(index)"))])
+                    .badRequest, "Each of 'keys' must be \(DocumentKey.types)", details: [.init("path", .string("keys.\(index)"))]
+                )
             }
             let document: DocumentView?
             do throws(DocumentError) {
@@ -89,13 +90,19 @@ extension DocumentWorker {
         return found
     }
 
+    @inline(__always)
+    private func nextKey(_ list: inout MessagePackReader, _ scratch: UnsafeMutableRawPointer) -> UnsafeRawBufferPointer? {
+        if list.nextKind == .string { return try? list.readStringBytes() }
+        return (try? list.readRawValue()).flatMap { DocumentKey.key(of: $0, scratch: scratch) }
+    }
+
     /// Reads the blocks of the next keys of a list in parallel.
     @inline(never)
     private func loadBlocks(of list: MessagePackReader, count: Int, in collection: Collection, at lsn: LSN) {
         var list: MessagePackReader = list
         engine.loadBlocks(at: lsn) { batch in
             for _ in 0..<min(count, BlockBatch.countMax) {
-                guard !batch.isFull, let key = try? list.readStringBytes() else { return }
+                guard !batch.isFull, let key = nextKey(&list, operationScratch) else { return }
                 if NameRules.isValidKey(key) { batch.add(engineKey(collection, key)) }
             }
         }

@@ -57,6 +57,10 @@ package final class DocumentWorker {
     package private(set) var nowMicroseconds: Int64 = 0
     /// The engine's key of the current operation: collection id, then the document's key.
     private let keyMemory: UnsafeMutableRawPointer
+    /// Holds the key of one id that is not a string, until the next one is converted.
+    package let idScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
+    /// The same for a second id, such as the `key` of a batch operation beside the `_id` of its document.
+    let operationScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
     /// The engine's key of the entry that remembers an `op_id`.
     let operationKey: UnsafeMutableRawPointer
 
@@ -79,6 +83,8 @@ package final class DocumentWorker {
     deinit {
         now.deallocate()
         keyMemory.deallocate()
+        idScratch.deallocate()
+        operationScratch.deallocate()
         operationKey.deallocate()
         expected.deallocate()
     }
@@ -338,13 +344,13 @@ package final class DocumentWorker {
 
     package static func duplicate(_ key: UnsafeRawBufferPointer, _ collection: Collection) -> DocumentError {
         DocumentError(
-            .duplicate, "Duplicate key: document '\(key.text)' already exists in collection '\(collection.name)'",
-            details: [.init("id", .string(key.text))])
+            .duplicate, "Duplicate key: document '\(key.idText)' already exists in collection '\(collection.name)'",
+            details: [.init("id", MessagePackValue(key: key))])
     }
 
     /// `actual` is nil if there is no document, and `.max` if the same batch wrote it: its position is not known yet.
     static func conflict(_ key: UnsafeRawBufferPointer, expected: LSN, actual: LSN?) -> DocumentError {
-        var details: [MessagePackValue.Entry] = [.init("id", .string(key.text))]
+        var details: [MessagePackValue.Entry] = [.init("id", MessagePackValue(key: key))]
         let state: String
         switch actual {
         case nil: state = "does not exist"
@@ -354,7 +360,7 @@ package final class DocumentWorker {
             details.append(.init("_rev", MessagePackValue(lsn: actual)))
         }
         return DocumentError(
-            .conflict, "Document '\(key.text)' \(state), not at _rev \(expected): read it again and repeat the change",
+            .conflict, "Document '\(key.idText)' \(state), not at _rev \(expected): read it again and repeat the change",
             details: details)
     }
 }

@@ -28,6 +28,11 @@ struct NodeRequest: ~Copyable {
         output.writeString(value)
     }
 
+    mutating func add(_ field: StaticString, id: DocumentKey) {
+        name(field)
+        id.bytes.withUnsafeBytes { output.writeID(key: $0) }
+    }
+
     mutating func add(_ field: StaticString, optional value: String?) {
         if let value { add(field, value) }
     }

@@ -33,7 +33,7 @@ extension Exchange {
         }
         var known = Self.commonParameters
         if isNamedByParameters { known += ["collection", "id"] }
-        if case .document = route, method != .delete { known += ["upsert", "merge"] }
+        if case .document = route { known += method == .delete ? ["id_type"] : ["id_type", "upsert", "merge"] }
         if let name = parameters.firstName(notIn: known) {
             throw QueryParameters.bad(name, "does not apply to this request, which takes \(known.joined(separator: ", "))")
         }

@@ -5,8 +5,10 @@
 /// sort values of the last document. In both cases it begins exactly where the last page ended, even if documents were written
 /// in between. Cursors of earlier versions contain a number of documents; they still work.
 
+import NexaWire
+
 package enum PageCursor: Equatable {
-    case behind(key: String)
+    case behind(key: DocumentKey)
     case page(token: [UInt8])
     case after(count: Int)
 
@@ -16,7 +18,7 @@ package enum PageCursor: Equatable {
     package var text: String {
         let plain: [UInt8] =
             switch self {
-            case .behind(let key): Array("k\(key)".utf8)
+            case .behind(let key): Array("k".utf8) + key.bytes
             case .page(let token): Array("t".utf8) + token
             case .after(let count): Array("n\(count)".utf8)
             }
@@ -26,15 +28,14 @@ package enum PageCursor: Equatable {
     package init?(_ text: String) {
         guard let plain = Base64URL.decode(text), let kind = plain.first else { return nil }
         let value = Array(plain.dropFirst())
-        if kind == UInt8(ascii: "t") {
-            self = .page(token: value)
-            return
-        }
-        guard let text = String(validating: value, as: UTF8.self) else { return nil }
         switch kind {
-        case UInt8(ascii: "k"): self = .behind(key: text)
+        case UInt8(ascii: "t"): self = .page(token: value)
+        case UInt8(ascii: "k"):
+            // Bytes that are the key of no id do not survive the round trip.
+            guard let key: DocumentKey = DocumentKey(DocumentKey(bytes: value).value), key.bytes == value else { return nil }
+            self = .behind(key: key)
         case UInt8(ascii: "n"):
-            guard let count = Int(text), count >= 0 else { return nil }
+            guard let count = Int(String(decoding: value, as: UTF8.self)), count >= 0 else { return nil }
             self = .after(count: count)
         default: return nil
         }

@@ -126,16 +126,12 @@ struct QueryDescription {
         if let filter { filter.withUnsafeBytes { request.add("filters", raw: $0) } }
     }
 
-    /// Writes `{$and: [{_id: {$gt: key}}, filter]}`, with `$lt` for descending keys.
-    private func writeFilter(behind key: String, _ output: OutputBytes) {
+    /// Writes `{$and: [the documents after key, filter]}`.
+    private func writeFilter(behind key: DocumentKey, _ output: OutputBytes) {
         output.writeMapHeader(1)
         output.writeString("$and")
         output.writeArrayHeader(filter == nil ? 1 : 2)
-        output.writeMapHeader(1)
-        output.writeString("_id")
-        output.writeMapHeader(1)
-        output.writeString(order == .descending ? "$lt" : "$gt")
-        output.writeString(key)
+        key.filter(order == .descending ? "$lt" : "$gt").encode(into: output)
         if let filter { output.append(filter) }
     }
 

@@ -31,6 +31,11 @@ struct JSONBody {
         text.withUTF8 { JSONText.writeString(UnsafeRawBufferPointer($0), into: output) }
     }
 
+    func append(id: DocumentKey) {
+        // Every id has a form in JSON.
+        id.value.encoded().withUnsafeBytes { try? JSONText.write($0, into: output, style: style) }
+    }
+
     /// Appends a MessagePack value as JSON.
     func append(raw value: UnsafeRawBufferPointer) throws(Problem) {
         do throws(MessagePackError) { try JSONText.write(value, into: output, style: style) } catch { throw Self.unreadable }

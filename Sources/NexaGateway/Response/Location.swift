@@ -1,12 +1,19 @@
 /// Paths of documents, collections and pages in a form that no client changes before sending. Pure functions.
 
+import NexaWire
+
 package enum Location {
     /// Keys that cannot be the last part of `/collections/{c}/{id}`: clients remove `.` and `..` from paths, and `indexes` is a
     /// route of its own.
     private static let unfitKeys: Set<String> = [".", "..", "indexes"]
 
     /// `database`: the one that the request named in a parameter or a header.
-    package static func document(_ id: String, in target: Target, database: String?) -> String {
+    package static func document(_ key: DocumentKey, in target: Target, database: String?) -> String {
+        let (path, type): (String, IDType) = (path(key.description, in: target, database: database), IDType(of: key))
+        return type == .string ? path : "\(path)\(path.contains("?") ? "&" : "?")id_type=\(type.rawValue)"
+    }
+
+    private static func path(_ id: String, in target: Target, database: String?) -> String {
         let name = PercentCoding.encode(id)
         if unfitKeys.contains(id) {
             let database = (target.database ?? database).map { "&database=\(PercentCoding.encode($0))" } ?? ""

@@ -12,7 +12,7 @@ import NexaWire
 struct BulkLoad {
     /// The result of one line; lines are counted from 0.
     enum Outcome {
-        case stored(line: Int, id: String)
+        case stored(line: Int, id: DocumentKey)
         case failed(line: Int, code: String, error: String)
     }
 
@@ -86,7 +86,7 @@ struct BulkLoad {
                 outcomes[place] = .failed(
                     line: line, code: failure["code"]?.stringValue ?? "", error: failure["error"]?.stringValue ?? "")
             } else {
-                outcomes[place] = .stored(line: line, id: stored.next()?.stringValue ?? "")
+                outcomes[place] = .stored(line: line, id: stored.next().flatMap { DocumentKey($0) } ?? "")
             }
         }
         return Batch(outcomes: outcomes, token: frame.token, isSlowDown: frame.isSlowDown)

@@ -125,7 +125,7 @@ extension JSONBody {
         switch outcome {
         case .stored(let line, let id):
             append("{\"index\":\(line),\"status\":201,\"id\":")
-            appendString(id)
+            append(id: id)
         case .failed(let line, let code, let error):
             let status = ErrorCode(rawValue: code).map { Problem.status(of: $0) } ?? 400
             append("{\"index\":\(line),\"status\":\(status),\"error\":{\"code\":")

@@ -27,7 +27,7 @@ extension Exchange {
 
     /// The revision that the document must have; nil: any. The node compares with one revision only: if the client allows
     /// several, this is the allowed one that the document has now.
-    func revision(_ condition: EntityTag.Condition?, _ target: Target, _ id: String) async throws(Problem) -> UInt64? {
+    func revision(_ condition: EntityTag.Condition?, _ target: Target, _ id: DocumentKey) async throws(Problem) -> UInt64? {
         guard let allowed = condition?.revisions else { return nil }
         // All tags are weak, or this node cannot have created them.
         guard let first = allowed.first else { throw Self.otherRevision }

@@ -24,7 +24,7 @@ extension Exchange {
     }
 
     private func created(_ frame: LocalFrame, _ target: Target, _ preference: Preference?) async throws(Problem) -> Answer {
-        let id = try frame.payload.text("document_id") ?? ""
+        let id: DocumentKey = try frame.payload.createdID()
         var answer: Answer
         if preference == .minimal {
             answer = finish(Answer(status: 201), frame)
@@ -43,7 +43,7 @@ extension Exchange {
 
     // MARK: GET
 
-    func read(_ target: Target, id: String) async throws(Problem) -> Answer {
+    func read(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let (ifMatch, ifNoneMatch) = (try condition(.ifMatch), try condition(.ifNoneMatch))
         var (answer, revision) = try await document(target, id: id, status: 200)
         guard ifMatch != nil || ifNoneMatch != nil, let revision else { return answer }
@@ -57,7 +57,7 @@ extension Exchange {
 
     /// Reads a document with its revision.
     func document(
-        _ target: Target, id: String, status: Int
+        _ target: Target, id: DocumentKey, status: Int
     ) async throws(Problem) -> (answer: Answer, revision: UInt64?) {
         let frame = try await ask(try readFrame(target, id))
         guard frame.type == .success else { throw Self.noDocument(id) }
@@ -96,11 +96,11 @@ extension Exchange {
     }
 
     /// `isWhole`: with the vector, whatever the parameters say.
-    func readFrame(_ target: Target, _ id: String, isWhole: Bool = false) throws(Problem) -> OutputBytes {
+    func readFrame(_ target: Target, _ id: DocumentKey, isWhole: Bool = false) throws(Problem) -> OutputBytes {
         let includesVector = try parameters.flag("include_vector") ?? true
         var read = NodeRequest(.read)
         read.add(target, self)
-        read.add("key", id)
+        read.add("key", id: id)
         read.add("rev", true)
         read.add("include_vector", isWhole || includesVector)
         try read.addReadOptions(self)
@@ -109,7 +109,7 @@ extension Exchange {
 
     /// The answer to a write of one document that the gateway sends as a batch of one: the node's own answer describes a batch.
     func written(
-        _ frame: LocalFrame, _ target: Target, _ id: String, _ message: StaticString, status: Int
+        _ frame: LocalFrame, _ target: Target, _ id: DocumentKey, _ message: StaticString, status: Int
     ) throws(Problem) -> Answer {
         let body = JSONBody(style: style)
         body.append("{\"status\":\"success\",\"database\":")
@@ -117,7 +117,7 @@ extension Exchange {
         body.append(",\"collection\":")
         body.appendString(target.collection)
         body.append(",\"document_id\":")
-        body.appendString(id)
+        body.append(id: id)
         body.append(",\"message\":\"")
         body.append(message)
         body.append("\"")
@@ -138,7 +138,7 @@ extension Exchange {
     // MARK: PATCH, DELETE
 
     /// Updates a document: the body holds fields to replace, or update operators or a pipeline if its type says so.
-    func update(_ target: Target, id: String) async throws(Problem) -> Answer {
+    func update(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let text = try await body()
         let ifMatch = try writeCondition()
         let revision = try await revision(ifMatch, target, id)
@@ -154,11 +154,11 @@ extension Exchange {
     }
 
     private func updateFrame(
-        _ target: Target, _ id: String, ifMatch: UInt64?, upserts: Bool, _ text: ByteBuffer
+        _ target: Target, _ id: DocumentKey, ifMatch: UInt64?, upserts: Bool, _ text: ByteBuffer
     ) throws(Problem) -> OutputBytes {
         var update = NodeRequest(.update, capacity: text.readableBytes + 256)
         update.add(target, self)
-        update.add("key", id)
+        update.add("key", id: id)
         let usesOperators = request.headers[.contentType].map(MediaType.essence) == MediaType.operators
         try update.add("updates") { output throws(Problem) in
             let start = output.byteCount
@@ -189,17 +189,18 @@ extension Exchange {
             details: [.init(usesOperators ? "path" : "operator", .string(text))])
     }
 
-    func delete(_ target: Target, id: String) async throws(Problem) -> Answer {
+    func delete(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let ifMatch = try writeCondition()
         var delete = NodeRequest(.delete)
         delete.add(target, self)
-        delete.add("key", id)
+        delete.add("key", id: id)
         if let revision = try await revision(ifMatch, target, id) { delete.add("if_match", revision) }
         try delete.addWriteOptions(self)
         return try await success(try await write(delete.frame(), id, ifMatch))
     }
 
-    private func write(_ request: OutputBytes, _ id: String, _ ifMatch: EntityTag.Condition?) async throws(Problem) -> LocalFrame
+    private func write(_ request: OutputBytes, _ id: DocumentKey, _ ifMatch: EntityTag.Condition?) async throws(Problem)
+        -> LocalFrame
     {
         let frame: LocalFrame
         do throws(Problem) {
@@ -213,8 +214,8 @@ extension Exchange {
         return frame
     }
 
-    static func noDocument(_ id: String) -> Problem {
-        Problem(.notFound, "Document not found", details: [.init("document_id", .string(id))])
+    static func noDocument(_ id: DocumentKey) -> Problem {
+        Problem(.notFound, "Document not found", details: [.init("document_id", id.value)])
     }
 }
 
@@ -256,6 +257,16 @@ extension JSONBody {
 }
 
 extension ByteBuffer {
+    fileprivate func createdID() throws(Problem) -> DocumentKey {
+        try withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
+            for _ in 0..<(try reader.readMapHeader()) {
+                if try reader.readStringBytes().equals("document_id") { return try reader.readKey() }
+                try reader.skipValue()
+            }
+            return ""
+        }
+    }
+
     /// The string in the field `field` of a payload that is a map.
     func text(_ field: StaticString) throws(Problem) -> String? {
         try withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in

@@ -9,7 +9,7 @@ import NexaWire
 extension Exchange {
     private static let attemptCountMax = 16
 
-    func mergePatch(_ target: Target, id: String) async throws(Problem) -> Answer {
+    func mergePatch(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let text = try await body()
         let patch = try await work(on: text.readableBytes) { () throws(Problem) in
             let patch = try Self.parse(text, types).withUnsafeBytes { try? MessagePackValue(decoding: $0) }
@@ -42,7 +42,7 @@ extension Exchange {
 
     /// The request that replaces the document in `read` by the patched one, if it still has the same revision.
     private func patchedFrame(
-        _ target: Target, _ id: String, _ patch: MessagePackValue, _ read: LocalFrame, _ allowed: [UInt64]?
+        _ target: Target, _ id: DocumentKey, _ patch: MessagePackValue, _ read: LocalFrame, _ allowed: [UInt64]?
     ) throws(Problem) -> OutputBytes {
         let value = read.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
         guard case .map(var entries)? = value?["document"], let last = entries.popLast(), let number = last.value.intValue,
@@ -52,16 +52,16 @@ extension Exchange {
         return try frame(PutStep(ifMatch: revision), target, id, MergePatch.apply(patch, to: .map(entries)))
     }
 
-    private func firstFrame(_ target: Target, _ id: String, _ patch: MessagePackValue) throws(Problem) -> OutputBytes {
+    private func firstFrame(_ target: Target, _ id: DocumentKey, _ patch: MessagePackValue) throws(Problem) -> OutputBytes {
         try frame(PutStep(creates: true), target, id, MergePatch.apply(patch, to: [:]))
     }
 
     private func frame(
-        _ step: PutStep, _ target: Target, _ id: String, _ merged: MessagePackValue
+        _ step: PutStep, _ target: Target, _ id: DocumentKey, _ merged: MessagePackValue
     ) throws(Problem) -> OutputBytes {
         // A patch cannot change the document's key.
-        let isNamed = merged["_id"] == .string(id)
-        let document = (isNamed ? merged : MergePatch.apply(["_id": .string(id)], to: merged)).encoded()
+        let isNamed = merged["_id"] == id.value
+        let document = (isNamed ? merged : MergePatch.apply(["_id": id.value], to: merged)).encoded()
         // Repeating the patch does no harm, but it may write another document, so it has no operation id.
         return try putFrame(step, target, id, isRepeatable: false, byteCount: document.count) { $0.append(document) }
     }

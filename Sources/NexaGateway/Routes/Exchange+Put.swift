@@ -40,7 +40,7 @@ extension Exchange {
     /// Limit of tags in a PUT with an `Idempotency-Key`: each of them may cost a write that fails.
     private static let repeatableTagCountMax = 16
 
-    func replace(_ target: Target, id: String) async throws(Problem) -> Answer {
+    func replace(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         if try parameters.flag("merge") == true { return try await update(target, id: id) }
         let text = try await body()
         // `upsert=false` asks for the same as `If-Match: *`.
@@ -75,7 +75,7 @@ extension Exchange {
     }
 
     private func steps(
-        _ ifMatch: EntityTag.Condition?, onlyCreates: Bool, _ target: Target, _ id: String
+        _ ifMatch: EntityTag.Condition?, onlyCreates: Bool, _ target: Target, _ id: DocumentKey
     ) async throws(Problem) -> [PutStep] {
         let isRepeatable = request.headers.contains(.idempotencyKey)
         var isThere = true
@@ -95,7 +95,7 @@ extension Exchange {
 
     /// A batch with one operation: the only write that replaces a whole document. `write` appends the document.
     func putFrame(
-        _ step: PutStep, _ target: Target, _ id: String, isRepeatable: Bool = true, byteCount: Int,
+        _ step: PutStep, _ target: Target, _ id: DocumentKey, isRepeatable: Bool = true, byteCount: Int,
         _ write: (OutputBytes) throws(Problem) -> Void
     ) throws(Problem) -> OutputBytes {
         var batch = NodeRequest(.batchWrite, capacity: byteCount + 256)
@@ -106,7 +106,7 @@ extension Exchange {
             output.writeString("op")
             output.writeString(step.creates ? "create" : "put")
             output.writeString("key")
-            output.writeString(id)
+            id.value.encode(into: output)
             if let revision = step.ifMatch {
                 output.writeString("if_match")
                 output.writeUInt(revision)
@@ -123,10 +123,10 @@ extension Exchange {
     }
 
     /// A read that only finds out whether the document exists.
-    private func lookFrame(_ target: Target, _ id: String) throws(Problem) -> OutputBytes {
+    private func lookFrame(_ target: Target, _ id: DocumentKey) throws(Problem) -> OutputBytes {
         var read = NodeRequest(.read)
         read.add(target, self)
-        read.add("key", id)
+        read.add("key", id: id)
         return read.frame()
     }
 }

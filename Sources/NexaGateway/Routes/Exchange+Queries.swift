@@ -258,7 +258,7 @@ struct Page {
     var count = 0
     var hasMore = false
     /// `_id` of the last document.
-    var lastKey: String?
+    var lastKey: DocumentKey?
 }
 
 extension JSONBody {
@@ -298,12 +298,12 @@ extension JSONBody {
         try JSONText.write(rest.bytes, into: output, style: style)
     }
 
-    private static func key(of document: UnsafeRawBufferPointer) -> String? {
+    private static func key(of document: UnsafeRawBufferPointer) -> DocumentKey? {
         var reader = MessagePackReader(document)
         guard let count = try? reader.readMapHeader() else { return nil }
         for _ in 0..<count {
             guard let name = try? reader.readStringBytes() else { return nil }
-            if name.equals("_id") { return try? reader.readString() }
+            if name.equals("_id") { return try? reader.readKey() }
             guard (try? reader.skipValue()) != nil else { return nil }
         }
         return nil

@@ -22,9 +22,10 @@ extension DocumentWorker {
         case .delete: return
         case .update:
             // No document is known yet: an `_id` in the update is taken as the document's own.
+            let id: UnsafeRawBufferPointer = UpsertSeed.id(ofUpdate: spec.body, usesIDField: false) ?? .none
             let other: StaticString = "-"
             let key =
-                UpsertSeed.key(ofUpdate: spec.body, usesIDField: false)
+                DocumentKey.key(of: id, scratch: idScratch)
                 ?? UnsafeRawBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount)
             try updateFields.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
         case .replace:
@@ -216,11 +217,11 @@ extension DocumentError {
     /// The error with the id of its document and, if the request has processed documents before, its progress.
     fileprivate func naming(_ key: UnsafeRawBufferPointer, progress: FilterChangeProgress, hasBegun: Bool) -> DocumentError {
         var error = self
-        error.details.append(.init("id", .string(key.text)))
+        error.details.append(.init("id", MessagePackValue(key: key)))
         if hasBegun {
             error.details += [
                 .init("matched", .int(Int64(progress.matchedCount))), .init("modified", .int(Int64(progress.modifiedCount))),
-                .init("next", .string(String(decoding: progress.lastKey, as: UTF8.self))),
+                .init("next", DocumentKey(bytes: progress.lastKey).value),
             ]
         }
         return error

@@ -83,10 +83,12 @@ extension DocumentWorker {
     /// after the search: by CREATE, or by an upsert under another latch.
     private func isCausedByNewMatch(_ error: DocumentError, _ request: FilterChange, searched: LSN) throws(DocumentError) -> Bool
     {
-        guard error.code == .duplicate, let id = error.details.first(where: { $0.key == "id" })?.value.stringValue else {
+        guard error.code == .duplicate, let id = error.details.first(where: { $0.key == "id" }),
+            let ownerKey = DocumentKey(id.value)
+        else {
             return false
         }
-        let key = Array(id.utf8).withUnsafeBytes { engineKey(request.collection, $0) }
+        let key = ownerKey.bytes.withUnsafeBytes { engineKey(request.collection, $0) }
         guard let owner = try stored(key, at: .max, mayBlock: true) else { return false }
         return try owner.lsn > searched ? request.filter.evaluate(owner) : false
     }
@@ -128,8 +130,7 @@ extension DocumentWorker {
             try updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField)
             let result: UnsafeRawBufferPointer = try updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
             if let named { return named }
-            let made: UnsafeRawBufferPointer = try IncomingDocument(result, usesIDField: spec.options.usesIDField).givenKey()
-            return made.isEmpty ? nil : Array(made)
+            return try IncomingDocument(result, usesIDField: spec.options.usesIDField).copyOfGivenKey()
         }
     }
 
@@ -139,7 +140,7 @@ extension DocumentWorker {
         let byteCount = try seed.update.span.withUnsafeBytes { update throws(DocumentError) -> Int in
             try updateFields.load(update, key: key, usesIDField: false)
             try updateFields.collectRuns(at: nowMicroseconds, into: &changes.splice)
-            let count = changes.splice.valueByteCount(keyByteCount: key.count)
+            let count = changes.splice.valueByteCount(key: key)
             _ = pendingValue.append(count: count) { target in
                 changes.splice.write(
                     to: UnsafeMutableRawBufferPointer(start: target, count: count), flags: updateFields.flags(merging: []),

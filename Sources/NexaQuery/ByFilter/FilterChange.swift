@@ -95,7 +95,7 @@ package final class FilterChange {
         isSameForAll =
             startTime != nil
             || (given.action == .update && FilterCompiler.beginsWithOperator(given.body)
-                && UpsertSeed.key(ofUpdate: given.body, usesIDField: true) == nil)
+                && !UpsertSeed.setsAnyID(given.body))
         startKey = Array(given.startAfter)
         progress.lastKey = startKey
         spec.startAfter = .none
@@ -364,7 +364,7 @@ package final class FilterChange {
                     do throws(DocumentError) { try projection.append(view, to: output, shape: spec.shape) } catch {
                         output.writeMapHeader(1)
                         output.writeString("_id")
-                        output.writeString(bytes: key)
+                        output.writeID(key: key)
                     }
                 } else {
                     view.append(to: output, shape: spec.shape)

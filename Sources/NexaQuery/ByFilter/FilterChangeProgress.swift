@@ -31,8 +31,8 @@ package struct FilterChangeProgress: Equatable, Sendable {
         output.writeBool(isDone)
         output.writeInt(matchedCount)
         output.writeInt(modifiedCount)
-        lastKey.withUnsafeBytes { output.writeString(bytes: $0) }
-        if let upsertedKey { upsertedKey.withUnsafeBytes { output.writeString(bytes: $0) } } else { output.writeNil() }
+        lastKey.withUnsafeBytes { output.writeID(key: $0) }
+        if let upsertedKey { upsertedKey.withUnsafeBytes { output.writeID(key: $0) } } else { output.writeNil() }
         output.writeUInt(documentLSN)
         if let document { document.withUnsafeBytes { output.writeBin($0) } } else { output.writeNil() }
         return output
@@ -46,8 +46,8 @@ package struct FilterChangeProgress: Equatable, Sendable {
             isDone = try reader.readBool()
             matchedCount = Int(try reader.readInt64())
             modifiedCount = Int(try reader.readInt64())
-            lastKey = Array(try reader.readStringBytes())
-            if !reader.readNilIfPresent() { upsertedKey = Array(try reader.readStringBytes()) }
+            lastKey = try reader.readKey().bytes
+            if !reader.readNilIfPresent() { upsertedKey = try reader.readKey().bytes }
             documentLSN = try reader.readUInt64()
             if documentLSN == 0 { documentLSN = lsn }
             if !reader.readNilIfPresent() { document = Array(try reader.readBinBytes()) }

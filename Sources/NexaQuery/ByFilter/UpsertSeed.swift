@@ -91,43 +91,39 @@ struct UpsertSeed {
 
     // MARK: The key
 
-    /// The key that the request names for the new document, in its filter or in its body; nil: none. BAD_REQUEST if it is no
-    /// text.
+    /// The key that the request names for the new document, in its filter or in its body; nil: none.
+    /// BAD_REQUEST if its value cannot be an id.
     func newKey(_ spec: FilterChangeSpec) throws(DocumentError) -> [UInt8]? {
         if let id {
-            guard let key = id.withUnsafeBytes(Self.text) else {
-                throw DocumentError(
-                    .badRequest, "'_id' is the document key and must be a string: write \"7\" instead of 7",
-                    details: [.init("path", "_id")])
-            }
-            return key
+            guard let key: DocumentKey = id.withUnsafeBytes(DocumentKey.init(id:)) else { throw IncomingDocument.notAnID("_id") }
+            return key.bytes
         }
-        let usesIDField = spec.options.usesIDField
-        if spec.action == .replace {
-            let given = try IncomingDocument(spec.body, usesIDField: usesIDField).givenKey()
-            if !given.isEmpty { return Array(given) }
-        } else if let key = Self.key(ofUpdate: spec.body, usesIDField: usesIDField) {
-            return Array(key)
+        let usesIDField: Bool = spec.options.usesIDField
+        func key(ofUpdate update: UnsafeRawBufferPointer) -> [UInt8]? {
+            Self.id(ofUpdate: update, usesIDField: usesIDField).flatMap(DocumentKey.init(id:))?.bytes
         }
-        return usesIDField ? update.withUnsafeBytes { Self.key(ofUpdate: $0, usesIDField: true).map(Array.init) } : nil
+        let given: [UInt8]? =
+            spec.action == .replace
+            ? try IncomingDocument(spec.body, usesIDField: usesIDField).copyOfGivenKey() : key(ofUpdate: spec.body)
+        return given ?? (usesIDField ? update.withUnsafeBytes(key(ofUpdate:)) : nil)
     }
 
-    /// The text that an update sets as `_id`, or with `usesIDField` (plain dialect) as `id`; nil: none.
-    static func key(ofUpdate update: UnsafeRawBufferPointer, usesIDField: Bool) -> UnsafeRawBufferPointer? {
-        let maps = [update, findValue("$set", in: update), findValue("$setOnInsert", in: update)].compactMap(\.self)
-        for name: StaticString in usesIDField ? ["_id", "id"] : ["_id"] {
-            for map in maps {
-                guard let value = findValue(name, in: map) else { continue }
-                var reader = MessagePackReader(value)
-                if let key = try? reader.readStringBytes() { return key }
-            }
-        }
-        return nil
+    /// The id that an update sets as `_id`, or with `usesIDField` (plain dialect) the string that it sets
+    /// as `id`; nil: none. An `id` of another type is an ordinary field here, as programs rely on.
+    static func id(ofUpdate update: UnsafeRawBufferPointer, usesIDField: Bool) -> UnsafeRawBufferPointer? {
+        values("_id", in: update).first { DocumentKey.withKey(of: $0) { $0 != nil } }
+            ?? (usesIDField ? values("id", in: update).first { $0.kind == .string } : nil)
     }
 
-    private static func text(_ value: UnsafeRawBufferPointer) -> [UInt8]? {
-        var reader = MessagePackReader(value)
-        return (try? reader.readStringBytes()).map(Array.init)
+    /// Whether the effect of an update may depend on the key of the document.
+    static func setsAnyID(_ update: UnsafeRawBufferPointer) -> Bool {
+        !values("_id", in: update).isEmpty || !values("id", in: update).isEmpty
+    }
+
+    private static func values(_ name: StaticString, in update: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
+        [update, findValue("$set", in: update), findValue("$setOnInsert", in: update)].compactMap {
+            $0.flatMap { findValue(name, in: $0) }
+        }
     }
 
     // MARK: The filter

@@ -161,9 +161,9 @@ package final class IndexBuild {
         let first = entries.count
         if document.lsn <= index.start {
             do throws(DocumentError) { try values.load(document.bytes, index) } catch {
-                let key = document.key.text
+                let key: DocumentKey = DocumentKey(bytes: document.key)
                 throw DocumentError(
-                    error.code, "Document '\(key)': \(error.message)", details: [.init("id", .string(key))] + error.details)
+                    error.code, "Document '\(key)': \(error.message)", details: [.init("id", key.value)] + error.details)
             }
             for place in 0..<values.count { addEntry(values[place], of: document.key) }
             note(hasArrays: values.hasArrays, hasCutValues: values.hasCutValues)
@@ -263,14 +263,14 @@ package final class IndexBuild {
         _ values: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, _ place: Int, _ owners: inout [[UInt8]: Int]
     ) throws(DocumentError) {
         let entryKey = IndexEntry.withKey(values, .none, index.id) { Array($0) }
-        var other: String?
+        var other: DocumentKey?
         if let owner = owners.updateValue(place, forKey: entryKey) {
-            other = UnsafeRawBufferPointer(rebasing: bytes(found[owner].key)[Collection.prefixByteCount...]).text
+            other = DocumentKey(bytes: bytes(found[owner].key)[Collection.prefixByteCount...])
         } else {
             do throws(StorageError) {
-                other = try entryKey.span.withUnsafeBytes { entryKey throws(StorageError) -> String? in
+                other = try entryKey.span.withUnsafeBytes { entryKey throws(StorageError) -> DocumentKey? in
                     let stored = try reader.get(entryKey, hash: DocumentWorker.hash(entryKey), at: .max, mayBlock: true)
-                    return stored.flatMap { IndexEntry.documentKey(entryKey, $0.bytes)?.text }
+                    return stored.flatMap { IndexEntry.documentKey(entryKey, $0.bytes) }.map(DocumentKey.init(bytes:))
                 }
             } catch {
                 throw DocumentError(error)
@@ -278,7 +278,7 @@ package final class IndexBuild {
         }
         guard let other else { return }
         throw DocumentError(
-            .duplicate, "Documents '\(other)' and '\(key.text)' have the same value, and the index is unique",
-            details: [.init("id", .string(other)), .init("id", .string(key.text))])
+            .duplicate, "Documents '\(other)' and '\(key.idText)' have the same value, and the index is unique",
+            details: [.init("id", other.value), .init("id", MessagePackValue(key: key))])
     }
 }

@@ -39,9 +39,11 @@ struct TextAccess {
 
     /// The text index's keys within `range`.
     func keys(in range: KeyRange) -> TextKeys {
-        // Keys are UTF-8 and have no byte 0xFF, so none lies between this one and the lower bound.
+        // No key has this many bytes 0xFF in a row, so none lies between this one and the lower bound.
         var before: [UInt8] = range.lower ?? []
-        if let last: UInt8 = before.popLast(), last > 0 { before += [last - 1, 0xFF] }
+        if let last: UInt8 = before.popLast(), last > 0 {
+            before += [last - 1] + [UInt8](repeating: 0xFF, count: DocumentKey.scratchByteCount)
+        }
         return TextKeys(matches: TextMatches(plan, after: before), upper: range.upper)
     }
 }

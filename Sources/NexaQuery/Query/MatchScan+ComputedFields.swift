@@ -82,14 +82,11 @@ extension FilterBounds {
 
     /// Whether a condition asks for other types than that of the computed field.
     fileprivate func excludesComputedValues(_ field: ComputedFields) -> Bool {
-        let computed = ValueRanges(
-            field == .id
-                ? ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING)
-                : ValueRange(
-                    ValueCut(before: [UInt8(NEXA_ORDER_NAN.rawValue)]), ValueCut(before: [UInt8(NEXA_ORDER_STRING.rawValue)])))
-        return conditions.contains {
-            ComputedFields(path: $0.path) == field && $0.values.intersection(computed).isEmpty
-                && $0.values.intersection(.missing).isEmpty
+        let numbers: ValueRange = ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_POSITIVE)
+        let others: [ValueRange] = [NEXA_ORDER_STRING, NEXA_ORDER_EXT].map { ValueRange($0, through: $0) }
+        let computed: [ValueRanges] = ([numbers] + (field == .id ? others : [])).map { ValueRanges($0) } + [.missing]
+        return conditions.contains { condition in
+            ComputedFields(path: condition.path) == field && computed.allSatisfy { condition.values.intersection($0).isEmpty }
         }
     }
 

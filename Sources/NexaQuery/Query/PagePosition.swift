@@ -6,7 +6,7 @@ import NexaWire
 /// Where a page of a query ended: the key of its last document, and the values by which that was sorted. The next page has the
 /// documents behind it in the order of sort values and keys, even if the last document has changed or was deleted meanwhile.
 ///
-///     token = MessagePack [fingerprint, key, value, ...]
+///     token = MessagePack [fingerprint, id, value, ...]
 ///     value = one for each field of `sort`: [v], or [] for an empty array, which sorts below every value
 ///
 /// The fingerprint is that of collection, filter and sort, so a token is valid only for its own query.
@@ -26,7 +26,7 @@ package struct PagePosition {
         guard payloadIsValid(token, depthMax: nestingDepthMax + 2) else { throw Self.noToken }
         var reader = MessagePackReader(token)
         guard let count = try? reader.readArrayHeader(), count >= 2, let itsOwn = try? reader.readUInt64(),
-            let key = try? reader.readStringBytes()
+            let key = try? reader.readKey()
         else { throw Self.noToken }
         guard itsOwn == fingerprint, count == 2 + valueCount else {
             throw Self.refusal("belongs to another query: collection, filters and sort must stay the same between pages")
@@ -39,7 +39,7 @@ package struct PagePosition {
             let value = partCount == 1 ? try? reader.readRawValue() : nil
             values.append(value.map { reader.position - $0.count..<reader.position })
         }
-        self.key = Array(key)
+        self.key = key.bytes
         self.values = values
         bytes = Array(token)
     }
@@ -56,7 +56,7 @@ package struct PagePosition {
         let token = OutputBytes(capacity: 64 + key.count)
         token.writeArrayHeader(2 + valueCount)
         token.writeUInt(fingerprint)
-        token.writeString(bytes: key)
+        token.writeID(key: key)
         for index in 0..<valueCount {
             let value = value(index)
             token.writeArrayHeader(value.isEmptyArray ? 0 : 1)

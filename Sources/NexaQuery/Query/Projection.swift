@@ -136,7 +136,8 @@ package final class Projection {
         do throws(DocumentError) {
             try operators.apply(to: document) { appendMap($0, to: output, shape: shape) }
         } catch {
-            throw DocumentError(error.code, error.message, details: error.details + [.init("id", .string(document.key.text))])
+            throw DocumentError(
+                error.code, error.message, details: error.details + [.init("id", MessagePackValue(key: document.key))])
         }
     }
 
@@ -154,7 +155,7 @@ package final class Projection {
         let mark = MapHeaderMark(output, countMax: bound(walk, root) + extra)
         if addsID {
             output.writeString("id")
-            output.writeString(bytes: document.key)
+            output.writeID(key: document.key)
         }
         let count = appendFields(walk, root, to: output)
         if addsRevision {

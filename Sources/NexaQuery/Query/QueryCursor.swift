@@ -294,7 +294,7 @@ package final class QueryCursor {
     }
 
     package static func damage(_ key: UnsafeRawBufferPointer) -> DocumentError {
-        DocumentError(.corruption, "The stored document '\(key.text)' is empty; run `nexadb check`")
+        DocumentError(.corruption, "The stored document '\(key.idText)' is empty; run `nexadb check`")
     }
 }
 

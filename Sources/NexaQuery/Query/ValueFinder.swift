@@ -130,9 +130,11 @@ package final class ValueFinder {
         let subject = FilterSubject(documents: shape)
         let computed = ComputedFields(path: field).intersection(subject.computedFields)
         if computed.isEmpty { return !subject.holdsTime(at: field) }
-        guard let key = value.textBytes else { return computed == .id }
-        guard computed == .id, NameRules.isValidKey(key) else { return true }
-        return try read(key, in: collection, at: lsn)?.flags.contains(.ownID) ?? true
+        guard computed == .id else { return value.kind == .string }
+        return try DocumentKey.withKey(of: value) { key throws(DocumentError) in
+            guard let key, NameRules.isValidKey(key) else { return true }
+            return try read(key, in: collection, at: lsn)?.flags.contains(.ownID) ?? true
+        }
     }
 
     /// An index over this field alone that has an entry for every value that is not null.

@@ -2,6 +2,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaWire
 
 /// Finds keys that divide a collection into ranges of similar size without scanning it.
 ///
@@ -60,13 +61,13 @@ extension DocumentWorker {
     /// Blocks on the disk.
     package func splitPoints(
         of collection: Collection, rangeCount: Int, at lsn: LSN, deadline: UInt64?
-    ) throws(DocumentError) -> [String] {
+    ) throws(DocumentError) -> [DocumentKey] {
         let space: (lower: [UInt8], upper: [UInt8]) = collection.keySpace
         let documents: EngineIterator = engine.makeReader().makeIterator(
             lowerBound: space.lower, upperBound: space.upper, at: lsn)
         let search: SplitPointSearch = SplitPointSearch(engine: engine, documents: documents, space: space)
         let clock: StepClock = StepClock(StepBudget(), deadline: deadline)
-        var points: [String] = []
+        var points: [DocumentKey] = []
         var last: [UInt8]? = try DocumentError.mapping { () throws(StorageError) in try search.firstKey(from: space.lower) }
         while let start = last, points.count < rangeCount - 1 {
             _ = try clock.look(context)
@@ -75,7 +76,7 @@ extension DocumentWorker {
             last = try DocumentError.mapping { () throws(StorageError) in
                 try search.point(after: start, target: try search.count(start, space.upper) / remainingCount)
             }
-            if let last { points.append(String(decoding: last[space.lower.count...], as: UTF8.self)) }
+            if let last { points.append(DocumentKey(bytes: last[space.lower.count...])) }
         }
         return points
     }

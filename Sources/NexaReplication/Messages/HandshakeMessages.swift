@@ -21,8 +21,10 @@ package enum ReplicationFeature {
     package static let collections = "collections"
     /// The sender compares and indexes decimals, UUIDs, ObjectIds and regular expressions as such.
     package static let typedValues = "typed-values"
+    /// The sender decodes the keys of ids that are not strings.
+    package static let typedIDs = "typed-ids"
     /// The features without which a follower would misread some records. A leader refuses to write those.
-    package static let formats: [String] = [collections, typedValues]
+    package static let formats: [String] = [collections, typedValues, typedIDs]
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

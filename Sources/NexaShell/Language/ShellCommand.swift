@@ -38,13 +38,13 @@ package enum ShellCommand: Equatable {
     case find(Find)
     case findOne(Find)
     case explain(Find)
-    case get(collection: String, key: String)
+    case get(collection: String, key: DocumentKey)
     case insert(collection: String, document: MessagePackValue, options: MessagePackValue? = nil)
     case insertMany(collection: String, documents: MessagePackValue, options: MessagePackValue? = nil)
     /// Writes a whole document, whether it exists or not.
-    case put(collection: String, key: String, document: MessagePackValue, options: MessagePackValue? = nil)
-    case update(collection: String, key: String, updates: MessagePackValue, options: MessagePackValue? = nil)
-    case delete(collection: String, key: String, options: MessagePackValue? = nil)
+    case put(collection: String, key: DocumentKey, document: MessagePackValue, options: MessagePackValue? = nil)
+    case update(collection: String, key: DocumentKey, updates: MessagePackValue, options: MessagePackValue? = nil)
+    case delete(collection: String, key: DocumentKey, options: MessagePackValue? = nil)
     /// UPDATE_BY_FILTER or DELETE_BY_FILTER, with the payload except for the database.
     case byFilter(MessageType, MessagePackValue)
     case bulkWrite(BulkWrite)
@@ -106,8 +106,8 @@ package enum ShellCommand: Equatable {
         /// skips `shown` documents.
         package func following(_ last: MessagePackValue, shown: Int64) -> Find {
             var next = self
-            if sort == nil, skip == nil, let key = last["_id"]?.stringValue {
-                let rest: MessagePackValue = ["_id": ["$gt": .string(key)]]
+            if sort == nil, skip == nil, let key = last["_id"].flatMap({ DocumentKey($0) }) {
+                let rest: MessagePackValue = key.filter("$gt")
                 next.filters = filters.map { ["$and": [$0, rest]] } ?? rest
             } else {
                 next.skip = (skip ?? 0) + shown

@@ -65,12 +65,20 @@ extension ShellParser {
         }
     }
 
-    /// The key of one document: a string, or `{_id: "text"}` as in MongoDB's shell.
-    func key(_ arguments: Arguments) throws(TextProblem) -> String {
-        if let entries = arguments.value(0)?.mapValue, entries.count == 1, let key = arguments.value(0)?["_id"]?.stringValue {
-            return try notEmpty(key, "the _id of the document", at: arguments.offset)
+    /// The key of one document: an id, or `{_id: id}` as in MongoDB's shell.
+    func key(_ arguments: Arguments) throws(TextProblem) -> DocumentKey {
+        if arguments.value(0)?.mapValue?.count == 1, let id = arguments.value(0)?["_id"], DocumentKey(id) != nil {
+            return try key(id, "the _id of the document", arguments)
         }
-        return try text(arguments, 0, "the _id of one document")
+        return try key(arguments.value(0), "the _id of one document", arguments)
+    }
+
+    func key(_ id: MessagePackValue?, _ what: String, _ arguments: Arguments) throws(TextProblem) -> DocumentKey {
+        guard let key: DocumentKey = id.flatMap({ DocumentKey($0) }) else {
+            throw scanner.problem("argument 1 is \(what), in quotes if it is a string", at: arguments.offset)
+        }
+        _ = try notEmpty(key.description, what, at: arguments.offset)
+        return key
     }
 
     func number(_ arguments: Arguments) throws(TextProblem) -> Int64 {

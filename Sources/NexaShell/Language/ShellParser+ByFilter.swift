@@ -18,7 +18,9 @@ extension ShellParser {
             if method == "updateOne" || method == "deleteOne" { return nil }
             throw scanner.problem("argument 1 is a filter, as in {age: 30}; {} matches every document", at: arguments.offset)
         }
-        if method == "updateOne" || method == "deleteOne", filters.mapValue?.count == 1, filters["_id"]?.stringValue != nil {
+        if method == "updateOne" || method == "deleteOne", filters.mapValue?.count == 1,
+            filters["_id"].flatMap({ DocumentKey($0) }) != nil
+        {
             return nil
         }
         let options = try options(arguments, isDelete ? 1 : 2, of: method, Self.changeOptions(method, isDelete, replaces))

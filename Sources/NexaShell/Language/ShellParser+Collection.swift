@@ -55,9 +55,9 @@ extension ShellParser {
         -> ShellCommand?
     {
         switch method {
-        case "findOne" where arguments.value(0)?.stringValue != nil, "get":
+        case "findOne" where arguments.value(0).flatMap { DocumentKey($0) } != nil, "get":
             try expectAtMost(1, arguments, of: "\(method) with a key")
-            return .get(collection: collection, key: try text(arguments, 0, "the key"))
+            return .get(collection: collection, key: try key(arguments.value(0), "the key", arguments))
         case "find", "findOne":
             try expectAtMost(2, arguments, of: method)
             var find = ShellCommand.Find(collection: collection, filters: arguments.value(0))

@@ -73,7 +73,7 @@ struct BatchRequest {
                     plan.mode == .insert ? UnsafeRawBufferPointer(rebasing: documents.bytes[start...]) : scratch.bytes
                 // Otherwise the node checks the key.
                 if isDryRun && id != nil {
-                    let length: Int = RecordEncoder.key(of: document)?.count ?? 0
+                    let length: Int = RecordEncoder.key(of: document)?.bytes.count ?? 0
                     guard (1...Self.keyByteCountMax).contains(length) else {
                         documents.truncate(to: start)
                         throw RecordProblem("its _id has \(length) bytes, and an id has 1 to \(Self.keyByteCountMax)")
@@ -129,12 +129,12 @@ struct BatchRequest {
             documents.writeString("put")
             documents.writeString("data")
         } else {
-            guard let key = RecordEncoder.key(of: scratch.bytes) else { throw RecordProblem("its _id is not a string") }
+            guard let key = RecordEncoder.find("_id", in: scratch.bytes) else { throw RecordProblem("it has no _id") }
             documents.writeMapHeader(4)
             documents.writeString("op")
             documents.writeString("update")
             documents.writeString("key")
-            documents.writeString(bytes: key)
+            documents.writeRaw(key)
             documents.writeString("upsert")
             documents.writeBool(true)
             documents.writeString("updates")

@@ -44,7 +44,7 @@ struct DryRun {
         guard let seen, !part.ids.isEmpty else { return }
         exchange.awaitEarlier(than: batch)
         for (hash, index) in zip(part.ids, part.idRecords) where seen.isRepeated(hash) {
-            let id: String = request.document(index, of: batch)?["_id"]?.stringValue ?? ""
+            let id: String = request.document(index, of: batch)?["_id"].flatMap { DocumentKey($0)?.description } ?? ""
             batch.reject(index, "an earlier record has the _id '\(printable(id, characterCountMax: 60))'")
             batch.outcome.written -= 1
         }

@@ -1,4 +1,5 @@
 import NexaSystem
+import NexaWire
 
 /// The shared state of the reader and the senders: batches to send, free batches, the completed position, and the reason to
 /// stop.
@@ -23,7 +24,7 @@ final class ImportExchange: @unchecked Sendable {
     private var samples: [Reject] = []
     private var cells: CellCensus = CellCensus()
     private var found: InputFindings = InputFindings()
-    private var writtenID: String?
+    private var writtenID: DocumentKey?
     private var failure: TransferError?
     private var isClosed = false
     private var stopping = false
@@ -172,9 +173,9 @@ final class ImportExchange: @unchecked Sendable {
     func noteWriting() { condition.withLock { isTouched = true } }
 
     /// The `_id` of one of the first documents that this run has written.
-    var sampleID: String? { condition.withLock { writtenID } }
+    var sampleID: DocumentKey? { condition.withLock { writtenID } }
 
-    func noteWritten(id: String) { condition.withLock { writtenID = writtenID ?? id } }
+    func noteWritten(id: DocumentKey) { condition.withLock { writtenID = writtenID ?? id } }
 
     // MARK: Stopping
 

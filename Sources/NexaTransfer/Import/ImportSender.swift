@@ -223,7 +223,7 @@ final class ImportSender {
         batch.outcome.written += Int(count)
         if count > 0 { exchange.noteWriting() }
         if !hasNotedID, let place = records.indices.first(where: { !failed.contains($0) }),
-            let id = request.document(Int(records[place]), of: batch)?["_id"]?.stringValue
+            let id = request.document(Int(records[place]), of: batch)?["_id"].flatMap({ DocumentKey($0) })
         {
             exchange.noteWritten(id: id)
             hasNotedID = true
@@ -255,11 +255,13 @@ final class ImportSender {
     /// generated the id, or if it equals the record. Otherwise the record is rejected.
     private func resolveDoubts(_ batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) {
         for index in doubts {
-            guard let document = request.document(index, of: batch), let key = document["_id"]?.stringValue else { continue }
-            var isOurs = Array(key.utf8).withUnsafeBytes { importID.made($0) }
+            guard let document = request.document(index, of: batch), let key = document["_id"].flatMap({ DocumentKey($0) }) else {
+                continue
+            }
+            var isOurs = key.bytes.withUnsafeBytes { importID.made($0) }
             if !isOurs {
                 let question: MessagePackValue = [
-                    "database": .string(plan.database), "collection": .string(plan.collection), "key": .string(key),
+                    "database": .string(plan.database), "collection": .string(plan.collection), "key": key.value,
                     "include_vector": true,
                 ]
                 let reply = try client { () throws(ClientError) in try connection.request(.read, question) }

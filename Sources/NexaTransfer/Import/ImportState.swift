@@ -50,7 +50,7 @@ package struct ImportState: Equatable, Sendable {
         if target != ImportTarget(), case .map(let entries) = fields {
             let value: MessagePackValue = [
                 "server_ids": .array(target.serverIDs.map { .string($0) }),
-                "sample_id": target.sampleID.map { .string($0) } ?? .null,
+                "sample_id": target.sampleID?.value ?? .null,
             ]
             fields = .map(entries + [.init("target", value)])
         }
@@ -118,7 +118,7 @@ package struct ImportState: Equatable, Sendable {
         self.mayBeSent = mayBeSent
         rewriteBefore = number("rewrite_before") ?? 0
         target.serverIDs = fields["target"]?["server_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
-        target.sampleID = fields["target"]?["sample_id"]?.stringValue
+        target.sampleID = fields["target"]?["sample_id"].flatMap { DocumentKey($0) }
         func part(_ name: String) -> RejectsFile.Mark.Part? {
             guard let inode = fields["rejects"]?[name]?["inode"], let byteCount = number("rejects", name, "bytes") else {
                 return nil

@@ -8,7 +8,7 @@ struct ImportTarget: Equatable, Sendable {
     /// earlier version.
     var serverIDs: [String] = []
     /// The `_id` of one of the first documents that were written.
-    var sampleID: String?
+    var sampleID: DocumentKey?
 
     static func serverIDs(_ connection: FailoverConnection) throws(ClientError) -> [String] {
         let info: MessagePackValue = try connection.usable().serverInfo
@@ -54,7 +54,8 @@ struct ImportTarget: Equatable, Sendable {
         if count < (plan.mode == .insert ? written : min(written, 1)) {
             return "the import has written \(written) documents, but the collection has \(count)"
         }
-        guard let sampleID, try read(.read, [.init("key", .string(sampleID))])?["document"]?.mapValue == nil else { return nil }
-        return "the document '\(printable(sampleID, characterCountMax: 60))' that the import has written is not in the collection"
+        guard let sampleID, try read(.read, [.init("key", sampleID.value)])?["document"]?.mapValue == nil else { return nil }
+        return
+            "the document '\(printable(sampleID.description, characterCountMax: 60))' that the import has written is not in the collection"
     }
 }

@@ -18,6 +18,7 @@ struct RecordEncoder {
     private let importID: ImportID
     private let depthMax: Int
     private let types: JSONExtensions
+    private let keepsTypes: Bool
 
     /// `depthMax`: the limit for nested lists and maps in a document.
     init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
@@ -31,6 +32,7 @@ struct RecordEncoder {
         idPath = idField.map(ColumnPath.init)
         self.importID = importID
         self.depthMax = depthMax
+        keepsTypes = input.keepsTypes
         types = input.keepsTypes ? .keptTypes : .mongoTypes
     }
 
@@ -88,10 +90,8 @@ struct RecordEncoder {
     var dateColumns: Set<Int> { sheet?.dateColumns ?? [] }
 
     /// The key of a document that `encode` has made.
-    static func key(of document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard let value = find("_id", in: document) else { return nil }
-        var reader = MessagePackReader(value)
-        return try? reader.readStringBytes()
+    static func key(of document: UnsafeRawBufferPointer) -> DocumentKey? {
+        find("_id", in: document).flatMap(DocumentKey.init(id:))
     }
 
     private func check(_ document: UnsafeRawBufferPointer) throws(RecordProblem) {
@@ -112,16 +112,16 @@ struct RecordEncoder {
             guard let value = Self.find(idField, in: document) ?? idPath?.value(in: document) else {
                 throw RecordProblem("there is no '\(idField)' to be its id")
             }
-            let id = try Self.text(value, idField)
+            let id: MessagePackValue = try id(value, idField)
             MapHeader.replace(at: start, newCount: count + 1, in: output)
             output.writeString("_id")
             let idStart = output.byteCount
-            output.writeString(id)
-            return Self.hash(ofStringAt: idStart, output)
+            id.encode(into: output)
+            return Self.hash(ofIDAt: idStart, output)
         } else if let given {
             let idStart = given.baseAddress! - output.bytes.baseAddress!
             try checkID(given, output)
-            return Self.hash(ofStringAt: idStart, output)
+            return Self.hash(ofIDAt: idStart, output)
         } else {
             MapHeader.replace(at: start, newCount: count + 1, in: output)
             output.writeString("_id")
@@ -130,48 +130,37 @@ struct RecordEncoder {
         }
     }
 
-    private static func hash(ofStringAt start: Int, _ output: OutputBytes) -> UInt64? {
+    private static func hash(ofIDAt start: Int, _ output: OutputBytes) -> UInt64? {
         var reader = MessagePackReader(output.bytes, position: start)
-        return (try? reader.readStringBytes()).map { nexa_xxh3($0.baseAddress, $0.count, 0) }
+        return DocumentKey.withKey(of: (try? reader.readRawValue()) ?? UnsafeRawBufferPointer(start: nil, count: 0)) {
+            $0.map { nexa_xxh3($0.baseAddress, $0.count, 0) }
+        }
     }
 
-    /// Checks the record's `_id`, which has to be a string. A UUID or an ObjectId is converted to one, and so is a whole
-    /// number if the user has named `_id` as the id field.
+    /// Checks the record's `_id`, and converts it like any other field if the user has named it as the id field.
     private func checkID(_ given: UnsafeRawBufferPointer, _ output: OutputBytes) throws(RecordProblem) {
         switch MessagePackReader(given).nextKind {
         case .string: return
         case .null: throw RecordProblem("its _id is null")
-        case .int where idField == nil:
-            throw RecordProblem("its _id is an integer, but ids are strings: --id-field _id converts it")
-        case .int,
-            .ext where Self.identifier(given) != nil:
-            let id = try Self.text(given, "_id")
-            let start = given.baseAddress! - output.bytes.baseAddress!
-            let rest = [UInt8](output.bytes[(start + given.count)...])
-            output.truncate(to: start)
-            output.writeString(id)
-            output.append(rest)
-        default: throw RecordProblem("its _id is not a string")
+        default:
+            guard DocumentKey.withKey(of: given, { $0 != nil }) else {
+                throw RecordProblem("its _id is not \(DocumentKey.types)")
+            }
         }
+        guard idField != nil, !keepsTypes else { return }
+        let id: MessagePackValue = try id(given, "_id")
+        let start = given.baseAddress! - output.bytes.baseAddress!
+        let rest = [UInt8](output.bytes[(start + given.count)...])
+        output.truncate(to: start)
+        id.encode(into: output)
+        output.append(rest)
     }
 
-    /// The text of a UUID or an ObjectId.
-    private static func identifier(_ value: UnsafeRawBufferPointer) -> String? {
-        switch TypedValue(value) {
-        case .uuid, .objectID: TypedValue(value)?.text
-        default: nil
-        }
-    }
-
-    /// The value as an id: a string, the text of an identifier, or the decimal digits of a whole number.
-    private static func text(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> String {
-        if let text = identifier(value) { return text }
-        switch try? MessagePackValue(decoding: value) {
-        case .string(let text)? where !text.isEmpty: return text
-        case .int(let number)?: return String(number)
-        case .uint(let number)?: return String(number)
-        default: throw RecordProblem("'\(name)' is neither a string nor an integer, so it cannot be an id")
-        }
+    /// The id for the value of the id field: its text, unless types are kept.
+    private func id(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> MessagePackValue {
+        guard MessagePackReader(value).nextKind != .float, let key: DocumentKey = DocumentKey(id: value), !key.bytes.isEmpty
+        else { throw RecordProblem("'\(name)' is neither a string nor an integer, so it cannot be an id") }
+        return keepsTypes ? key.value : .string(key.description)
     }
 
     static func find(_ name: String, in document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {

@@ -14,7 +14,7 @@ package struct VectorSearchSpec {
         /// The neighbours of each vector in an array.
         case vectors(UnsafeRawBufferPointer)
         /// The neighbours of the document with this key, excluding the document itself.
-        case like(UnsafeRawBufferPointer)
+        case like(DocumentKey)
     }
 
     /// The maximum of both the limit and the skip.

@@ -28,7 +28,7 @@ extension VectorTarget {
         case .vectors(let list): return try queries(in: list, spec.metric, memory).map { target($0) }
         case .like(let key):
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
-            let engineKey = Array(collection.keySpace.lower) + Array(key)
+            let engineKey = Array(collection.keySpace.lower) + key.bytes
             let query = try engineKey.span.withUnsafeBytes { bytes throws(DocumentError) in
                 guard let document = try reader.document(bytes, at: snapshot.lsn), presence?.includes(document.bytes) ?? true
                 else { throw noVector(key, "There is no document with the id") }
@@ -42,13 +42,13 @@ extension VectorTarget {
                 }
                 return try VectorQuery(value, metric: spec.metric)
             }
-            return [target(query, ownKey: Array(key))]
+            return [target(query, ownKey: key.bytes)]
         }
     }
 
-    private static func noVector(_ key: UnsafeRawBufferPointer, _ what: String) -> DocumentError {
+    private static func noVector(_ key: DocumentKey, _ what: String) -> DocumentError {
         DocumentError(
-            .badRequest, "\(what) '\(printable(key.text, characterCountMax: 100))' that 'like' names",
+            .badRequest, "\(what) '\(printable(key.description, characterCountMax: 100))' that 'like' names",
             details: [.init("field", "like")])
     }
 

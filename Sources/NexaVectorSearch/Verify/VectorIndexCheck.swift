@@ -158,13 +158,13 @@ package struct VectorIndexCheck {
         var made: Set<UInt64> = []
         try forEachVectorOfDocuments(at: lsn, &count) { key, entry in
             made.insert(entry)
-            if missing == nil, !found.contains(entry) { missing = "the vector of document '\(key.text)' is missing" }
+            if missing == nil, !found.contains(entry) { missing = "the vector of document '\(key.idText)' is missing" }
         }
         if let missing { return missing }
         var extra: String?
         _ = try forEachVectorOfPartitions(at: lsn) { key, entry in
             if extra == nil, !made.contains(entry) {
-                extra = "an entry refers to document '\(key.text)', whose vector differs"
+                extra = "an entry refers to document '\(key.idText)', whose vector differs"
             }
         }
         return extra

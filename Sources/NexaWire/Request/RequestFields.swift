@@ -28,6 +28,8 @@ public final class RequestFields {
     @usableFromInline let slices: UnsafeMutablePointer<Slice>
     /// After `parse`: the request has different filters under two synonyms, of which one was kept.
     package private(set) var hasTwoFilters = false
+    /// For `DocumentKey.key`.
+    package let keyScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
     let messages = MessageTable()
     /// Spreads the keys of large maps, so that no client can choose keys that collide.
     let seed = UInt64.random(in: .min ... .max)
@@ -38,7 +40,10 @@ public final class RequestFields {
         slices.initialize(repeating: Slice(offset: 0, count: 0), count: 64)
     }
 
-    deinit { slices.deallocate() }
+    deinit {
+        slices.deallocate()
+        keyScratch.deallocate()
+    }
 
     /// Collects the fields of `payload`, a validated MessagePack value (empty counts as an empty map). Throws BAD_PAYLOAD when it
     /// is neither a map nor, with `acceptsCompact`, an array in the compact form of `type`.

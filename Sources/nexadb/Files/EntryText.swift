@@ -4,11 +4,15 @@ import NexaWire
 /// Converts keys and values of the storage engine to text: `[u32 BE collection id][document key]` and
 /// `[u8 flags][MessagePack document]`, as described in docs/reference/formats. Bytes in any other format are shown as hexadecimal digits.
 enum EntryText {
-    /// Collection id and document key, such as "5/user000000000042".
+    /// Collection id and document key, such as "5/user000000000042". An id that is not a string is in
+    /// parentheses.
     static func key(_ bytes: UnsafeRawBufferPointer) -> String {
         guard bytes.count >= 4 else { return hex(bytes) }
         let collection = UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self))
         let rest = UnsafeRawBufferPointer(rebasing: bytes[4...])
+        if collection != 0, collection >> 31 == 0, DocumentKey.isTyped(rest) {
+            return "\(collection)/(\(rest.idText))"
+        }
         return "\(collection)/" + (text(rest) ?? hex(rest))
     }
 

@@ -56,7 +56,7 @@ struct RollbackExport: ParsableCommand {
             case .document(let name, let id, let document):
                 fields += [
                     .init("op", .string(EntryText.name(operation.kind))), .init("database", text(name?.database)),
-                    .init("collection", text(name?.collection)), .init("id", .string(id)),
+                    .init("collection", text(name?.collection)), .init("id", id.value),
                     .init("key", .string(EntryText.key(operation.key))),
                 ]
                 if let document { fields.append(.init("document", document)) }
@@ -102,7 +102,7 @@ struct RollbackExport: ParsableCommand {
             switch write {
             case .document(let name?, let id, _):
                 collections.insert(name)
-                if name == wanted { lastWrite[Array(id.utf8)] = number }
+                if name == wanted { lastWrite[id.bytes] = number }
             case .catalog("drop_collection", wanted.database?, wanted.collection?, _):
                 Console.note("a drop of the collection was rolled back; the writes before it are omitted")
                 collections.insert(wanted)
@@ -121,7 +121,7 @@ struct RollbackExport: ParsableCommand {
         number = 0
         try visitWrites(warns: false) { write, _, _ in
             number += 1
-            guard case .document(wanted?, let id, let document) = write, lastWrite[Array(id.utf8)] == number else { return }
+            guard case .document(wanted?, let id, let document) = write, lastWrite[id.bytes] == number else { return }
             switch (document, deletes) {
             case (let document?, false): Console.say(Self.importLine(document))
             case (nil, true): Console.say(Self.deleteStatement(id, in: wanted))
@@ -144,11 +144,11 @@ struct RollbackExport: ParsableCommand {
     }
 
     /// By filter, because a DELETE of a missing document would end the script.
-    private static func deleteStatement(_ id: String, in name: CollectionName) -> String {
+    private static func deleteStatement(_ id: DocumentKey, in name: CollectionName) -> String {
         let request: MessagePackValue = [
-            "database": .string(name.database), "collection": .string(name.collection), "filters": ["_id": .string(id)],
+            "database": .string(name.database), "collection": .string(name.collection), "filters": ["_id": id.value],
         ]
-        return "DELETE_BY_FILTER " + JSONText.write(request)
+        return "DELETE_BY_FILTER " + importLine(request)
     }
 
     // MARK: Reading

@@ -10,7 +10,7 @@ import NexaWire
 struct RolledBackWrites {
     enum Write {
         /// The collection is nil if its name is unknown. `document` is nil for a delete.
-        case document(CollectionName?, id: String, document: MessagePackValue?)
+        case document(CollectionName?, id: DocumentKey, document: MessagePackValue?)
         /// A change of the catalog. `name` is that of an index or a user.
         case catalog(op: String, database: String?, collection: String?, name: String?)
     }
@@ -47,7 +47,7 @@ struct RolledBackWrites {
         if space == 0 { return catalogChange(operation) }
         guard space & Self.indexBit == 0 else { return nil }
         return .document(
-            names[space], id: String(decoding: operation.key[4...], as: UTF8.self),
+            names[space], id: DocumentKey(bytes: operation.key[4...]),
             document: operation.kind == .put ? EntryText.value(operation.value) : Optional.none)
     }
 

@@ -55,7 +55,7 @@ extension ShellSession {
         case .insertMany(let collection, let documents, let options):
             return try show(try send(.batchWrite, Self.name(collection) + [.init("documents", documents)], options))
         case .put(let collection, let key, let document, let options):
-            var operation: [MessagePackValue.Entry] = [.init("op", "put"), .init("key", .string(key)), .init("data", document)]
+            var operation: [MessagePackValue.Entry] = [.init("op", "put"), .init("key", key.value), .init("data", document)]
             var fields: [MessagePackValue.Entry] = Self.name(collection)
             for option in options?.mapValue ?? [] {
                 if ShellWords.putConditions.contains(option.key.stringValue ?? "") {
@@ -160,7 +160,7 @@ extension ShellSession {
 
     private static func name(_ collection: String) -> [MessagePackValue.Entry] { [.init("collection", .string(collection))] }
 
-    private static func name(_ collection: String, _ key: String) -> [MessagePackValue.Entry] {
-        name(collection) + [.init("key", .string(key))]
+    private static func name(_ collection: String, _ key: DocumentKey) -> [MessagePackValue.Entry] {
+        name(collection) + [.init("key", key.value)]
     }
 }

@@ -38,7 +38,7 @@ struct Import: ParsableCommand {
         help: "insert: new documents only; upsert: fields replace those of a document that exists; replace: the whole document.")
     var mode: ImportMode = .insert
     @Option(help: ArgumentHelp("Field whose string or integer value becomes the _id.", valueName: "field")) var idField: String?
-    @Flag(help: "JSON and BSON: keep decimals, UUIDs, ObjectIds and regular expressions as such. An _id still becomes a string.")
+    @Flag(help: "Keep decimals, UUIDs, ObjectIds and regular expressions of JSON and BSON, and the type of --id-field.")
     var keepTypes: Bool = false
 
     @Option(

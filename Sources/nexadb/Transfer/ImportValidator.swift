@@ -12,10 +12,8 @@ struct ImportValidator {
     /// Why it is not restored; nil if it is.
     func objection(keepsTypes: Bool) -> String? {
         let definition: MessagePackValue = fields["validator"] ?? .null
-        // An `_id` is converted in any case.
-        let converted: MessagePackValue = keepsTypes ? definition["$jsonSchema"]?["properties"]?["_id"] ?? .null : definition
-        let types: [String] = keepsTypes ? ["objectId", "binData"] : ["objectId", "decimal", "regex"]
-        if let type = types.first(where: { Self.demands($0, in: converted) }) {
+        let converted: [String] = keepsTypes ? [] : ["objectId", "decimal", "regex"]
+        if let type = converted.first(where: { Self.demands($0, in: definition) }) {
             return "it demands the type '\(type)', which the import converts"
         }
         do throws(DocumentError) { _ = try Validator(definition) } catch { return error.message }

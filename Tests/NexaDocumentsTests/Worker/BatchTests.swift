@@ -53,7 +53,7 @@ struct BatchTests {
     @Test func unorderedBatchWritesTheRestAndReportsEachFailure() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let outcome = try test.batch(documents: [["_id": "a"], ["_id": 1], ["_id": "a"], 7, ["_id": "b"]], in: things) {
+        let outcome = try test.batch(documents: [["_id": "a"], ["_id": 1.5], ["_id": "a"], 7, ["_id": "b"]], in: things) {
             $0.isAtomic = false
             $0.isOrdered = false
         }

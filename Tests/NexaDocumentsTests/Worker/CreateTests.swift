@@ -74,7 +74,7 @@ struct CreateTests {
     @Test func refusesKeysThatAreNoTextOrTooLong() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let number = errorOf { try test.create(["_id": 7], in: things) }
+        let number = errorOf { try test.create(["_id": 7.5], in: things) }
         #expect(number?.code == .badRequest)
         #expect(number?.message.contains("must be a string") == true)
         #expect(errorOf { try test.create(["id": 7], in: things) { $0.usesIDField = true } }?.code == .badRequest)

@@ -108,7 +108,7 @@ def _(node):
 @case(27, "a batch whose third document is bad", "((ERROR|DUPLICATE) .*, open) none stored")
 def _(node):
     found = []
-    for bad in ({"_id": 5}, {"_id": "k" * 2000}, {"_id": "b1"}):
+    for bad in ({"_id": 5.5}, {"_id": "k" * 2000}, {"_id": "b1"}):
         found.append(payload(node, wire.BATCH_WRITE, wire.pack({"collection": "bad", "documents": [{"_id": "b1"}, {"_id": "b2"}, bad]})))
     assert find(node, "b1") is None and find(node, "b2") is None
     return f"{each(found)} none stored"

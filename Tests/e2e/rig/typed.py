@@ -36,3 +36,8 @@ def number(value: ExtType) -> Decimal:
     if bits >> 123 & 15 == 15:
         return Decimal("NaN" if bits >> 122 & 1 else f"{sign}Infinity")
     return Decimal(f"{sign}{bits & (1 << 113) - 1}E{(bits >> 113 & 0x3FFF) - 6176}")
+
+
+def id_order(value: int | str | ExtType) -> tuple:
+    """The sort key of an id: integers, strings, UUIDs, ObjectIds."""
+    return (2, *value) if isinstance(value, ExtType) else (1, value.encode()) if isinstance(value, str) else (0, value)

@@ -37,7 +37,7 @@ extension Executor {
     /// more than an UPDATE and may run on an event loop.
     private func namesItsDocument() throws(DocumentError) -> Bool {
         guard let filter = try fields.mapBytes(.filters),
-            findValue("_id", in: filter).map({ MessagePackReader($0).nextKind }) == .string
+            let id = findValue("_id", in: filter), DocumentKey.withKey(of: id, { $0 != nil })
         else { return false }
         var reader = MessagePackReader(filter)
         guard let count = try? reader.readMapHeader(), count <= 8 else { return false }
@@ -90,7 +90,7 @@ extension Executor {
         if let sort = fields.raw(.sort) { spec.sort = sort }
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         if let projection = fields.raw(.projection) { spec.projection = projection }
-        if let key = try fields.text(.startAfter) { spec.startAfter = key }
+        if let key = try fields.key(.startAfter) { spec.startAfter = key }
         spec.shape = try fields.shape(session)
         spec.deadline = try fields.deadline(of: call, node)
         spec.operation = try fields.idempotencyKey()
@@ -143,7 +143,7 @@ extension Executor {
         let verb: String = type == .updateByFilter ? "modified" : "deleted"
         var details: [MessagePackValue.Entry] = [
             .init(verb, .int(Int64(progress.modifiedCount))),
-            .init("next", .string(String(decoding: progress.lastKey, as: UTF8.self))),
+            .init("next", DocumentKey(bytes: progress.lastKey).value),
         ]
         if type == .updateByFilter { details.append(.init("matched", .int(Int64(progress.matchedCount)))) }
         return DocumentError(
@@ -170,11 +170,11 @@ extension Executor {
         output.writeBool(isDone)
         if let key = progress.upsertedKey {
             output.writeString("upserted_id")
-            key.withUnsafeBytes { output.writeString(bytes: $0) }
+            key.withUnsafeBytes { output.writeID(key: $0) }
         }
         if !isDone {
             output.writeString("next")
-            progress.lastKey.withUnsafeBytes { output.writeString(bytes: $0) }
+            progress.lastKey.withUnsafeBytes { output.writeID(key: $0) }
         }
         if hasDocument {
             output.writeString("document")

@@ -70,7 +70,7 @@ extension Executor {
         }
         let mark = begin(.success, call, lsn: lsn, output)
         if try fields.returnsID() {
-            output.writeString(bytes: key)
+            output.writeID(key: key)
         } else {
             session.writer.writeDeleted(key, from: collection, output)
         }
@@ -94,7 +94,7 @@ extension Executor {
     ) {
         let mark = begin(.success, call, lsn: result.lsn, output)
         if (try? fields.returnsID()) == true {
-            output.writeString(bytes: result.document.key)
+            output.writeID(key: result.document.key)
         } else {
             session.writer.writeStored(
                 result, in: collection, message, shape: (try? fields.shape(session)) ?? session.shape, output)

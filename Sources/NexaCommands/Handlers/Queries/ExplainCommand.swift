@@ -65,21 +65,26 @@ extension QueryPlan {
     }
 
     private static func entries(_ access: Access) -> [MessagePackValue.Entry] {
-        func text(_ key: [UInt8]) -> MessagePackValue { .string(String(decoding: key, as: UTF8.self)) }
         switch access {
         case .nothing: return [.init("access", "nothing")]
         case .keys(let count): return [.init("access", "keys"), .init("keys", .int(Int64(count)))]
         case .range(let lower, let upper):
-            var entries: [MessagePackValue.Entry] = [.init("access", "key range")]
-            if let lower { entries.append(.init("from", text(lower))) }
-            if let upper { entries.append(.init("below", text(upper))) }
-            return entries
+            return [.init("access", "key range")] + bound(lower, "from", "after") + bound(upper, "below", "through")
         case .collection: return [.init("access", "collection")]
         case .textIndex(let name): return [.init("access", "text index"), .init("index", .string(name))]
         case .indexes(let uses):
             if uses.count == 1 { return [.init("access", "index")] + entries(uses[0]) }
             return [.init("access", "indexes"), .init("indexes", .array(uses.map { .map(entries($0)) }))]
         }
+    }
+
+    /// Only a string has an id as its successor, so any other successor is shown as the id before it. The
+    /// bound of a whole type is left out.
+    private static func bound(_ key: [UInt8]?, _ name: String, _ successorName: String) -> [MessagePackValue.Entry] {
+        guard let key, key != DocumentKey.extensionBound else { return [] }
+        let id: MessagePackValue = DocumentKey(bytes: key).value
+        if id != .null { return [.init(name, id)] }
+        return key.last == 0 ? [.init(successorName, DocumentKey(bytes: key.dropLast()).value)] : []
     }
 
     private static func entries(_ use: IndexUse) -> [MessagePackValue.Entry] {

@@ -22,11 +22,11 @@ extension Executor {
                 .badRequest, "'count' must be an integer from 1 to \(Self.rangeCountMax)", details: [.init("field", "count")])
         }
         let lsn: LSN = try readPosition(&call)
-        var points: [String] = []
+        var points: [DocumentKey] = []
         if let collection = try collection(session, create: false, missing: "Missing 'collection' field") {
             points = try worker.splitPoints(
                 of: collection, rangeCount: Int(count), at: lsn, deadline: try fields.deadline(of: call, node))
         }
-        return respond(Reply(["points": .array(points.map { .string($0) })], at: lsn, hold: lsn), call, session, output)
+        return respond(Reply(["points": .array(points.map(\.value))], at: lsn, hold: lsn), call, session, output)
     }
 }

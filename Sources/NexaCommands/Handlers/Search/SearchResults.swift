@@ -21,7 +21,7 @@ struct SearchResults {
         let document: DocumentView = search.document(at: index)
         output.writeMapHeader(3 + (hybrid == nil ? 0 : 2) + (highlighter == nil ? 0 : 1))
         output.writeString("id")
-        output.writeString(bytes: document.key)
+        output.writeID(key: document.key)
         output.writeString("score")
         output.writeDouble(search.score(at: index))
         appendRankings(at: index, to: output)

@@ -104,7 +104,7 @@ extension Executor {
         let claim = claims.first(at: MonotonicClock.nanoseconds()) { target in
             target.collection.database == names.database
                 && (fields.has(.operations) || target.collection.collection == names.collection)
-                && (key.flatMap { target.key?.utf8.elementsEqual($0) } ?? true)
+                && (key.flatMap { target.key?.bytes.elementsEqual($0) } ?? true)
         }
         guard let claim else { return }
         call.pendingWait = RequestWait(event: .time, deadline: claim.end)

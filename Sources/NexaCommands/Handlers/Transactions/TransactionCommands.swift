@@ -149,12 +149,12 @@ extension Executor {
     }
 
     private func claimed(_ writes: [FinalWrite], notBy open: OpenTransaction) -> TransactionConflict? {
-        var key: String = ""
+        var key: DocumentKey = ""
         let claim = claims.first(notOf: open.id, at: MonotonicClock.nanoseconds()) { target in
             let write: FinalWrite? = writes.first {
-                CollectionName($0.collection) == target.collection && target.key?.utf8.elementsEqual($0.key) ?? true
+                CollectionName($0.collection) == target.collection && target.key?.bytes.elementsEqual($0.key) ?? true
             }
-            if let write { key = write.key.text }
+            if let write { key = DocumentKey(bytes: write.key) }
             return write != nil
         }
         return claim.map { TransactionConflict($0.target.collection, .document(key)) }

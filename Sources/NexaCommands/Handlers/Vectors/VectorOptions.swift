@@ -6,7 +6,7 @@ import NexaWire
 /// The fields that VECTOR_SEARCH, and EXPLAIN of one, have alone. Values are slices of the payload.
 struct VectorOptions {
     private var vectors: Bytes?
-    private var like: Bytes?
+    private var like: DocumentKey?
     private var effort = SearchEffort.balanced
     private var isExact = false
     private var scoreMin: Double?
@@ -20,7 +20,7 @@ struct VectorOptions {
             case 7 where name.isEqual(to: "vectors"): vectors = value
             case 4 where name.isEqual(to: "like"):
                 like = try Self.read(value, "like", "the id of a document") { (reader) throws(MessagePackError) in
-                    try reader.readStringBytes()
+                    try reader.readKey()
                 }
             case 6 where name.isEqual(to: "effort"): effort = try Self.effort(value)
             case 5 where name.isEqual(to: "exact"): isExact = try Self.flag(value, "exact")

@@ -42,7 +42,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids")
 NEW_KEY = "(new key)"
 
 

@@ -174,7 +174,7 @@ class MongoDB:
         self.command({"delete": "c", "deletes": [{"q": {}, "limit": 0}]})
         # In key order, so that "the first match" is the same document on both servers.
         if documents:
-            self.command({"insert": "c", "documents": sorted(documents, key=lambda document: document["_id"])})
+            self.command({"insert": "c", "documents": sorted(documents, key=lambda document: typed.id_order(document["_id"]))})
         self.loaded = state
 
     def run(self, case: Case) -> dict:

@@ -140,7 +140,7 @@ class NexaDB:
         kind = {"update": wire.UPDATE_BY_FILTER, "delete": wire.DELETE_BY_FILTER, "materialize": wire.MATERIALIZE}[operation["op"]]
         response = self.ask(kind, database, **fields, **hint)
         upserted = response.value.get("upserted_id")
-        new_key = upserted if upserted and len(upserted) == 16 and upserted not in repr(operation) else None
+        new_key = upserted if type(upserted) is str and len(upserted) == 16 and upserted not in repr(operation) else None
 
         def result(value):
             if "pipeline" in operation:

@@ -199,7 +199,6 @@ EXEMPTIONS = [
     Exemption("a stored regular expression", lambda case, mongodb, nexadb: "result" in nexadb
               and typed.is_a(typed.REGEX, case.operation.get("filter", {}).get("a"))
               and holds(case.documents, lambda each: typed.is_a(typed.REGEX, each))),
-    Exemption("`_id`", lambda case, mongodb, nexadb: "'_id' is always a string" in nexadb.get("error", "")),
     Exemption("`$pow`, `$exp`, logarithms and trigonometry of a decimal", lambda case, mongodb, nexadb: "cannot take a decimal" in nexadb.get("error", "")),
     Exemption("`$floor` and `$ceil` of a decimal from 10^34 on", lambda case, mongodb, nexadb: "result" in nexadb
               and bool(compare.operators(case.operation) & {"$floor", "$ceil"}) and holds(mongodb, is_decimal_nan)),

@@ -56,6 +56,8 @@ class RouteWriter:
             if pair not in self.table.path_parameters:
                 raise self.error(f"'{pair}' is missing from path_parameters in http.toml")
             names.append(self.table.path_parameters[pair])
+        if "id" in names or "idNamed" in names:
+            names.append("idType")
         return [self.reference("parameters", name) for name in names]
 
     def operation(self, suffix: str) -> JSON:

@@ -1,0 +1,92 @@
+// Turns comparisons of `_id` into ranges of keys. A range may hold more than the matches: the
+// program still judges each document in it.
+
+import CSupport
+import NexaWire
+
+extension FilterCompiler {
+    /// Narrows the keys of the matches by a comparison that each of them meets.
+    mutating func bindKey(_ op: nexa_filter_op, _ path: FilterPath, _ operands: some Sequence<UnsafeRawBufferPointer>) {
+        func narrow(_ range: inout KeyRange) {
+            guard op != NEXA_FILTER_EQ else { return range.require(oneOf: operands.compactMap { DocumentKey(id: $0)?.bytes }) }
+            for operand in operands { range.require(op, ofTypeOf: operand) }
+        }
+        if path.isKey {
+            narrow(&keyRange)
+        } else if ComputedFields(path: path.name) == .id {
+            narrow(&program.computedIDRange)
+        }
+    }
+
+    /// Compiles `{$expr: {$gt: ["$_id", id]}}` and the other three bounds without an expression; false
+    /// for any other operand. Unlike `{_id: {$gt: id}}` it compares across types, so it is how a scan
+    /// of ids of several types continues after the last one.
+    mutating func compileKeyComparison(_ operand: UnsafeRawBufferPointer, bindsKey: Bool) throws(DocumentError) -> Bool {
+        guard case .stored = subject.times, searches.count == 0, let (op, id) = Self.keyComparison(operand),
+            let key: DocumentKey = DocumentKey(id: id)
+        else { return false }
+        let name: StaticString = "_id"
+        let path: FilterPath = try self.path(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
+        // In the order of values.
+        let types: [UInt32] = [
+            Self.numberTypes, NEXA_FILTER_TYPE_STRING.rawValue, NEXA_FILTER_TYPE_UUID.rawValue,
+            NEXA_FILTER_TYPE_OBJECT_ID.rawValue,
+        ]
+        let rank: Int =
+            switch TypedValue(id) {
+            case .objectID: 3
+            case .uuid: 2
+            default: id.kind == .string ? 1 : 0
+            }
+        let others: ArraySlice<UInt32> = op == NEXA_FILTER_GT || op == NEXA_FILTER_GTE ? types[(rank + 1)...] : types[..<rank]
+        let alternatives: Int? = others.isEmpty ? nil : begin(NEXA_FILTER_OR)
+        appendComparison(op, path, id)
+        if let alternatives {
+            let node: Int = begin(NEXA_FILTER_TYPE, path)
+            program.nodes[node].operand = others.reduce(0, |)
+            end(node)
+            end(alternatives)
+        }
+        if bindsKey { keyRange.require(op, key.bytes) }
+        return true
+    }
+
+    private static func keyComparison(_ operand: UnsafeRawBufferPointer) -> (op: nexa_filter_op, id: UnsafeRawBufferPointer)? {
+        let bounds: [String: nexa_filter_op] = [
+            "$gt": NEXA_FILTER_GT, "$gte": NEXA_FILTER_GTE, "$lt": NEXA_FILTER_LT, "$lte": NEXA_FILTER_LTE,
+        ]
+        var reader = MessagePackReader(operand)
+        guard (try? reader.readMapHeader()) == 1, let name = try? reader.readStringBytes(), let op = bounds[name.text],
+            (try? reader.readArrayHeader()) == 2, (try? reader.readStringBytes())?.text == "$_id"
+        else { return nil }
+        let isLiteral: Bool = reader.nextKind == .map
+        if isLiteral, (try? reader.readMapHeader()) != 1 || (try? reader.readStringBytes())?.text != "$literal" { return nil }
+        guard let id = try? reader.readRawValue(), isLiteral || id.textBytes?.first != UInt8(ascii: "$") else { return nil }
+        return (op, id)
+    }
+}
+
+extension KeyRange {
+    /// Keeps the keys that lie on one side of `key`.
+    fileprivate mutating func require(_ op: nexa_filter_op, _ key: [UInt8]) {
+        switch op {
+        case NEXA_FILTER_GT: require(atLeast: KeyRange.successor(of: key))
+        case NEXA_FILTER_GTE: require(atLeast: key)
+        case NEXA_FILTER_LT: require(below: key)
+        default: require(below: KeyRange.successor(of: key))
+        }
+    }
+
+    /// Keeps the keys that can meet a bound, which holds only for values of its own type.
+    fileprivate mutating func require(_ op: nexa_filter_op, ofTypeOf bound: UnsafeRawBufferPointer) {
+        if let key: DocumentKey = DocumentKey(id: bound) { require(op, key.bytes) }
+        if bound.kind == .int || bound.kind == .float || Decimal128(bound) != nil {
+            require(atLeast: DocumentKey.integerBounds.lower)
+            require(below: DocumentKey.integerBounds.upper)
+        } else if bound.kind == .ext {
+            require(atLeast: DocumentKey.extensionBound)
+        } else if bound.kind != .string {
+            require(oneOf: [])
+        }
+    }
+}
