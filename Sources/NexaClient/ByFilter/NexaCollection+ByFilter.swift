@@ -101,7 +101,7 @@ extension NexaCollection {
 
     // MARK: Requests
 
-    private func changeOne(_ request: Request) async throws(NexaError) -> UpdateResult {
+    func changeOne(_ request: Request) async throws(NexaError) -> UpdateResult {
         var progress = ChangeProgress(startAfter: nil)
         try progress.count(await client.write(request).document())
         return progress.result
@@ -112,7 +112,7 @@ extension NexaCollection {
     }
 
     /// Each request is a write of its own, with its own operation id. All of them share one time limit.
-    private func changeMany(
+    func changeMany(
         _ request: Request, _ startAfter: String?, upsert: Bool = false
     ) async throws(NexaError) -> UpdateResult {
         var request = request

@@ -53,7 +53,8 @@ pub enum ErrorKind {
     /// The node rejects writes.
     ReadOnly,
     /// A change of many documents stopped midway. [`Error::details`] has `matched`, `modified` and
-    /// `next`, the key to pass to `start_after`. Resume without `upsert`.
+    /// `next`, the key to pass to `start_after`. Resume without `upsert`. For a bulk write it has
+    /// `acknowledged`.
     IncompleteWrite,
     /// A transaction still conflicted in its last attempt.
     TransactionConflict,
@@ -124,6 +125,10 @@ impl Error {
     /// Returns whether the time limit was the cause, also of an unknown outcome.
     pub fn is_timeout(&self) -> bool {
         self.kind() == ErrorKind::Timeout || self.0.source.as_ref().is_some_and(Self::is_timeout)
+    }
+
+    pub(crate) fn cause(&self) -> Option<&Self> {
+        self.0.source.as_ref()
     }
 
     pub(crate) fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {

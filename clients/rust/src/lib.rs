@@ -49,6 +49,7 @@ pub mod request;
 
 pub use api::batch::{BatchResult, Operation};
 pub use api::bulk::BulkWriter;
+pub use api::bulk_write::{BulkWrite, BulkWriteError, BulkWriteResult, WriteModel};
 pub use api::by_filter::UpdateResult;
 pub use api::call::ResponseFuture;
 pub use api::client::{Client, Database};

@@ -144,7 +144,7 @@ impl<T> BulkWriter<T> {
 }
 
 /// An error with the kind and code of the first failed operation.
-fn summarize(errors: &[BatchError]) -> Option<Error> {
+pub(super) fn summarize(errors: &[BatchError]) -> Option<Error> {
     let (first, others) = errors.split_first()?;
     let others =
         if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };

@@ -25,14 +25,14 @@ pub struct UpdateResult {
 
 impl UpdateResult {
     /// Adds the counts of a response or an error. A deleted document counts as modified.
-    fn add(&mut self, step: &Document) {
+    pub(super) fn add(&mut self, step: &Document) {
         let modified = step["modified"].as_u64().or(step["deleted"].as_u64()).unwrap_or(0);
         self.modified = self.modified.saturating_add(modified);
         self.matched = self.matched.saturating_add(step["matched"].as_u64().unwrap_or(modified));
         self.upserted_id = step["upserted_id"].as_str().map(String::from);
     }
 
-    fn of(reply: Reply) -> Result<Self> {
+    pub(super) fn of(reply: Reply) -> Result<Self> {
         let mut total = Self::default();
         for frame in &reply.response.frames {
             total.add(&frame.decode()?);

@@ -2,6 +2,7 @@
 
 pub mod batch;
 pub mod bulk;
+pub mod bulk_write;
 pub mod by_filter;
 pub mod call;
 pub mod client;

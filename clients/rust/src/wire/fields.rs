@@ -59,6 +59,16 @@ impl Fields {
         });
     }
 
+    /// Sets all fields of `other`, whose errors the caller has checked.
+    pub fn extend(&mut self, other: &Self) {
+        for (name, value) in other.iter() {
+            self.set_with(name, |out, _| {
+                out.extend_from_slice(value);
+                Ok(())
+            });
+        }
+    }
+
     fn set_with<F>(&mut self, name: &'static str, write: F)
     where
         F: FnOnce(&mut Vec<u8>, usize) -> Result<(), String>,

@@ -2,6 +2,7 @@
 //! `NEXADB_BIN` or `.build/release/nexadb`, `python3` and `openssl`.
 
 mod access;
+mod bulk_write;
 mod cases;
 mod cluster;
 mod documents;

@@ -176,6 +176,20 @@ public final class AsyncCollection<T> {
         return batch(() -> fields(options).append("operations", each("writes", writes, Write::toFields)));
     }
 
+    /** Runs inserts and writes by filter in order, up to the first that fails. */
+    public CompletableFuture<BulkWriteResult> bulkWrite(List<WriteModel> models) {
+        return bulkWrite(models, true);
+    }
+
+    /**
+     * Runs inserts and writes by filter, one after the other; unless {@code ordered}, also those
+     * after a failure. Failures end in a {@link io.nexadb.errors.BulkWriteException}, and the other
+     * writes remain. In a transaction, a failure aborts it. The timeout applies to each request.
+     */
+    public CompletableFuture<BulkWriteResult> bulkWrite(List<WriteModel> models, boolean ordered) {
+        return BulkWrite.run(scope, name, models, ordered);
+    }
+
     /** Updates the first document that matches, in key order. */
     public CompletableFuture<UpdateResult> updateOne(Map<String, ?> filter, Map<String, ?> updates) {
         return updateOne(filter, updates, new UpdateByFilterOptions());

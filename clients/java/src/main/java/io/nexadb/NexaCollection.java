@@ -142,6 +142,20 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.write(writes, options));
     }
 
+    /** Runs inserts and writes by filter in order, up to the first that fails. */
+    public BulkWriteResult bulkWrite(List<WriteModel> models) {
+        return Futures.await(() -> async.bulkWrite(models));
+    }
+
+    /**
+     * Runs inserts and writes by filter, one after the other; unless {@code ordered}, also those
+     * after a failure. Failures end in a {@link io.nexadb.errors.BulkWriteException}, and the other
+     * writes remain. In a transaction, a failure aborts it. The timeout applies to each request.
+     */
+    public BulkWriteResult bulkWrite(List<WriteModel> models, boolean ordered) {
+        return Futures.await(() -> async.bulkWrite(models, ordered));
+    }
+
     /** Updates the first document that matches, in key order. */
     public UpdateResult updateOne(Map<String, ?> filter, Map<String, ?> updates) {
         return Futures.await(() -> async.updateOne(filter, updates));
