@@ -225,8 +225,9 @@ import Testing
 
     @Test func theNextPageGoesOnBehindTheLastKey() {
         var find = ShellCommand.Find(collection: "c", filters: ["a": 1])
-        #expect(find.following(["_id": "k"], shown: 20).filters == ["$and": [["a": 1], ["_id": ["$gt": "k"]]]])
-        #expect(ShellCommand.Find(collection: "c").following(["_id": "k"], shown: 20).filters == ["_id": ["$gt": "k"]])
+        let rest: MessagePackValue = ["$expr": ["$gt": ["$_id", ["$literal": "k"]]]]
+        #expect(find.following(["_id": "k"], shown: 20).filters == ["$and": [["a": 1], rest]])
+        #expect(ShellCommand.Find(collection: "c").following(["_id": "k"], shown: 20).filters == rest)
         find.sort = ["a": 1]
         #expect(find.following(["_id": "k"], shown: 20).skip == 20 && find.following(["_id": "k"], shown: 20).filters == ["a": 1])
     }

@@ -34,11 +34,16 @@ struct KeyRangeTests {
         #expect(!range.isEmpty)
     }
 
+    /// The keys are those of docs/reference/formats/documents.md.
+    @Test func integersHaveTheirDocumentedKeys() throws {
+        let range = try compileFilter("{\"_id\": {\"$in\": [\"a\", 256, 0, -1, -257, 5.0]}}").keyRange
+        #expect(range.exactKeys == [[0, 0x86, 0xFE, 0xFF], [0, 0x88], [0, 0x89], [0, 0x8A, 5], [0, 0x8B, 1, 0], [0x61]])
+    }
+
     @Test(arguments: [
-        "{}", "{\"x\": 1}", "{\"_id\": 5}", "{\"_id\": null}", "{\"_id\": {\"$ne\": \"a\"}}", "{\"_id\": {\"$nin\": [\"a\"]}}",
+        "{}", "{\"x\": 1}", "{\"_id\": {\"$ne\": \"a\"}}", "{\"_id\": {\"$nin\": [\"a\"]}}",
         "{\"_id\": {\"$exists\": true}}",
         "{\"_id\": {\"$not\": {\"$gt\": \"a\"}}}", "{\"$or\": [{\"_id\": \"a\"}, {\"x\": 1}]}", "{\"$nor\": [{\"_id\": \"a\"}]}",
-        "{\"_id\": {\"$in\": [\"a\", 5]}}",
         "{\"_id\": {\"$regex\": \"abc\"}}", "{\"_id\": {\"$regex\": \"^a|b\"}}",
         "{\"_id\": {\"$regex\": \"^a\", \"$options\": \"i\"}}",
         "{\"_id\": {\"$regex\": \"^a\", \"$options\": \"m\"}}", "{\"_id\": {\"$regex\": \"^a?b\"}}",
@@ -55,7 +60,8 @@ struct KeyRangeTests {
     @Test(arguments: [
         "{\"_id\": {\"$gt\": \"b\", \"$lt\": \"a\"}}", "{\"$and\": [{\"_id\": \"a\"}, {\"_id\": \"b\"}]}",
         "{\"_id\": {\"$in\": []}}", "{\"_id\": {\"$gte\": \"a\", \"$lt\": \"a\"}}",
-        "{\"_id\": {\"$eq\": \"a\", \"$gt\": \"a\"}}",
+        "{\"_id\": {\"$eq\": \"a\", \"$gt\": \"a\"}}", "{\"_id\": null}", "{\"_id\": 1.5}",
+        "{\"_id\": {\"$gt\": 1, \"$gte\": \"a\"}}",
     ])
     func seesThatNothingCanMatch(_ filter: String) throws {
         #expect(try compileFilter(filter).keyRange.isEmpty)

@@ -68,7 +68,7 @@ extension TestStore {
                 switch wanted {
                 case .vector: return try spec(.vector(bytes))
                 case .vectors: return try spec(.vectors(bytes))
-                case .like(let key): return try Array(key.utf8).withUnsafeBytes { try spec(.like($0)) }
+                case .like(let key): return try spec(.like(DocumentKey(bytes: key.utf8)))
                 }
             }
         }

@@ -129,7 +129,7 @@ struct BatchTests {
         let test = try TestStore()
         let things = try test.collection()
         let bad: [MessagePackValue] = [
-            7, [:], ["op": "frobnicate"], ["op": "create"], ["op": "update", "key": 7, "updates": ["a": 1]],
+            7, [:], ["op": "frobnicate"], ["op": "create"], ["op": "update", "key": 7.5, "updates": ["a": 1]],
             ["op": "delete"], ["op": "create", "collection": "1bad", "data": ["a": 1]],
             ["op": "put", "key": "a", "data": ["_id": "b"]], ["op": "put", "key": "", "data": ["a": 1]],
             ["op": "update", "key": "a", "updates": ["$frobnicate": ["a": 1]]],

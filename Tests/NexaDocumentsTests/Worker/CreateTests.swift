@@ -77,7 +77,7 @@ struct CreateTests {
         let number = errorOf { try test.create(["_id": 7.5], in: things) }
         #expect(number?.code == .badRequest)
         #expect(number?.message.contains("must be a string") == true)
-        #expect(errorOf { try test.create(["id": 7], in: things) { $0.usesIDField = true } }?.code == .badRequest)
+        #expect(errorOf { try test.create(["id": 7.5], in: things) { $0.usesIDField = true } }?.code == .badRequest)
         #expect(try test.create(["id": 7], in: things)["id"] == 7)
         #expect(errorOf { try test.create(["_id": ""], in: things) }?.code == .badRequest)
         let longest = String(repeating: "k", count: 1024)
