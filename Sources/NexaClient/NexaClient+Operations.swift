@@ -13,22 +13,22 @@ extension NexaClient {
         try await self.collection(collection).create(document)
     }
 
-    /// See ``NexaCollection/get(_:)``.
-    public func get(_ collection: String, _ key: String) async throws(NexaError) -> Document? {
+    /// `get` of the collection.
+    public func get(_ collection: String, _ key: some KeyConvertible) async throws(NexaError) -> Document? {
         try await self.collection(collection).get(key)
     }
 
-    /// See ``NexaCollection/update(_:_:upsert:ifMatch:)``.
+    /// `update` of the collection.
     @discardableResult
     public func update(
-        _ collection: String, _ key: String, _ updates: Document, upsert: Bool = false, ifMatch: Int? = nil
+        _ collection: String, _ key: some KeyConvertible, _ updates: Document, upsert: Bool = false, ifMatch: Int? = nil
     ) async throws(NexaError) -> Document? {
         try await self.collection(collection).update(key, updates, upsert: upsert, ifMatch: ifMatch)
     }
 
-    /// See ``NexaCollection/delete(_:ifMatch:)``.
+    /// `delete` of the collection.
     @discardableResult
-    public func delete(_ collection: String, _ key: String, ifMatch: Int? = nil) async throws(NexaError) -> Bool {
+    public func delete(_ collection: String, _ key: some KeyConvertible, ifMatch: Int? = nil) async throws(NexaError) -> Bool {
         try await self.collection(collection).delete(key, ifMatch: ifMatch)
     }
 

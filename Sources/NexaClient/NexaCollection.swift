@@ -33,29 +33,30 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         return try await decode(client.write(request))
     }
 
-    /// Stores a new document and answers only its key.
+    /// Stores a new document and answers only its key, as text such as `Long('7')` if it is not a string.
     @discardableResult
     public func insert(_ element: Element) async throws(NexaError) -> String {
         let request = Request.create(
             database: database, collection: name, data: try encode(element), returning: "id")
         let reply = try await client.write(request)
         let id = try reply.value()
-        guard let text = id.stringValue ?? id.documentValue?["id"]?.stringValue ?? id.documentValue?["_id"]?.stringValue else {
+        guard let text = (id.documentValue?["id"] ?? id.documentValue?["_id"] ?? id).keyText else {
             throw NexaError(.protocolViolation, "CREATE answered no id")
         }
         return text
     }
 
     /// The document with `key`, or nil.
-    public func get(_ key: String) async throws(NexaError) -> Element? {
-        let reply = try await client.perform(.read(database: database, collection: name, key: key))
+    public func get(_ key: some KeyConvertible) async throws(NexaError) -> Element? {
+        let reply = try await client.perform(.read(database: database, collection: name, key: key.keyValue))
         return reply.isNotFound ? nil : try decode(reply)
     }
 
     /// The documents with `keys`, in that order; nil for each key without a document.
-    public func getMany(_ keys: [String]) async throws(NexaError) -> [Element?] {
+    public func getMany(_ keys: [some KeyConvertible]) async throws(NexaError) -> [Element?] {
+        let keys: [DocumentValue] = keys.map { $0.keyValue }
         for key in keys { try Request.check(key: key) }
-        let request = Request.multiRead(database: database, collection: name, keys: .array(keys.map { .string($0) }))
+        let request = Request.multiRead(database: database, collection: name, keys: .array(keys))
         return try await client.perform(request).elements(of: Element?.self)
     }
 
@@ -63,10 +64,10 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     /// nil if there is none. With `ifMatch` it changes the document only at that revision; otherwise the error is `conflict`.
     @discardableResult
     public func update(
-        _ key: String, _ updates: Document, upsert: Bool = false, ifMatch: Int? = nil
+        _ key: some KeyConvertible, _ updates: Document, upsert: Bool = false, ifMatch: Int? = nil
     ) async throws(NexaError) -> Element? {
         let request = Request.update(
-            database: database, collection: name, key: key, updates: .document(updates), upsert: upsert.trueOrNil,
+            database: database, collection: name, key: key.keyValue, updates: .document(updates), upsert: upsert.trueOrNil,
             ifMatch: ifMatch)
         let reply = try await client.write(request)
         return reply.isNotFound ? nil : try decode(reply)
@@ -74,8 +75,8 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
 
     /// Deletes a document. Answers whether there was one.
     @discardableResult
-    public func delete(_ key: String, ifMatch: Int? = nil) async throws(NexaError) -> Bool {
-        let request = Request.delete(database: database, collection: name, key: key, ifMatch: ifMatch)
+    public func delete(_ key: some KeyConvertible, ifMatch: Int? = nil) async throws(NexaError) -> Bool {
+        let request = Request.delete(database: database, collection: name, key: key.keyValue, ifMatch: ifMatch)
         return try await client.write(request).type != .notFound
     }
 

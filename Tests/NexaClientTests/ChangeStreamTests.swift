@@ -57,6 +57,15 @@ import Testing
         }
     }
 
+    @Test func anEventHasItsKeyInItsOwnType() async throws {
+        try await ClientNode.run { client, _ in
+            let shelf = client.collection("shelf")
+            let token = try await Self.place(in: shelf)
+            try await shelf.create(["_id": 7])
+            #expect(try await Self.events(of: shelf, after: token, until: "Long('7')").last?.keyValue == 7)
+        }
+    }
+
     private static func streamCount(_ client: NexaClient) async throws -> Int? {
         try await client.status()["subscriptions"]?.intValue
     }

@@ -63,7 +63,7 @@ private final class CaseRunner {
     private func perform(_ step: Document) async throws(NexaError) -> DocumentValue? {
         var documents = client.collection(step["collection"]?.stringValue ?? "")
         documents.database = step["database"]?.stringValue
-        let key = step["key"]?.stringValue ?? ""
+        let key: DocumentValue = step["key"] ?? .null
         let filter = step["filters"]?.documentValue ?? [:]
         let options = QueryOptions(
             sort: order(step["sort"]), limit: step["limit"]?.intValue, skip: step["skip"]?.intValue,
@@ -147,7 +147,7 @@ private final class CaseRunner {
         case "pages":
             var pages: [DocumentValue] = []
             for try await page in documents.pages(filter, size: step["size"]?.intValue ?? 0, sort: sort) {
-                pages.append(.array(page.documents.map { .string($0.id ?? "") }))
+                pages.append(.array(page.documents.map { $0["_id"] ?? .null }))
             }
             return .array(pages)
         default: throw NexaError(.server, "the runner does not know the operation \(step["op"] ?? .null)")

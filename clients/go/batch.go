@@ -26,17 +26,17 @@ func InsertOp(document any, opts ...Option) Op {
 
 // PutOp creates or replaces a document; with WithUpsert(false) it only replaces. Like UpdateOp and
 // DeleteOp, it fails with ErrConflict unless the document satisfies WithIfMatch and WithFilter.
-func PutOp(key string, document any, opts ...Option) Op {
+func PutOp(key any, document any, opts ...Option) Op {
 	return newOperation("put").set("key", key).set("data", document).operation(opts)
 }
 
 // UpdateOp updates a document. A missing one is ErrConflict, except with WithUpsert.
-func UpdateOp(key string, update M, opts ...Option) Op {
+func UpdateOp(key any, update M, opts ...Option) Op {
 	return newOperation("update").set("key", key).set("updates", update).operation(opts)
 }
 
 // DeleteOp deletes a document. A missing one is ErrConflict.
-func DeleteOp(key string, opts ...Option) Op {
+func DeleteOp(key any, opts ...Option) Op {
 	return newOperation("delete").set("key", key).operation(opts)
 }
 
@@ -74,9 +74,10 @@ func (r *request) setOperations(ops []Op) *request {
 
 // BatchResult is the result of a batch.
 type BatchResult struct {
-	IDs    []string     `nexadb:"ids"`    // the keys of the writes that were applied, in order
-	Count  int64        `nexadb:"count"`  // their number
-	Errors []BatchError `nexadb:"errors"` // the failures of a batch that is not atomic
+	IDs      []string     `nexadb:"ids,key=IDValues"` // the keys of the writes that were applied, in order
+	IDValues []any        `nexadb:"-"`                // the same keys in their own types
+	Count    int64        `nexadb:"count"`            // their number
+	Errors   []BatchError `nexadb:"errors"`           // the failures of a batch that is not atomic
 }
 
 // Batch applies up to 100,000 operations in one request, all or none of them.

@@ -54,8 +54,8 @@ type BulkWriteResult struct {
 	Modified int64
 	Deleted  int64
 	// InsertedIDs and UpsertedIDs have the keys of new documents by the number of the operation.
-	InsertedIDs map[int64]string
-	UpsertedIDs map[int64]string
+	InsertedIDs map[int64]any
+	UpsertedIDs map[int64]any
 	Errors      []BatchError
 	// Acknowledged is the number of operations that are finished: applied, or listed in Errors.
 	Acknowledged int64
@@ -76,7 +76,7 @@ var operationErrors = []string{
 // Other options, such as WithWriteConcern, apply to every request. So does Config.Timeout, unless
 // ctx has a deadline.
 func (c *Collection[T]) BulkWrite(ctx context.Context, models []WriteModel, opts ...Option) (BulkWriteResult, error) {
-	total := BulkWriteResult{InsertedIDs: map[int64]string{}, UpsertedIDs: map[int64]string{}}
+	total := BulkWriteResult{InsertedIDs: map[int64]any{}, UpsertedIDs: map[int64]any{}}
 	isOrdered := find(opts, "ordered") != false
 	_, opts = partition(opts, "ordered")
 	if err := c.checkModels(models, opts); err != nil {
@@ -148,8 +148,8 @@ func (c *Collection[T]) insertModels(ctx context.Context, models []WriteModel, i
 		case len(batch.Errors) > 0 && batch.Errors[0].Index == int64(i):
 			batch.Errors[0].Index = total.Acknowledged
 			total.Errors, batch.Errors = append(total.Errors, batch.Errors[0]), batch.Errors[1:]
-		case len(batch.IDs) > 0:
-			total.InsertedIDs[total.Acknowledged], batch.IDs = batch.IDs[0], batch.IDs[1:]
+		case len(batch.IDValues) > 0:
+			total.InsertedIDs[total.Acknowledged], batch.IDValues = batch.IDValues[0], batch.IDValues[1:]
 			total.Inserted++
 		default:
 			return newError(ErrProtocol, "the response to a batch lacks an operation")
@@ -181,8 +181,8 @@ func (c *Collection[T]) applyModel(ctx context.Context, model WriteModel, opts [
 			return err
 		}
 		total.Errors = append(total.Errors, BatchError{Index: total.Acknowledged, Code: cause.Code, Error: cause.Message})
-	} else if done.UpsertedID != "" {
-		total.UpsertedIDs[total.Acknowledged] = done.UpsertedID
+	} else if done.UpsertedIDValue != nil {
+		total.UpsertedIDs[total.Acknowledged] = done.UpsertedIDValue
 	}
 	total.Acknowledged++
 	return nil

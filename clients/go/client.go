@@ -14,7 +14,7 @@
 //
 // A document is a struct or a map with string keys, such as [M]. The tag `nexadb:"name"` names a
 // field, `nexadb:"name,omitempty"` omits its zero or empty value, and `nexadb:"-"` skips it. The
-// fields of an embedded struct are promoted. The key is the string field "_id"; if it is omitted,
+// fields of an embedded struct are promoted. The key is the field "_id"; if it is omitted,
 // the node generates one. The fields "_rev", "_created_at" and "_updated_at" of a struct are read
 // and never written.
 //

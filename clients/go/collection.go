@@ -52,9 +52,15 @@ func (c *Collection[T]) request(command Command) *request {
 	return r.add("collection", c.name)
 }
 
-// Insert stores a new document and returns its key. An existing key is ErrDuplicateKey.
+// Insert stores a new document and returns its key, as text if it is not a string; Create returns
+// it in its own type. An existing key is ErrDuplicateKey.
 func (c *Collection[T]) Insert(ctx context.Context, document T, opts ...Option) (string, error) {
-	return result[string](ctx, c.request(CommandCreate).set("data", document).set("return", "id").with(opts))
+	key, err := result[any](ctx, c.request(CommandCreate).set("data", document).set("return", "id").with(opts))
+	text, mismatch := codec.KeyText(key)
+	if mismatch != nil {
+		err = newError(ErrProtocol, "invalid response").because(mismatch)
+	}
+	return text, err
 }
 
 // Create is Insert, but returns the document as it was stored.
@@ -69,20 +75,25 @@ func (c *Collection[T]) Create(ctx context.Context, document T, opts ...Option) 
 }
 
 // Get returns the document with a key, or ErrNotFound.
-func (c *Collection[T]) Get(ctx context.Context, key string, opts ...Option) (T, error) {
+func (c *Collection[T]) Get(ctx context.Context, key any, opts ...Option) (T, error) {
 	return resultDocument[T](ctx, c.request(CommandRead).set("key", key).with(opts))
 }
 
 // GetMany reads up to 10,000 documents from one snapshot. The result lacks the missing keys.
 func (c *Collection[T]) GetMany(ctx context.Context, keys []string, opts ...Option) (map[string]T, error) {
-	r := c.request(CommandMultiRead).set("keys", append([]string{}, keys...)).with(opts)
+	return GetMany(ctx, c, keys, opts...)
+}
+
+// GetMany is Collection.GetMany for keys of any type, such as []int64 or []ObjectID.
+func GetMany[K comparable, T any](ctx context.Context, c *Collection[T], keys []K, opts ...Option) (map[K]T, error) {
+	r := c.request(CommandMultiRead).set("keys", append([]K{}, keys...)).with(opts)
 	raws, err := result[[]codec.Raw](ctx, r)
 	if err != nil {
 		return nil, err
 	} else if len(raws) != len(keys) {
 		return nil, newError(ErrProtocol, "%d keys have %d results", len(keys), len(raws))
 	}
-	documents := make(map[string]T, len(keys))
+	documents := make(map[K]T, len(keys))
 	for i, raw := range raws {
 		if raw != nil {
 			if documents[keys[i]], err = decodeDocument[T](raw); err != nil {
@@ -95,12 +106,12 @@ func (c *Collection[T]) GetMany(ctx context.Context, keys []string, opts ...Opti
 
 // Update sets fields or applies update operators, and returns the result, or ErrNotFound.
 // Options: WithUpsert, WithIfMatch.
-func (c *Collection[T]) Update(ctx context.Context, key string, update M, opts ...Option) (T, error) {
+func (c *Collection[T]) Update(ctx context.Context, key any, update M, opts ...Option) (T, error) {
 	return resultDocument[T](ctx, c.request(CommandUpdate).set("key", key).set("updates", update).with(opts))
 }
 
 // Put creates or replaces the document with a key. It takes the options of PutOp.
-func (c *Collection[T]) Put(ctx context.Context, key string, document T, opts ...Option) error {
+func (c *Collection[T]) Put(ctx context.Context, key any, document T, opts ...Option) error {
 	conditions, opts := partition(opts, "upsert", "if_match", "filters")
 	r := c.request(CommandBatchWrite).set("atomic", true)
 	_, err := r.setOperations([]Op{PutOp(key, document, conditions...)}).with(opts).do(ctx)
@@ -108,9 +119,14 @@ func (c *Collection[T]) Put(ctx context.Context, key string, document T, opts ..
 }
 
 // Delete removes the document with a key, or returns ErrNotFound. Option: WithIfMatch.
-func (c *Collection[T]) Delete(ctx context.Context, key string, opts ...Option) error {
+func (c *Collection[T]) Delete(ctx context.Context, key any, opts ...Option) error {
 	_, err := c.request(CommandDelete).set("key", key).with(opts).do(ctx)
 	return err
+}
+
+// SplitPointValues is SplitPoints for keys of any type.
+func (c *Collection[T]) SplitPointValues(ctx context.Context, count int, opts ...Option) ([]any, error) {
+	return resultField[[]any](ctx, c.request(CommandSplitPoints).set("count", count).with(opts), "points")
 }
 
 // CreateIndex creates an index, or returns it if it exists. It waits for the build, however long

@@ -335,13 +335,8 @@ func (r runner) perform(written M) (any, error) {
 	if r.tx != nil {
 		c = c.In(r.tx)
 	}
-	opts, key := stepOptions(step), text(step["key"])
+	opts, key := stepOptions(step), step["key"]
 	filter, update, data := object(step["filters"]), object(step["updates"]), object(step["data"])
-	if given, has := step["key"]; has && given != any(key) {
-		// Only Do can be given a key that is not a string.
-		command := map[any]Command{"get": CommandRead, "update": CommandUpdate, "delete": CommandDelete}[step["op"]]
-		return nil, r.client.Do(ctx, command, M{"collection": c.Name(), "key": given}, nil)
-	}
 	switch step["op"] {
 	case "ping":
 		return nil, r.client.Ping(ctx)

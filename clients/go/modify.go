@@ -12,10 +12,13 @@ type WriteResult struct {
 	Matched    int64  `nexadb:"matched"`
 	Modified   int64  `nexadb:"modified"` // the matches that changed
 	Deleted    int64  `nexadb:"deleted"`
-	UpsertedID string `nexadb:"upserted_id"`
+	UpsertedID string `nexadb:"upserted_id,key=UpsertedIDValue"`
 	// Next is the last key that an incomplete write processed. Continue it with WithStartAfter,
 	// unless the error is also ErrUnknownOutcome: later documents may then have changed too.
-	Next string `nexadb:"next"`
+	Next string `nexadb:"next,key=NextValue"`
+	// UpsertedIDValue and NextValue are the same keys in their own types.
+	UpsertedIDValue any `nexadb:"-"`
+	NextValue       any `nexadb:"-"`
 }
 
 func (c *Collection[T]) updateBy(filter M, field string, value any) *request {
@@ -87,7 +90,8 @@ func (c *Collection[T]) DeleteMany(ctx context.Context, filter M, opts ...Option
 func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build func() *request) (total WriteResult, _ error) {
 	deadline := c.client.deadline(ctx)
 	reserve := responseTime(time.Until(deadline))
-	total.Next, _ = find(opts, "start_after").(string)
+	total.NextValue = find(opts, "start_after")
+	total.Next, _ = codec.KeyText(total.NextValue)
 	for {
 		r := build().set("many", true).with(opts)
 		r.deadline, r.reportsProgress = deadline, true
@@ -104,8 +108,9 @@ func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build fun
 		total.Matched += part.Matched
 		total.Modified += part.Modified
 		total.Deleted += part.Deleted
-		if total.UpsertedID = part.UpsertedID; part.Next != "" || part.Done {
-			total.Next = part.Next
+		total.UpsertedID, total.UpsertedIDValue = part.UpsertedID, part.UpsertedIDValue
+		if part.Next != "" || part.Done {
+			total.Next, total.NextValue = part.Next, part.NextValue
 		}
 		switch count := total.Matched + total.Deleted; {
 		case err != nil && count > 0 && c.tx == nil:
@@ -119,13 +124,14 @@ func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build fun
 			// The node would insert a document if none of the remaining ones matches.
 			_, opts = partition(opts, "upsert")
 		}
-		opts = append(opts, WithStartAfter(part.Next))
+		opts = append(opts, WithStartAfter(part.NextValue))
 	}
 }
 
 // progressOf returns what a write had done when it failed.
 func progressOf(e *Error) (done WriteResult) {
-	done.Next, _ = e.Details["next"].(string)
+	done.NextValue = e.Details["next"]
+	done.Next, _ = codec.KeyText(done.NextValue)
 	done.Modified, _ = e.Details["modified"].(int64)
 	done.Deleted, _ = e.Details["deleted"].(int64)
 	if done.Matched, _ = e.Details["matched"].(int64); done.Matched == 0 {

@@ -70,7 +70,7 @@ func WithBatchSize(value int) Option {
 
 // WithStartAfter sets "start_after". Resumes after this key: the next of a response with done:
 // false.
-func WithStartAfter(value string) Option {
+func WithStartAfter(value any) Option {
 	return Option{"start_after", value}
 }
 

@@ -18,10 +18,16 @@ const keySizeMax = 1024
 type Pipeline[T any] struct {
 	collection *Collection[T]
 	opts       []Option
-	keys       []string
+	keys       []pipelineKey
 	batches    []*waiter
 	executed   int // the reads that have a response
 	frames     []byte
+}
+
+// A pipelineKey keeps a string out of an interface, which would allocate.
+type pipelineKey struct {
+	text    string
+	encoded []byte // a key of any type, in place of text
 }
 
 // Pipeline returns an empty pipeline whose reads have these options.
@@ -31,7 +37,15 @@ func (c *Collection[T]) Pipeline(opts ...Option) *Pipeline[T] {
 
 // Get queues the read of a document, and returns its index for Result and Err.
 func (p *Pipeline[T]) Get(key string) int {
-	p.keys = append(p.keys, key)
+	p.keys = append(p.keys, pipelineKey{text: key})
+	return len(p.keys) - 1
+}
+
+// GetValue is Get for a key of any type.
+func (p *Pipeline[T]) GetValue(key any) int {
+	// An invalid key stays empty, which Exec rejects.
+	encoded, _ := appendKey(nil, key)
+	p.keys = append(p.keys, pipelineKey{encoded: encoded})
 	return len(p.keys) - 1
 }
 
@@ -56,8 +70,8 @@ func (p *Pipeline[T]) Exec(ctx context.Context) error {
 		r.names, r.body = r.names[:0], r.body[:0]
 		r.with(p.opts).deadline, r.isOpenEnded = deadline, true
 		for i, key := range keys {
-			if key == "" || len(key) > keySizeMax || !utf8.ValidString(key) {
-				r.reject("key %d must be 1 to %d bytes of UTF-8", p.executed+i, keySizeMax)
+			if key.encoded == nil && (key.text == "" || len(key.text) > keySizeMax || !utf8.ValidString(key.text)) {
+				r.reject("key %d must be 1 to %d bytes of UTF-8, an integer, a UUID or an ObjectID", p.executed+i, keySizeMax)
 			}
 		}
 		if err := r.run(ctx, func(c *conn) error { return p.attempt(ctx, c, r, keys) }); err != nil {
@@ -68,7 +82,7 @@ func (p *Pipeline[T]) Exec(ctx context.Context) error {
 	return nil
 }
 
-func (p *Pipeline[T]) attempt(ctx context.Context, c *conn, r *request, keys []string) error {
+func (p *Pipeline[T]) attempt(ctx context.Context, c *conn, r *request, keys []pipelineKey) error {
 	slot := p.executed / batchSizeMax
 	if slot == len(p.batches) {
 		p.batches = append(p.batches, newWaiter())
@@ -102,7 +116,7 @@ func (p *Pipeline[T]) attempt(ctx context.Context, c *conn, r *request, keys []s
 }
 
 // encode writes a frame [collection, key, options] for each key.
-func (p *Pipeline[T]) encode(r *request, info *nodeInfo, traceParent string, keys []string) {
+func (p *Pipeline[T]) encode(r *request, info *nodeInfo, traceParent string, keys []pipelineKey) {
 	elements, options := byte(0x93), r.appendObject(nil, info, traceParent)
 	if string(options) == "\xde\x00\x00" {
 		elements, options = 0x92, nil
@@ -111,7 +125,10 @@ func (p *Pipeline[T]) encode(r *request, info *nodeInfo, traceParent string, key
 	b := p.frames[:0]
 	for _, key := range keys {
 		start := len(b)
-		b = append(codec.AppendString(append(b, prefix...), key), options...)
+		if b = append(append(b, prefix...), key.encoded...); key.encoded == nil {
+			b = codec.AppendString(b, key.text)
+		}
+		b = append(b, options...)
 		endFrame(b[start:])
 	}
 	p.frames = b

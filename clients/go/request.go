@@ -1,6 +1,7 @@
 package nexadb
 
 import (
+	"errors"
 	"time"
 	"unicode/utf8"
 
@@ -76,7 +77,17 @@ func (r *request) add(name string, value any) *request {
 	r.names, r.body = append(r.names, name), codec.AppendString(r.body, name)
 	mode := codec.Plain
 	switch name {
-	case "key", "like", "collection", "database", "username":
+	case "key", "like":
+		var err error
+		if r.body, err = appendKey(r.body, value); err != nil {
+			return r.reject("invalid %s: %v", name, err)
+		}
+		return r
+	case "start_after":
+		if text, ok := value.(string); ok && codec.IsTypedKeyText(text) {
+			return r.reject("%s is the text of a key: continue after WriteResult.NextValue", text)
+		}
+	case "collection", "database", "username":
 		text, _ := value.(string)
 		if text == "" || !utf8.ValidString(text) {
 			return r.reject("the %s must be a non-empty UTF-8 string", name)
@@ -102,6 +113,20 @@ func (r *request) add(name string, value any) *request {
 		r.reject("%s must be a struct or a map, and not nil", name)
 	}
 	return r
+}
+
+var errNoKey = errors.New("a key is a non-empty UTF-8 string, an integer, a UUID or an ObjectID")
+
+// appendKey encodes a key as a document would have it in "_id".
+func appendKey(b []byte, key any) ([]byte, error) {
+	if text, ok := key.(string); ok && text != "" && utf8.ValidString(text) {
+		return codec.AppendString(b, text), nil
+	}
+	extended, err := codec.Append(b, key, codec.Plain, 0)
+	if err != nil || !codec.IsKey(extended[len(b):]) {
+		return b, errNoKey
+	}
+	return extended, nil
 }
 
 // where adds the filter of a read, for which nil means all documents.

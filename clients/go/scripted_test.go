@@ -252,7 +252,7 @@ func TestUpdateManyKeepsItsPlaceWhenItFails(t *testing.T) {
 		fails(t, err, context.DeadlineExceeded)
 		return errors.Is(err, ErrIncompleteWrite) && !errors.Is(err, ErrUnknownOutcome)
 	})
-	equal(t, result, WriteResult{Matched: 1, Next: "b"})
+	equal(t, result, WriteResult{Matched: 1, Next: "b", NextValue: "b"})
 }
 
 func TestABulkLoadThatFailsMidwayIsIncomplete(t *testing.T) {

@@ -8,7 +8,8 @@ import (
 
 // A Hit is a result of a search.
 type Hit[T any] struct {
-	ID         string      `nexadb:"id"`
+	ID         string      `nexadb:"id,key=IDValue"`
+	IDValue    any         `nexadb:"-"` // the key in its own type
 	Score      float64     `nexadb:"score"`
 	Document   T           `nexadb:"document"`
 	Highlights []Highlight `nexadb:"highlights"` // with WithHighlight
@@ -26,7 +27,7 @@ func (c *Collection[T]) VectorSearch(ctx context.Context, vector Vector, opts ..
 }
 
 // VectorSearchLike is VectorSearch with the vector of a document, which it excludes.
-func (c *Collection[T]) VectorSearchLike(ctx context.Context, key string, opts ...Option) ([]Hit[T], error) {
+func (c *Collection[T]) VectorSearchLike(ctx context.Context, key any, opts ...Option) ([]Hit[T], error) {
 	return search[T](ctx, c.request(CommandVectorSearch).set("like", key).with(opts))
 }
 
@@ -54,7 +55,7 @@ func search[T any](ctx context.Context, r *request) ([]Hit[T], error) {
 		if err != nil {
 			return nil, err
 		}
-		hits[i] = Hit[T]{raw.ID, raw.Score, document, raw.Highlights, raw.Text, raw.Vector}
+		hits[i] = Hit[T]{raw.ID, raw.IDValue, raw.Score, document, raw.Highlights, raw.Text, raw.Vector}
 	}
 	return hits, nil
 }

@@ -116,7 +116,9 @@ type BatchError struct {
 	// The unique index that rejected a value.
 	IndexName string `nexadb:"index_name,omitempty"`
 	// The document with that value.
-	ID string `nexadb:"id,omitempty"`
+	ID string `nexadb:"id,key=IDValue"`
+	// The same key in its own type.
+	IDValue any `nexadb:"-"`
 }
 
 // Ranking is the place of a document in one of the searches of a hybrid search.
@@ -161,13 +163,21 @@ type Plan struct {
 	// The number of keys looked up.
 	Keys int64 `nexadb:"keys,omitempty"`
 	// The inclusive start of the key range.
-	From string `nexadb:"from,omitempty"`
+	From string `nexadb:"from,key=FromValue"`
+	// The same key in its own type.
+	FromValue any `nexadb:"-"`
 	// The exclusive start of the key range, if that is not a string.
-	After string `nexadb:"after,omitempty"`
+	After string `nexadb:"after,key=AfterValue"`
+	// The same key in its own type.
+	AfterValue any `nexadb:"-"`
 	// The exclusive end of the key range.
-	Below string `nexadb:"below,omitempty"`
+	Below string `nexadb:"below,key=BelowValue"`
+	// The same key in its own type.
+	BelowValue any `nexadb:"-"`
 	// The inclusive end of the key range, if that is not a string.
-	Through string `nexadb:"through,omitempty"`
+	Through string `nexadb:"through,key=ThroughValue"`
+	// The same key in its own type.
+	ThroughValue any `nexadb:"-"`
 	// The index used.
 	Index string `nexadb:"index,omitempty"`
 	// The ranges scanned in it.

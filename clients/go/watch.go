@@ -24,6 +24,7 @@ type Change[T any] struct {
 	Database   string
 	Collection string
 	Key        string // empty for a drop or rename
+	KeyValue   any    // the key in its own type
 	// ToDatabase and ToCollection are the new names after a rename.
 	ToDatabase, ToCollection string
 	// Document is the result of an insert or update. It is nil if the event would exceed a frame.
@@ -49,7 +50,8 @@ type changeEvent struct {
 		Collection string `nexadb:"coll"`
 	} `nexadb:"to"`
 	Key struct {
-		ID string `nexadb:"_id"`
+		ID    string `nexadb:"_id,key=Value"`
+		Value any    `nexadb:"-"`
 	} `nexadb:"documentKey"`
 	Document codec.Raw `nexadb:"fullDocument"`
 	Update   struct {
@@ -218,7 +220,8 @@ func isResumable(e *Error) bool {
 
 func newChange[T any](e *changeEvent) (Change[T], error) {
 	change := Change[T]{
-		Type: e.Type, Database: e.Namespace.Database, Collection: e.Namespace.Collection, Key: e.Key.ID,
+		Type: e.Type, Database: e.Namespace.Database, Collection: e.Namespace.Collection,
+		Key: e.Key.ID, KeyValue: e.Key.Value,
 		ToDatabase: e.To.Database, ToCollection: e.To.Collection,
 		UpdatedFields: e.Update.Updated, RemovedFields: e.Update.Removed, ResumeToken: e.Token,
 		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(), LSN: e.LSN,

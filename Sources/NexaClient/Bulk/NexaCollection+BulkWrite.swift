@@ -101,7 +101,7 @@ extension NexaCollection {
         do throws(NexaError) {
             let done: UpdateResult = isMany ? try await changeMany(request, nil, upsert: upsert) : try await changeOne(request)
             result.add(matched: done.matched, modified: done.modified, isDelete: isDelete)
-            result.upsertedIDs[result.acknowledged] = done.upsertedID
+            result.upsertedIDs[result.acknowledged] = done.upsertedIDValue
         } catch {
             if error.kind == .incompleteWrite, let done: Document = error.details {
                 result.add(matched: done["matched"]?.intValue ?? 0, modified: done["modified"]?.intValue ?? 0, isDelete: isDelete)
@@ -124,11 +124,11 @@ extension BulkWriteResult {
     }
 
     fileprivate mutating func add(_ batch: BatchResult, count: Int, ordered: Bool) throws(NexaError) {
-        var (ids, failed) = (batch.ids.compactMap { $0 }[...], batch.failures[...])
+        var (ids, failed) = (batch.idValues.compactMap { $0 }[...], batch.failures[...])
         for position: Int in 0..<count where !ordered || failures.isEmpty {
             if failed.first?.index == position {
                 failures.append(BatchResult.Failure(index: acknowledged, error: failed.removeFirst().error))
-            } else if let id: String = ids.popFirst() {
+            } else if let id: DocumentValue = ids.popFirst() {
                 insertedIDs[acknowledged] = id
             } else {
                 throw NexaError(.protocolViolation, "The response to a batch lacks an operation")

@@ -51,9 +51,9 @@ public struct WriteModel<Element: Codable & Sendable>: Sendable {
 /// The result of a bulk write. Operations are numbered from 0.
 public struct BulkWriteResult: Sendable {
     /// The keys of the inserted documents, by the number of the operation.
-    public internal(set) var insertedIDs: [Int: String] = [:]
+    public internal(set) var insertedIDs: [Int: DocumentValue] = [:]
     /// The keys of the documents that upserts inserted, by the number of the operation.
-    public internal(set) var upsertedIDs: [Int: String] = [:]
+    public internal(set) var upsertedIDs: [Int: DocumentValue] = [:]
     /// Documents that updates and replacements matched.
     public internal(set) var matched: Int = 0
     /// Those of them that changed.

@@ -83,20 +83,21 @@ extension NexaCollection {
     /// documents were `matched` and `modified`, and the same call with their `next` as `startAfter` continues from there.
     @discardableResult
     public func updateMany(
-        _ filter: Document, _ updates: Document, upsert: Bool = false, startAfter: String? = nil, hint: String? = nil
+        _ filter: Document, _ updates: Document, upsert: Bool = false, startAfter: (any KeyConvertible)? = nil,
+        hint: String? = nil
     ) async throws(NexaError) -> UpdateResult {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, hint: hint, updates: .document(updates), many: true)
-        return try await changeMany(request, startAfter, upsert: upsert)
+        return try await changeMany(request, startAfter?.keyValue, upsert: upsert)
     }
 
     /// Deletes every document that matches, in batches as `updateMany`, and answers how many it deleted.
     @discardableResult
     public func deleteMany(
-        _ filter: Document, startAfter: String? = nil, hint: String? = nil
+        _ filter: Document, startAfter: (any KeyConvertible)? = nil, hint: String? = nil
     ) async throws(NexaError) -> Int {
         let request = Request.deleteByFilter(database: database, collection: name, filters: filter, hint: hint, many: true)
-        return try await changeMany(request, startAfter).matched
+        return try await changeMany(request, startAfter?.keyValue).matched
     }
 
     // MARK: Requests
@@ -113,7 +114,7 @@ extension NexaCollection {
 
     /// Each request is a write of its own, with its own operation id. All of them share one time limit.
     func changeMany(
-        _ request: Request, _ startAfter: String?, upsert: Bool = false
+        _ request: Request, _ startAfter: DocumentValue?, upsert: Bool = false
     ) async throws(NexaError) -> UpdateResult {
         var request = request
         var progress = ChangeProgress(startAfter: startAfter)
@@ -124,7 +125,7 @@ extension NexaCollection {
         request.answerMilliseconds = Int(answerNanoseconds / 1_000_000)
         while true {
             var next = request
-            next.add("start_after", progress.next.map { .string($0) })
+            next.add("start_after", progress.next)
             // What matched in an earlier request may be all that matches: then nothing is inserted.
             if upsert && progress.matched == 0 { next.add("upsert", true) }
             do throws(NexaError) {

@@ -7,7 +7,9 @@ public struct UpdateResult: Sendable, Hashable {
     /// Documents that the update really changed.
     public let modified: Int
     /// The key of the document that an upsert created.
-    public let upsertedID: String?
+    public let upsertedIDValue: DocumentValue?
+    /// That key as text, such as `Long('7')` if it is not a string.
+    public var upsertedID: String? { upsertedIDValue?.keyText }
 }
 
 /// Which version of the document a find-and-change answers.
@@ -19,11 +21,11 @@ public enum ReturnedDocument: String, Sendable {
 package struct ChangeProgress {
     package private(set) var matched = 0
     package private(set) var modified = 0
-    package private(set) var upsertedID: String?
+    package private(set) var upsertedID: DocumentValue?
     /// All documents up to this key are done; nil: none yet.
-    package private(set) var next: String?
+    package private(set) var next: DocumentValue?
 
-    package init(startAfter: String?) { next = startAfter }
+    package init(startAfter: DocumentValue?) { next = startAfter }
 
     /// Adds the counts of an answer, or of the details of an error.
     package mutating func count(_ answer: Document) throws(NexaError) {
@@ -32,21 +34,21 @@ package struct ChangeProgress {
         }
         matched += answer["matched"]?.intValue ?? modified
         self.modified += modified
-        upsertedID = answer["upserted_id"]?.stringValue
-        if let key = answer["next"]?.stringValue { next = key }
+        upsertedID = answer["upserted_id"].flatMap { $0.isNull ? Optional.none : Optional.some($0) }
+        if let key = answer["next"], key.keyText != nil { next = key }
     }
 
     /// Adds the counts of an answer. True: all documents are done; false: the next request has to continue after `next`.
     package mutating func take(_ answer: Document) throws(NexaError) -> Bool {
         try count(answer)
         if answer["done"]?.boolValue == true { return true }
-        guard answer["next"]?.stringValue != nil else {
+        guard answer["next"]?.keyText != nil else {
             throw NexaError(.protocolViolation, "The node did not finish, and did not say where it stands")
         }
         return false
     }
 
-    package var result: UpdateResult { UpdateResult(matched: matched, modified: modified, upsertedID: upsertedID) }
+    package var result: UpdateResult { UpdateResult(matched: matched, modified: modified, upsertedIDValue: upsertedID) }
 
     /// The error for the caller when a request failed: `error` itself if no document was changed before it.
     package func ended(by error: NexaError) -> NexaError {
@@ -56,10 +58,10 @@ package struct ChangeProgress {
         guard progress.matched > 0, let next = progress.next else { return error }
         return NexaError(
             .incompleteWrite,
-            "\(progress.matched) documents were dealt with, up to the key '\(next)', and then: \(error.message)",
+            "\(progress.matched) documents were dealt with, up to the key '\(next.keyText ?? "")', and then: \(error.message)",
             code: error.code, isTimeout: error.isTimeout,
             details: [
-                "matched": .int(Int64(progress.matched)), "modified": .int(Int64(progress.modified)), "next": .string(next),
+                "matched": .int(Int64(progress.matched)), "modified": .int(Int64(progress.modified)), "next": next,
             ])
     }
 }

@@ -7,6 +7,8 @@ public struct ChangeEvent<Element: Codable & Sendable>: Sendable {
     public let database: String
     public let collection: String
     /// The key of the document; nil for a change of something else.
+    public let keyValue: DocumentValue?
+    /// The key as text, such as `Long('7')` if it is not a string.
     public let key: String?
     /// The document after the change; nil where there is none.
     public let document: Element?
@@ -27,7 +29,8 @@ public struct ChangeEvent<Element: Codable & Sendable>: Sendable {
         let place = event["ns"]?.documentValue
         database = place?["db"]?.stringValue ?? ""
         collection = place?["coll"]?.stringValue ?? ""
-        key = event["documentKey"]?.documentValue?["_id"]?.stringValue
+        keyValue = event["documentKey"]?.documentValue?["_id"]
+        key = keyValue?.keyText
         updatedFields = event["updateDescription"]?.documentValue?["updatedFields"]?.documentValue
         resumeToken = ResumeToken(bytes: token)
         document =

@@ -22,7 +22,9 @@ public enum BatchOperation: Sendable {
 
 /// An operation of a batch that is executed only if its document meets conditions.
 public struct GuardedOperation: Sendable {
-    public var operation: BatchOperation
+    public var operation: BatchOperation { didSet { key = nil } }
+    /// A key of any type. It takes the place of that of `operation`, which is then its text.
+    private var key: DocumentValue?
     /// The filter that the document has to match, after the earlier operations of the batch.
     public var filter: Document?
     /// The `_rev` that the document has to have.
@@ -34,8 +36,31 @@ public struct GuardedOperation: Sendable {
         self.ifMatch = ifMatch
     }
 
+    /// Creates or replaces the document with a key of any type.
+    public static func put(_ document: Document, key: some KeyConvertible, filter: Document? = nil, ifMatch: Int? = nil) -> Self {
+        Self(key.keyValue, filter, ifMatch) { .put(document, key: $0) }
+    }
+
+    /// Updates the document with a key of any type.
+    public static func update(
+        key: some KeyConvertible, _ updates: Document, upsert: Bool = false, filter: Document? = nil, ifMatch: Int? = nil
+    ) -> Self {
+        Self(key.keyValue, filter, ifMatch) { .update(key: $0, updates, upsert: upsert) }
+    }
+
+    /// Deletes the document with a key of any type.
+    public static func delete(key: some KeyConvertible, filter: Document? = nil, ifMatch: Int? = nil) -> Self {
+        Self(key.keyValue, filter, ifMatch) { .delete(key: $0) }
+    }
+
+    private init(_ key: DocumentValue, _ filter: Document?, _ ifMatch: Int?, _ make: (String) -> BatchOperation) {
+        self.init(make(key.keyText ?? ""), filter: filter, ifMatch: ifMatch)
+        self.key = key
+    }
+
     var document: Document {
         var document: Document = operation.document
+        if let key { document["key"] = key }
         if let filter { document["filters"] = .document(filter) }
         if let ifMatch { document["if_match"] = .int(Int64(ifMatch)) }
         return document
@@ -43,6 +68,7 @@ public struct GuardedOperation: Sendable {
 
     /// Throws for an invalid key or filter, and for a condition on `create`, which has no document to check.
     func check() throws(NexaError) {
+        if let key { try Request.check(key: key) }
         try operation.checkNames()
         if let refusal = OmittedField.refusal(filter?.omittedFields ?? []) { throw refusal }
         if case .create = operation, filter != nil || ifMatch != nil {
@@ -60,6 +86,8 @@ public struct BatchResult: Sendable {
     }
 
     /// Keys in the order of the operations; nil where one failed.
+    public let idValues: [DocumentValue?]
+    /// The keys as text, such as `Long('7')` for one that is not a string.
     public let ids: [String?]
     /// Operations that succeeded.
     public let count: Int
@@ -67,7 +95,8 @@ public struct BatchResult: Sendable {
     public let failures: [Failure]
 
     init(_ answer: Document) {
-        ids = answer["ids"]?.arrayValue?.map(\.stringValue) ?? []
+        idValues = (answer["ids"]?.arrayValue ?? []).map { $0.isNull ? Optional.none : Optional.some($0) }
+        ids = idValues.map { $0?.keyText }
         count = answer["count"]?.intValue ?? ids.count
         failures = (answer["errors"]?.arrayValue ?? []).compactMap { entry in
             guard let document = entry.documentValue, let index = document["index"]?.intValue else { return nil }
@@ -78,7 +107,10 @@ public struct BatchResult: Sendable {
 
 /// One match of a vector search.
 public struct VectorMatch<Element: Sendable>: Sendable {
-    public let id: String
+    /// The key of the document.
+    public let idValue: DocumentValue
+    /// The key as text, such as `Long('7')` if it is not a string.
+    public var id: String { idValue.keyText ?? "" }
     public let score: Double
     public let document: Element
 }

@@ -17,7 +17,7 @@ extension Request {
 
     /// Returns a document by its key.
     static func read(
-        database: String? = nil, collection: String, key: String, rev: Bool? = nil, includeVector: Bool? = nil
+        database: String? = nil, collection: String, key: DocumentValue, rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.read, database: database, collection: collection, key: key)
         request.add("rev", scalar: rev)
@@ -27,7 +27,7 @@ extension Request {
 
     /// Updates a document by its key and returns the result.
     static func update(
-        database: String? = nil, collection: String, key: String, updates: DocumentValue, upsert: Bool? = nil,
+        database: String? = nil, collection: String, key: DocumentValue, updates: DocumentValue, upsert: Bool? = nil,
         ifMatch: Int? = nil, returning: String? = nil, rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.update, isWrite: true, database: database, collection: collection, key: key)
@@ -42,7 +42,7 @@ extension Request {
 
     /// Deletes a document by its key.
     static func delete(
-        database: String? = nil, collection: String, key: String, ifMatch: Int? = nil, returning: String? = nil
+        database: String? = nil, collection: String, key: DocumentValue, ifMatch: Int? = nil, returning: String? = nil
     ) -> Request {
         var request = Request(.delete, isWrite: true, database: database, collection: collection, key: key)
         request.add("if_match", scalar: ifMatch)
@@ -79,7 +79,7 @@ extension Request {
     static func updateByFilter(
         database: String? = nil, collection: String, filters: Document, sort: DocumentValue? = nil, upsert: Bool? = nil,
         hint: String? = nil, updates: DocumentValue? = nil, data: EncodedValue? = nil, returning: String? = nil,
-        projection: DocumentValue? = nil, many: Bool? = nil, startAfter: String? = nil, rev: Bool? = nil,
+        projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil, rev: Bool? = nil,
         includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.updateByFilter, isWrite: true, database: database, collection: collection)
@@ -92,7 +92,7 @@ extension Request {
         request.add("return", scalar: returning)
         request.add("projection", projection)
         request.add("many", scalar: many)
-        request.add("start_after", scalar: startAfter)
+        request.add("start_after", startAfter)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
         return request
@@ -101,7 +101,7 @@ extension Request {
     /// Deletes the first or all documents that match a filter.
     static func deleteByFilter(
         database: String? = nil, collection: String, filters: Document, sort: DocumentValue? = nil, hint: String? = nil,
-        returning: String? = nil, projection: DocumentValue? = nil, many: Bool? = nil, startAfter: String? = nil,
+        returning: String? = nil, projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil,
         rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.deleteByFilter, isWrite: true, database: database, collection: collection)
@@ -111,7 +111,7 @@ extension Request {
         request.add("return", scalar: returning)
         request.add("projection", projection)
         request.add("many", scalar: many)
-        request.add("start_after", scalar: startAfter)
+        request.add("start_after", startAfter)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
         return request
@@ -187,14 +187,14 @@ extension Request {
 
     /// Returns the nearest neighbors of a vector.
     static func vectorSearch(
-        database: String? = nil, collection: String, vector: DocumentValue? = nil, like: String? = nil,
+        database: String? = nil, collection: String, vector: DocumentValue? = nil, like: DocumentValue? = nil,
         vectors: DocumentValue? = nil, limit: Int? = nil, skip: Int? = nil, filters: Document = [:],
         field: String? = nil, metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil,
         exact: Bool? = nil, rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.vectorSearch, database: database, collection: collection)
         request.add("vector", vector)
-        request.add("like", scalar: like)
+        request.add("like", like)
         request.add("vectors", vectors)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
@@ -262,7 +262,7 @@ extension Request {
     static func explain(
         database: String? = nil, collection: String, filters: Document = [:], sort: DocumentValue? = nil,
         limit: Int? = nil, skip: Int? = nil, projection: DocumentValue? = nil, hint: String? = nil,
-        page: DocumentValue? = nil, vector: DocumentValue? = nil, like: String? = nil, field: String? = nil,
+        page: DocumentValue? = nil, vector: DocumentValue? = nil, like: DocumentValue? = nil, field: String? = nil,
         metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil, exact: Bool? = nil,
         text: String? = nil, match: String? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
         rankConstant: Int? = nil, check: Bool? = nil
@@ -276,7 +276,7 @@ extension Request {
         request.add("hint", scalar: hint)
         request.add("page", page)
         request.add("vector", vector)
-        request.add("like", scalar: like)
+        request.add("like", like)
         request.add("field", scalar: field)
         request.add("metric", scalar: metric)
         request.add("min_score", scalar: minScore)

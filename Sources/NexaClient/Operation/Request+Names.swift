@@ -14,6 +14,18 @@ extension Request {
         if let key { try Self.check(key: key) }
     }
 
+    static func check(key: DocumentValue) throws(NexaError) {
+        switch key {
+        case .string(let text): try check(key: text)
+        case .null: throw missing("key")
+        case .int, .uint: break
+        default:
+            guard key.uuidValue != nil || key.objectIDValue != nil else {
+                throw NexaError(.validation, "A key is a string, an integer, a UUID or an ObjectId")
+            }
+        }
+    }
+
     static func check(key: String) throws(NexaError) {
         guard !key.isEmpty else { throw missing("key") }
         guard key.utf8.count <= keyByteCountMax else {

@@ -11,7 +11,7 @@ package struct Request: Sendable {
     package let takesOperationID: Bool
     package var database: String?
     package var collection: String?
-    package var key: String?
+    package var key: DocumentValue?
     /// Encoded entries of the payload: name, value, name, value.
     package private(set) var fields: [UInt8] = []
     package private(set) var fieldCount = 0
@@ -27,7 +27,7 @@ package struct Request: Sendable {
     var refusal: NexaError?
 
     package init(
-        _ type: MessageType, isWrite: Bool = false, database: String? = nil, collection: String? = nil, key: String? = nil
+        _ type: MessageType, isWrite: Bool = false, database: String? = nil, collection: String? = nil, key: DocumentValue? = nil
     ) {
         self.type = type
         self.isWrite = isWrite
@@ -155,7 +155,7 @@ extension Request {
         }
         if let key {
             output.writeString("key")
-            output.writeString(key)
+            key.encode(into: output)
         }
         output.append(fields)
         output.append(standing.bytes)

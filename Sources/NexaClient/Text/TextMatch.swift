@@ -1,16 +1,27 @@
 /// A result of a text search.
 public struct TextMatch<Element: Codable & Sendable>: Codable, Sendable {
-    public let id: String
+    /// The key of the document.
+    public let idValue: DocumentValue
+    /// The key as text, such as `Long('7')` if it is not a string.
+    public var id: String { idValue.keyText ?? "" }
     /// The BM25 score.
     public let score: Double
     public let document: Element
     /// Nil unless the search asked for them.
     public let highlights: [Highlight]?
+
+    private enum CodingKeys: String, CodingKey {
+        case idValue = "id"
+        case score, document, highlights
+    }
 }
 
 /// A result of a hybrid search.
 public struct HybridMatch<Element: Codable & Sendable>: Codable, Sendable {
-    public let id: String
+    /// The key of the document.
+    public let idValue: DocumentValue
+    /// The key as text, such as `Long('7')` if it is not a string.
+    public var id: String { idValue.keyText ?? "" }
     /// The fused score.
     public let score: Double
     /// Nil if the document is no candidate of the text search.
@@ -20,6 +31,11 @@ public struct HybridMatch<Element: Codable & Sendable>: Codable, Sendable {
     public let document: Element
     /// Nil unless the search asked for them.
     public let highlights: [Highlight]?
+
+    private enum CodingKeys: String, CodingKey {
+        case idValue = "id"
+        case score, text, vector, document, highlights
+    }
 }
 
 /// The place of a document in one of the searches of a hybrid search.

@@ -8,10 +8,10 @@ extension NexaCollection {
 
     /// The documents whose vectors are nearest to that of the document with the key `key`.
     public func vectorSearch(
-        like key: String, _ options: VectorSearchOptions = VectorSearchOptions()
+        like key: some KeyConvertible, _ options: VectorSearchOptions = VectorSearchOptions()
     ) async throws(NexaError) -> [VectorMatch<Element>] {
-        try Request.check(key: key)
-        return try await search(request(options, like: key))
+        try Request.check(key: key.keyValue)
+        return try await search(request(options, like: key.keyValue))
     }
 
     /// Several searches in one request: the matches of each vector, in the same order.
@@ -32,7 +32,7 @@ extension NexaCollection {
 
     /// Options at their defaults are omitted, because older nodes do not know them.
     private func request(
-        _ options: VectorSearchOptions, vector: Vector? = nil, like key: String? = nil, vectors: [Vector]? = nil
+        _ options: VectorSearchOptions, vector: Vector? = nil, like key: DocumentValue? = nil, vectors: [Vector]? = nil
     ) -> Request {
         .vectorSearch(
             database: database, collection: name, vector: vector.map { .vector($0.elements) }, like: key,
@@ -48,9 +48,9 @@ extension NexaCollection {
 
 /// A match of a vector search as the node sends it.
 struct Hit<Element: Codable & Sendable>: Codable {
-    let id: String
+    let id: DocumentValue
     let score: Double
     let document: Element
 
-    var match: VectorMatch<Element> { VectorMatch(id: id, score: score, document: document) }
+    var match: VectorMatch<Element> { VectorMatch(idValue: id, score: score, document: document) }
 }

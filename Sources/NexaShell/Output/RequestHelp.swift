@@ -299,7 +299,7 @@ enum RequestHelp {
                 The fields to include or exclude.
             many?: bool
                 Applies to all matches instead of the first.
-            start_after?: string
+            start_after?: key
                 Resumes after this key: the next of a response with done: false.
             rev?: bool
                 Adds the revision _rev to returned documents.
@@ -329,7 +329,7 @@ enum RequestHelp {
                 The fields to include or exclude.
             many?: bool
                 Applies to all matches instead of the first.
-            start_after?: string
+            start_after?: key
                 Resumes after this key: the next of a response with done: false.
             rev?: bool
                 Adds the revision _rev to returned documents.

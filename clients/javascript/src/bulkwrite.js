@@ -6,7 +6,7 @@
  */
 
 const { NexaError, ValidationError } = require('./errors');
-const { checkMap } = require('./names');
+const { checkMap, isKey } = require('./names');
 const { checkTarget, checkUpdate, updatesOf } = require('./filter');
 const { noOptions, checkOptions } = require('./request');
 const { withKey } = require('./batch');
@@ -50,7 +50,7 @@ function toWrite(operation, options) {
 }
 
 function isByKey({ name, filter, own }) {
-  return name === 'insertOne' || (name.endsWith('One') && typeof filter._id === 'string' && own.hint === undefined);
+  return name === 'insertOne' || (name.endsWith('One') && isKey(filter._id) && own.hint === undefined);
 }
 
 /** The operation of a batch for a write by key. The other conditions of its filter are a guard. */

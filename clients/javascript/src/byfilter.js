@@ -46,7 +46,7 @@ class ByFilter {
 
   /**
    * Changes all matching documents, in the order of their keys.
-   * @returns {Promise<{matched: number, modified: number, upsertedId: string | null}>}
+   * @returns {Promise<{matched: number, modified: number, upsertedId: Key | null}>}
    */
   async changeAll(name, collection, filter, change, { startAfter, signal, ...options }) {
     const part = { startAfter, partMS: signal && !this.isTransaction ? PART_MS : WHOLE_MS };

@@ -20,7 +20,7 @@ const { toOperation } = require('./batch');
 const { checkUpdate, checkConditions } = require('./filter');
 const { Type } = require('./wire/protocol');
 const { WITHOUT_COLLECTION, STRICT } = require('./wire/messages');
-const { checkName, checkKey, checkText, checkMap } = require('./names');
+const { checkName, checkKey, checkText, checkMap, isKey } = require('./names');
 const { TextSearch } = require('./textsearch');
 const { VectorSearch } = require('./vectorsearch');
 const { ByFilter } = require('./byfilter');
@@ -245,7 +245,7 @@ class NexaClient extends EventEmitter {
    * @param {string | object[]} collection the collection, or operations that contain their own
    * @param {object[]} items documents, or operations `{op: 'create' | 'put' | 'update' | 'delete', ...}` with
    * `{operations: true}`
-   * @returns {Promise<{ids: string[], count: number, errors?: {index: number, code: string, error: string}[]}>}
+   * @returns {Promise<{ids: Key[], count: number, errors?: {index: number, code: string, error: string}[]}>}
    */
   batchWrite(collection, items, options = none) {
     if (Array.isArray(collection)) return this.batchWrite(undefined, collection, { operations: true, ...items });
@@ -723,7 +723,7 @@ function checkSignal(signal) {
 
 /** Checks the response to READ, CREATE and UPDATE, which is a document. */
 function asDocument(answer) {
-  if (answer === null || typeof answer !== 'object' || typeof answer._id !== 'string') throw new TypeError('it is no document');
+  if (answer === null || typeof answer !== 'object' || !isKey(answer._id)) throw new TypeError('it is no document');
   return answer;
 }
 

@@ -14,7 +14,7 @@ const { encode, decode } = require('./msgpack');
 const { isContainer } = require('./msgpack/encoder');
 const { DEPTH_MAX } = require('./msgpack/values');
 const { ValidationError } = require('./errors');
-const { checkMap } = require('./names');
+const { checkMap, isKey } = require('./names');
 
 /** Checks a filter and returns it. @param {string} what the subject of an error message */
 function checkFilter(filter, ignoreUndefined, what = 'A filter') {
@@ -119,10 +119,10 @@ function hasPlainPrototype(value) {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** The key if the filter is `{_id: 'key'}` without other conditions. */
+/** The key if the filter is `{_id: key}` without other conditions. */
 function keyOf(filter) {
   const names = Object.keys(filter ?? {});
-  return names.length === 1 && names[0] === '_id' && typeof filter._id === 'string' ? filter._id : undefined;
+  return names.length === 1 && names[0] === '_id' && isKey(filter._id) ? filter._id : undefined;
 }
 
 module.exports = { checkFilter, checkTarget, checkUpdate, checkConditions, updatesOf, keyOf };

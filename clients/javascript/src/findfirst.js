@@ -10,6 +10,7 @@
 
 const { NexaError, ValidationError, ConflictError, BulkWriteError } = require('./errors');
 const { keyOf } = require('./filter');
+const { rangesAfter } = require('./names');
 const { withKey } = require('./batch');
 
 const ATTEMPTS_MAX = 20;
@@ -67,7 +68,7 @@ class FindFirst {
 
   /**
    * Executes `toOperation(key)` for all matching documents, or for those that an earlier attempt did not reach.
-   * @param {{changedCount?: number, startAfter?: string}} before the progress of the earlier attempt
+   * @param {{changedCount?: number, startAfter?: Key}} before the progress of the earlier attempt
    * @returns {Promise<{matched: number}>} the number of documents in both attempts
    */
   async changeEach(filter, options, toOperation, { changedCount = 0, startAfter = options.startAfter }) {
@@ -79,11 +80,13 @@ class FindFirst {
       if (error.code !== 'CONFLICT') refused++;
       common.onError?.(error);
     };
-    const rest = startAfter === undefined ? filter : { $and: [{ _id: { $gt: startAfter } }, filter] };
+    const rests = startAfter === undefined ? [filter] : rangesAfter(startAfter).map((_id) => ({ $and: [{ _id }, filter] }));
     const writer = this.#client.bulk(this.#name, { ...common, database, timeoutMS, onError });
-    const found = this.#client.find(this.#name, rest, { timeoutMS, signal, database, traceparent, projection: ['_id'] });
     try {
-      for await (const { _id } of found) await writer.add(toOperation(_id));
+      for (const rest of rests) {
+        const found = this.#client.find(this.#name, rest, { timeoutMS, signal, database, traceparent, projection: ['_id'] });
+        for await (const { _id } of found) await writer.add(toOperation(_id));
+      }
     } catch (error) {
       // Sends no more changes, but waits for those in flight and counts them.
       const count = changedCount + (await writer.abandon()).acknowledged;

@@ -9,10 +9,13 @@
  */
 
 const { types } = require('node:util');
+const { ObjectId, UUID } = require('./msgpack/typed');
 const { Extension } = require('./msgpack/values');
 const { ValidationError, TooLargeError } = require('./errors');
 
 const KEY_BYTES_MAX = 1024;
+/** In key order, lesser strings precede the integers. */
+const FIRST_STRING_AFTER_INTEGERS = '\0\u0080';
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_.-]{0,119}$/;
 
@@ -27,10 +30,31 @@ function checkName(name, what = 'collection') {
   return name;
 }
 
+/** Whether the value has the type of a key. A number beyond the safe integers may be another key that was rounded. */
+function isKey(value) {
+  return typeof value === 'string' || Number.isSafeInteger(value) || typeof value === 'bigint' || value instanceof UUID ||
+    value instanceof ObjectId;
+}
+
+/** Conditions for the keys after `key`, in key order. There is one for each type, because a comparison matches only its own. */
+function rangesAfter(key) {
+  const from = (least) => ({ $gte: least });
+  const later = [FIRST_STRING_AFTER_INTEGERS, new UUID(Buffer.alloc(16)), new ObjectId(Buffer.alloc(12))];
+  if (typeof key === 'string' && key < later[0]) return [{ $gt: key, $lt: later[0] }, { $gte: -(2n ** 63n) }, ...later.map(from)];
+  const start = later.findIndex((least) => least.constructor === key.constructor) + 1;
+  return [{ $gt: key }, ...later.slice(start).map(from)];
+}
+
 /** @param {unknown} key @param {string} field the name of the argument */
 function checkKey(key, field = 'key') {
-  checkText(key, field);
-  if (key.length > 341 && Buffer.byteLength(key) > KEY_BYTES_MAX) {
+  if (isMissing(key)) throw missing(field, key);
+  if (!isKey(key)) {
+    const given = typeof key === 'number' ? key : show(key);
+    throw new ValidationError(`The ${field} is a string, a safe integer, a BigInt, a UUID or an ObjectId, not ${given}`, {
+      details: { field },
+    });
+  }
+  if (typeof key === 'string' && key.length > 341 && Buffer.byteLength(key) > KEY_BYTES_MAX) {
     throw new TooLargeError(`A key has at most ${KEY_BYTES_MAX} bytes: ${show(key)}...`, {
       details: { field, limit: KEY_BYTES_MAX },
     });
@@ -66,4 +90,4 @@ function show(value) {
   return value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value;
 }
 
-module.exports = { NAME, checkName, checkKey, checkText, checkMap };
+module.exports = { NAME, checkName, checkKey, checkText, checkMap, isKey, rangesAfter };

@@ -48,6 +48,11 @@ class RequestWriter {
     return this;
   }
 
+  /** Adds the key of a document, unless it is undefined. */
+  key(name, key) {
+    return typeof key === 'string' ? this.text(name, key) : this.value(name, key);
+  }
+
   /** Adds an entry, unless its value is undefined. */
   value(name, value) {
     if (value === undefined) return this;

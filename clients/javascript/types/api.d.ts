@@ -25,14 +25,23 @@ export interface Stored {
   _updated_at: string;
 }
 
+/** The `_id` of a document. A number has to be a safe integer; larger ones are BigInts. */
+export type Key = string | number | bigint | UUID | ObjectId;
+
+/** The type of the keys of `T`: that of its `_id`, or else `string`. */
+export type KeyOf<T> = string extends keyof T ? any : '_id' extends keyof T ? NonNullable<T['_id' & keyof T]> : string;
+
+/** The fields that the node adds, with keys of the type `K`. */
+type StoredWith<K> = Omit<Stored, 'id' | '_id'> & { id: K; _id: K };
+
 /** A document from the node. If it has its own field `id`, that is kept. */
-export type WithId<T> = T & Omit<Stored, keyof T>;
+export type WithId<T> = T & Omit<StoredWith<KeyOf<T>>, keyof T>;
 
 /** A document with its revision for `ifMatch`. */
 export type WithRevision<T> = WithId<T> & { _rev: number };
 
 /** A new document. Its key is optional. */
-export type NewDocument<T> = Omit<T, '_id'> & { _id?: string };
+export type NewDocument<T> = Omit<T, '_id'> & { _id?: string | KeyOf<T> };
 
 // ------------------------------------------------------------------------------------------------------------------- filters
 
@@ -101,7 +110,7 @@ type ElementCondition<E> = Operators<E> | (E extends Scalar ? never : Conditions
 type Conditions<T> = { [P in Path<T>]?: Condition<PathValue<T, P>> | null };
 
 /** Conditions on the fields of `T`, all of which have to be true. */
-export type Filter<T = AnyDocument> = (string extends keyof T ? { [path: string]: any } : Conditions<T> & Conditions<Stored>) & {
+export type Filter<T = AnyDocument> = (string extends keyof T ? { [path: string]: any } : Conditions<T> & Conditions<'_id' extends keyof T ? Omit<StoredWith<KeyOf<T>>, keyof T> : Stored>) & {
   /** Needs a text index. */
   $text?: { $search: string };
   $and?: readonly Filter<T>[];
@@ -282,7 +291,7 @@ export interface FindAndChangeOptions<T = AnyDocument> extends ChangeOptions<T> 
 
 export interface ChangeManyOptions extends WriteOptions, HintOption {
   /** Changes only documents with keys greater than this: the `startAfter` of the error that ended an earlier call. */
-  startAfter?: string;
+  startAfter?: Key;
 }
 
 export interface PageOptions<T = AnyDocument> extends ReadOptions, HintOption {
@@ -398,14 +407,14 @@ export interface VectorSearchOptions<T = AnyDocument> extends ReadOptions {
 }
 
 /** The key of the document whose vector is searched for. */
-export interface LikeOption { like: string }
+export interface LikeOption { like: Key }
 
 export interface ExplainVectorSearchOptions<T = AnyDocument> extends VectorSearchOptions<T> {
   /** Also runs the exact search, and returns how many of its results this search found. */
   check?: boolean;
 }
 
-export interface VectorHit<T = AnyDocument> { id: string; score: number; document: WithId<T> }
+export interface VectorHit<T = AnyDocument> { id: KeyOf<T>; score: number; document: WithId<T> }
 
 export interface TextSearchOptions<T = AnyDocument> extends ReadOptions {
   /** The default is 10. */
@@ -460,12 +469,12 @@ export interface Guard<T = AnyDocument> {
 
 export type BatchOperation<T = AnyDocument> = { collection?: string } & (
   | { op: 'create'; data: NewDocument<T> }
-  | { op: 'put'; data: NewDocument<T>; key?: string; upsert?: boolean } & Guard<T>
-  | { op: 'update'; key: string; updates: Update<T>; upsert?: boolean } & Guard<T>
-  | { op: 'delete'; key: string } & Guard<T>);
+  | { op: 'put'; data: NewDocument<T>; key?: Key; upsert?: boolean } & Guard<T>
+  | { op: 'update'; key: Key; updates: Update<T>; upsert?: boolean } & Guard<T>
+  | { op: 'delete'; key: Key } & Guard<T>);
 
-export interface BatchResult {
-  ids: string[];
+export interface BatchResult<K = string> {
+  ids: K[];
   count: number;
   /** The failed operations, if the batch was not atomic. */
   errors?: { index: number; code: string; error: string }[];
@@ -600,19 +609,19 @@ export class NexaClient {
 
   create<T extends object = AnyDocument>(collection: string, data: NewDocument<T>, options?: WriteOptions): Promise<WithId<T>>;
   /** The document, or null. */
-  get<T extends object = AnyDocument>(collection: string, key: string, options: ReadOptions & { withRevision: true }): Promise<WithRevision<T> | null>;
-  get<T extends object = AnyDocument>(collection: string, key: string, options?: ReadOptions & { withRevision?: boolean }): Promise<WithId<T> | null>;
-  getMany<T extends object = AnyDocument>(collection: string, keys: readonly string[], options?: ReadOptions): Promise<(WithId<T> | null)[]>;
+  get<T extends object = AnyDocument>(collection: string, key: Key, options: ReadOptions & { withRevision: true }): Promise<WithRevision<T> | null>;
+  get<T extends object = AnyDocument>(collection: string, key: Key, options?: ReadOptions & { withRevision?: boolean }): Promise<WithId<T> | null>;
+  getMany<T extends object = AnyDocument>(collection: string, keys: readonly Key[], options?: ReadOptions): Promise<(WithId<T> | null)[]>;
   /** The updated document, or null if it does not exist. */
-  update<T extends object = AnyDocument>(collection: string, key: string, updates: Update<T>, options?: UpdateOptions): Promise<WithId<T> | null>;
+  update<T extends object = AnyDocument>(collection: string, key: Key, updates: Update<T>, options?: UpdateOptions): Promise<WithId<T> | null>;
   /** Whether the document existed. */
-  delete(collection: string, key: string, options?: WriteOptions & { ifMatch?: number }): Promise<boolean>;
+  delete(collection: string, key: Key, options?: WriteOptions & { ifMatch?: number }): Promise<boolean>;
   query<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: QueryOptions<T>): Promise<WithId<T>[]>;
   find<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: FindOptions<T>): Cursor<WithId<T>>;
   count<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: ReadOptions & HintOption): Promise<number>;
-  batchWrite<T extends object = AnyDocument>(collection: string, documents: readonly NewDocument<T>[], options?: BatchOptions & { operations?: false }): Promise<BatchResult>;
-  batchWrite<T extends object = AnyDocument>(collection: string, operations: readonly BatchOperation<T>[], options: BatchOptions & { operations: true }): Promise<BatchResult>;
-  batchWrite(operations: readonly BatchOperation[], options?: BatchOptions): Promise<BatchResult>;
+  batchWrite<T extends object = AnyDocument>(collection: string, documents: readonly NewDocument<T>[], options?: BatchOptions & { operations?: false }): Promise<BatchResult<KeyOf<T>>>;
+  batchWrite<T extends object = AnyDocument>(collection: string, operations: readonly BatchOperation<T>[], options: BatchOptions & { operations: true }): Promise<BatchResult<KeyOf<T>>>;
+  batchWrite(operations: readonly BatchOperation[], options?: BatchOptions): Promise<BatchResult<any>>;
   vectorSearch<T extends object = AnyDocument>(collection: string, vector: Vector, options?: VectorSearchOptions<T> | number): Promise<VectorHit<T>[]>;
   vectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: VectorSearchOptions<T> & LikeOption): Promise<VectorHit<T>[]>;
   /** Several searches in one request: the results for each vector. */
@@ -708,18 +717,18 @@ export class Collection<T extends object = AnyDocument> {
   explainVectorSearch(vector: Vector, options?: ExplainVectorSearchOptions<T>): Promise<AnyDocument>;
   explainVectorSearch(vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
   watch(options?: WatchOptions): ChangeStream<T>;
-  insertOne(document: NewDocument<T>, options?: WriteOptions): Promise<{ insertedId: string }>;
-  insertMany(documents: readonly NewDocument<T>[], options?: WriteOptions): Promise<{ insertedIds: string[]; insertedCount: number }>;
-  updateOne(filter: Filter<T>, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult>;
-  updateMany(filter: Filter<T>, update: Update<T>, options?: ChangeManyOptions & { upsert?: boolean }): Promise<UpdateManyResult>;
-  replaceOne(filter: Filter<T>, document: NewDocument<T>, options?: ChangeOptions<T>): Promise<UpdateResult>;
+  insertOne(document: NewDocument<T>, options?: WriteOptions): Promise<{ insertedId: KeyOf<T> }>;
+  insertMany(documents: readonly NewDocument<T>[], options?: WriteOptions): Promise<{ insertedIds: KeyOf<T>[]; insertedCount: number }>;
+  updateOne(filter: Filter<T>, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
+  updateMany(filter: Filter<T>, update: Update<T>, options?: ChangeManyOptions & { upsert?: boolean }): Promise<UpdateManyResult<KeyOf<T>>>;
+  replaceOne(filter: Filter<T>, document: NewDocument<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
   deleteOne(filter: Filter<T>, options?: Omit<ChangeOptions<T>, 'upsert'>): Promise<{ deletedCount: number }>;
   deleteMany(filter?: Filter<T>, options?: ChangeManyOptions): Promise<{ deletedCount: number }>;
   /** Changes the first matching document and returns it as it was before or is after the change; null if there is none. */
   findOneAndUpdate(filter: Filter<T>, update: Update<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
   findOneAndReplace(filter: Filter<T>, document: NewDocument<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
   findOneAndDelete(filter: Filter<T>, options?: Omit<FindAndChangeOptions<T>, 'upsert' | 'returnDocument'>): Promise<WithId<T> | null>;
-  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: boolean }): Promise<BulkWriteResult>;
+  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: boolean }): Promise<BulkWriteResult<KeyOf<T>>>;
   bulk(options?: BulkOptions): BulkWriter<T>;
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
   createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
@@ -760,18 +769,18 @@ export type TransactionCollection<T extends object = AnyDocument> = Omit<
   `${string}Search${string}` | `${string}Index${string}` | 'watch' | 'bulk' | 'drop' | 'stats'
 >;
 
-export interface UpdateResult {
+export interface UpdateResult<K = string> {
   matchedCount: number;
   /** The key of the document that an upsert created. */
-  upsertedId: string | null;
+  upsertedId: K | null;
   /** The number of documents that were actually changed; missing with an old node. Not enumerable. */
   readonly modifiedCount?: number;
 }
 
-export interface UpdateManyResult {
+export interface UpdateManyResult<K = string> {
   matchedCount: number;
   /** Only with `upsert`. */
-  upsertedId?: string | null;
+  upsertedId?: K | null;
   readonly modifiedCount?: number;
 }
 
@@ -781,14 +790,14 @@ type DistinctValue<T, P extends string> = string extends keyof T ? any
 type Target<T> = { filter: Filter<T>; hint?: string };
 
 /** The counts are absent if the operations were sent as one batch by key. Otherwise `ids` are those of the inserts. */
-export interface BulkWriteResult extends BatchResult {
+export interface BulkWriteResult<K = string> extends BatchResult<K> {
   insertedCount?: number;
   matchedCount?: number;
   modifiedCount?: number;
   deletedCount?: number;
   upsertedCount?: number;
   /** By the index of the operation. */
-  upsertedIds?: Record<number, string>;
+  upsertedIds?: Record<number, K>;
 }
 
 export type BulkWriteOperation<T = AnyDocument> =
@@ -850,8 +859,8 @@ export class BulkWriter<T extends object = AnyDocument> {
   /** These methods resolve when there is room for another item. */
   insert(document: NewDocument<T>): Promise<void>;
   put(document: NewDocument<T>): Promise<void>;
-  update(key: string, updates: Update<T>, options?: { upsert?: boolean } & Guard<T>): Promise<void>;
-  delete(key: string, options?: Guard<T>): Promise<void>;
+  update(key: Key, updates: Update<T>, options?: { upsert?: boolean } & Guard<T>): Promise<void>;
+  delete(key: Key, options?: Guard<T>): Promise<void>;
   add(operation: BatchOperation<T>): Promise<void>;
   /** Waits for all items; rejects with `BulkWriteError` if items failed since the last call. */
   flush(): Promise<BulkResult>;
@@ -895,7 +904,7 @@ export interface ChangeEvent<T extends object = AnyDocument> {
   /** Only in renameCollection events. */
   to?: { db: string; coll: string };
   timestamp: number;
-  documentKey?: { _id: string };
+  documentKey?: { _id: KeyOf<T> };
   /** Only in insert and update events. */
   fullDocument?: WithId<T>;
   /** Only in update events. */
@@ -988,7 +997,7 @@ export class NexaError extends Error {
   readonly cause?: unknown;
   /** If `updateMany` or `deleteMany` stopped before the end: the number of changed documents, and the key of the last one. */
   readonly changedCount?: number;
-  readonly startAfter?: string;
+  readonly startAfter?: any;
   /** How many of `changedCount` differ from before. */
   readonly modifiedCount?: number;
 }
@@ -1010,7 +1019,7 @@ export class NotLeaderError extends ServerError {}
 export class StaleReadError extends ServerError {}
 export class OverloadedError extends ServerError {}
 export class ReadOnlyError extends ServerError {}
-export class DuplicateKeyError extends ServerError { readonly id: string }
+export class DuplicateKeyError extends ServerError { readonly id: any }
 export class TooLargeError extends ServerError { readonly limit: number | undefined }
 export class WriteConcernError extends ServerError {}
 export class ChangeStreamError extends ServerError {}

@@ -9,6 +9,8 @@ declare namespace NexaClient {
   export import NexaClient = api.NexaClient;
   export import Value = api.Value;
   export import AnyDocument = api.AnyDocument;
+  export import Key = api.Key;
+  export import KeyOf = api.KeyOf;
   export import Stored = api.Stored;
   export import WithId = api.WithId;
   export import WithRevision = api.WithRevision;

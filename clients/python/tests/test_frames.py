@@ -341,7 +341,7 @@ def test_an_unusable_schema_is_refused_even_without_documents(items, schema):
         (pa.table({"n": pa.array([[(1, 1)]], pa.map_(pa.int8(), pa.int8()))}), {}, "column 'n'.*map"),
         (pa.table({"n": pa.array([[("a", 1), ("a", 2)]], pa.map_(pa.string(), pa.int8()))}), {}, "repeats a key"),
         (pa.table({"_collection_init": [True]}), {}, "'_collection_init' is reserved"),
-        (pa.table({"_id": [1]}), {}, "contains 1"),
+        (pa.table({"_id": [1.5]}), {}, "contains 1.5"),
         (pa.table({"_id": ["a", None]}), {}, "contains None"),
         (pa.table({"k": [1.5]}), {"key": "k"}, "contains 1.5"),
         (pa.table({"name": ["a"]}), {"key": "nmae"}, "did you mean name"),

@@ -4,7 +4,6 @@ The clients in these tests are closed. So an error other than ClosedError shows 
 """
 
 import asyncio
-import uuid
 
 import pytest
 from faces import FLAVOURS, client
@@ -12,7 +11,7 @@ from rig import wire
 
 from nexadb import ClosedError, NexaClient, ValidationError
 
-NO_KEYS = [None, "", 5, True, b"k", uuid.UUID(int=1), ["k"], {"_id": "k"}]
+NO_KEYS = [None, "", 1.5, True, b"k", ["k"], {"_id": "k"}]
 
 BY_KEY = {
     "delete": lambda db, key: db.delete("c", key),

@@ -35,6 +35,7 @@
 mod api;
 mod error;
 mod exec;
+mod key;
 mod macros;
 mod net;
 mod options;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::key::{deserialize_with_text, text};
 use crate::{Binary, Document, Value};
 
 /// When a write is acknowledged.
@@ -160,6 +161,7 @@ pub struct VectorIndex {
 /// A failed item of a non-atomic batch.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
+#[serde(remote = "Self")]
 pub struct BatchError {
     /// Its position in the request.
     pub index: u64,
@@ -170,8 +172,14 @@ pub struct BatchError {
     /// The unique index that rejected a value.
     pub index_name: Option<String>,
     /// The document with that value.
+    #[serde(skip)]
     pub id: Option<String>,
+    /// The same key in its own type.
+    #[serde(rename = "id", default)]
+    pub id_value: Value,
 }
+
+deserialize_with_text! { BatchError, id = |it| text(&it.id_value) }
 
 /// One page of a query.
 #[derive(Clone, Debug, Deserialize)]
@@ -186,21 +194,33 @@ pub struct Page<T> {
 /// A result of a vector search.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
+#[serde(remote = "Self")]
 pub struct Neighbor<T> {
     /// The key of the document.
+    #[serde(skip)]
     pub id: String,
+    /// The same key in its own type.
+    #[serde(rename = "id")]
+    pub id_value: Value,
     /// Its similarity to the query vector.
     pub score: f64,
     /// The document.
     pub document: T,
 }
 
+deserialize_with_text! { Neighbor<T>, id = |it| text(&it.id_value).unwrap_or_default() }
+
 /// A result of a text search.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
+#[serde(remote = "Self")]
 pub struct TextResult<T> {
     /// The key of the document.
+    #[serde(skip)]
     pub id: String,
+    /// The same key in its own type.
+    #[serde(rename = "id")]
+    pub id_value: Value,
     /// Its BM25 score.
     pub score: f64,
     /// The document.
@@ -209,12 +229,19 @@ pub struct TextResult<T> {
     pub highlights: Option<Vec<Highlight>>,
 }
 
+deserialize_with_text! { TextResult<T>, id = |it| text(&it.id_value).unwrap_or_default() }
+
 /// A result of a hybrid search.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
+#[serde(remote = "Self")]
 pub struct HybridResult<T> {
     /// The key of the document.
+    #[serde(skip)]
     pub id: String,
+    /// The same key in its own type.
+    #[serde(rename = "id")]
+    pub id_value: Value,
     /// Its fused score.
     pub score: f64,
     /// Its place in the text search; null if it is no candidate there.
@@ -226,6 +253,8 @@ pub struct HybridResult<T> {
     /// With `highlight`: the passages that match.
     pub highlights: Option<Vec<Highlight>>,
 }
+
+deserialize_with_text! { HybridResult<T>, id = |it| text(&it.id_value).unwrap_or_default() }
 
 /// The place of a document in one of the searches of a hybrid search.
 #[derive(Clone, Debug, Deserialize)]

@@ -74,7 +74,7 @@ builder! {
     /// The fields to include or exclude.
     projection(Document) = "projection";
     /// Resumes after this key: the `next` of a response with `done: false`.
-    start_after(&str) = "start_after";
+    start_after(impl serde::Serialize) = "start_after";
     /// Adds the revision `_rev` to returned documents.
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.
@@ -91,7 +91,7 @@ builder! {
     /// The fields to include or exclude.
     projection(Document) = "projection";
     /// Resumes after this key: the `next` of a response with `done: false`.
-    start_after(&str) = "start_after";
+    start_after(impl serde::Serialize) = "start_after";
     /// Adds the revision `_rev` to returned documents.
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.

@@ -30,7 +30,7 @@ OPTIONS = (
     ("IncludeVector", "READ", "include_vector", "bool"), ("Upsert", "UPDATE", "upsert", "bool"), ("IfMatch", "UPDATE", "if_match", "uint64"),
     ("Filter", "VECTOR_SEARCH", "filters", "M"), ("Limit", "QUERY", "limit", "int"), ("Skip", "QUERY", "skip", "int"),
     ("Projection", "QUERY", "projection", "M"), ("Hint", "QUERY", "hint", "string"), ("BatchSize", "QUERY", "batch_size", "int"),
-    ("StartAfter", "UPDATE_BY_FILTER", "start_after", "string"), ("Atomic", "BATCH_WRITE", "atomic", "bool"),
+    ("StartAfter", "UPDATE_BY_FILTER", "start_after", "any"), ("Atomic", "BATCH_WRITE", "atomic", "bool"),
     ("Ordered", "BATCH_WRITE", "ordered", "bool"), ("Field", "VECTOR_SEARCH", "field", "string"), ("Metric", "VECTOR_SEARCH", "metric", "Metric"),
     ("MinScore", "VECTOR_SEARCH", "min_score", "float64"), ("Effort", "VECTOR_SEARCH", "effort", "Effort"),
     ("Exact", "VECTOR_SEARCH", "exact", "true"), ("Match", "TEXT_SEARCH", "match", "TextMatch"),
@@ -99,7 +99,12 @@ def structure(name: str, help: str, fields: Iterable[Field]) -> str:
     for field in fields:
         type = ("*" if (name, field.name) in POINTERS else "") + go_type(field.type)
         tag = field.name + (",omitempty" if field.optional else "")
-        lines += [comment(field.help, "\t"), f'\t{exported(field.name)} {type} `nexadb:"{tag}"`\n']
+        member = exported(field.name)
+        is_key = field.type.name == "key"
+        tag = f"{field.name},key={member}Value" if is_key else tag
+        lines += [comment(field.help, "\t"), f'\t{member} {type} `nexadb:"{tag}"`\n']
+        if is_key:
+            lines += [comment("The same key in its own type.", "\t"), f'\t{member}Value any `nexadb:"-"`\n']
     return "".join([*lines, "}\n"])
 
 

@@ -35,7 +35,7 @@ OPTIONS: dict[str, tuple[set[str], set[str]]] = {
 }
 SETTERS = {"filters": "filter", "wait": "waitForBuild"}
 SCALARS = {
-    "bool": "boolean", "int": "long", "uint": "long", "float": "double", "string": "String", "key": "String", "bytes": "byte[]",
+    "bool": "boolean", "int": "long", "uint": "long", "float": "double", "string": "String", "key": "Object", "bytes": "byte[]",
     "filter": "Map<String, ?>", "object": "Map<String, ?>", "Sort": "Sort",
 }
 #: The name, the error codes and the description of each exception class without members of its own.

@@ -42,7 +42,9 @@ def constants(table: Table) -> str:
 def methods(table: Table, field: Field) -> list[str]:
     if field.type.name == "filter":
         call = "filter(value)"
-    elif field.type.name == "key" or (field.type.name == "string" and not field.optional):
+    elif field.type.name == "key":
+        call = f"key('{field.name}', value)"
+    elif field.type.name == "string" and not field.optional:
         call = f"text('{field.name}', value)"
     else:
         call = f"value('{field.name}', value)"

@@ -9,7 +9,7 @@ from ..text import NOTICE, comma_lines, pascal, summary
 
 HEADER = f"# {NOTICE}\n# fmt: off\n"
 SCALARS = {
-    "null": "None", "bool": "bool", "int": "int", "uint": "int", "float": "float", "string": "str", "key": "str", "bytes": "bytes",
+    "null": "None", "bool": "bool", "int": "int", "uint": "int", "float": "float", "string": "str", "key": "Key", "bytes": "bytes",
     "any": "Any", "document": "object",
 }
 
@@ -108,6 +108,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..types import Key
 from .messages import Request
 
 #: The type, the encoded values, the options, and the names of the values (None: the compact form).

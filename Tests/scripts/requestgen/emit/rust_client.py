@@ -84,6 +84,7 @@ def builder(table: Table, request: Request) -> str:
     for field in request.fields:
         if has_setter(request, field):
             type = rust_type(table, field.type).replace("String", "&str")
+            type = "impl serde::Serialize" if field.type.name == "key" else type
             lines += [doc(field.help, "    "), f'    {SETTER_NAMES.get(field.name, field.name)}({type}) = "{field.name}";']
     return "\n".join([*lines, "}"])
 
@@ -117,14 +118,25 @@ def structure(table: Table, definition: Definition) -> str:
         lines.append("#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]")
     else:
         lines += ["#[derive(Clone, Debug, Deserialize)]", "#[non_exhaustive]"]
-    lines.append(f"pub struct {definition.name}{'<T>' if table.has_document(Type(definition.name)) else ''} {{")
+    keys = [field for field in definition.fields if field.type.name == "key"]
+    lines += ['#[serde(remote = "Self")]'] * len(keys)
+    generic = f"{definition.name}{'<T>' if table.has_document(Type(definition.name)) else ''}"
+    lines.append(f"pub struct {generic} {{")
     for field in definition.fields:
         type = rust_type(table, field.type)
         lines.append(doc(field.help, "    "))
         if definition.name in OPTIONS and field.optional:
             lines.append('    #[serde(skip_serializing_if = "Option::is_none")]')
+        lines += ["    #[serde(skip)]"] * (field in keys)
         lines.append(f"    pub {field.name}: {f'Option<{type}>' if field.optional else type},")
-    return "\n".join([*lines, "}"])
+        if field in keys:
+            rename = f'    #[serde(rename = "{field.name}"{", default" * field.optional})]'
+            lines += ["    /// The same key in its own type.", rename, f"    pub {field.name}_value: Value,"]
+    lines.append("}")
+    for field in keys:
+        text = f"text(&it.{field.name}_value){'' if field.optional else '.unwrap_or_default()'}"
+        lines.append(f"\ndeserialize_with_text! {{ {generic}, {field.name} = |it| {text} }}")
+    return "\n".join(lines)
 
 
 def model(table: Table) -> str:
@@ -132,7 +144,7 @@ def model(table: Table) -> str:
         "//! The enumerations, options and results that the protocol defines.",
         "use std::collections::BTreeMap;",
         "use serde::{Deserialize, Serialize};",
-        "use crate::{Binary, Document, Value};",
+        "use crate::key::{deserialize_with_text, text};\nuse crate::{Binary, Document, Value};",
         *(enumeration(table.types[name]) for name in ENUMERATIONS),
         *(structure(table, table.types[name]) for name in OPTIONS + RESULTS),
     ])

@@ -7,7 +7,7 @@ from ..text import SWIFT_HEADER, comma_lines, summary, swift_name, wrap
 
 #: `Request` stores these unencoded, and its initializer takes them in this order.
 STORED = ("database", "collection", "key")
-SCALARS = {"bool": "Bool", "int": "Int", "uint": "Int", "float": "Double", "string": "String", "key": "String", "bytes": "[UInt8]"}
+SCALARS = {"bool": "Bool", "int": "Int", "uint": "Int", "float": "Double", "string": "String", "bytes": "[UInt8]"}
 
 
 def files(table: Table) -> dict[str, str]:

@@ -162,6 +162,10 @@ func (s *scanner) structure(v reflect.Value, info *typeInfo, n int) error {
 	for ; n > 0; n-- {
 		if f := info.byName[string(s.key())]; f == nil {
 			s.skip()
+		} else if f.value != nil {
+			if err := s.keys(v.FieldByIndex(f.index), v.FieldByIndex(f.value)); err != nil {
+				return within(f.name, err)
+			}
 		} else if err := s.decode(v.FieldByIndex(f.index)); err != nil {
 			return within(f.name, err)
 		}

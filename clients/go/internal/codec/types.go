@@ -50,6 +50,8 @@ type field struct {
 	name      string
 	index     []int
 	omitEmpty bool
+	// value is set by the tag option "key=Name": that field gets a key, and this one its KeyText.
+	value []int
 }
 
 // typeInfo is what reflection finds out about a type once.
@@ -115,6 +117,10 @@ func (info *typeInfo) addFields(t reflect.Type, parent []int) error {
 		f := t.Field(i)
 		name, option, _ := strings.Cut(f.Tag.Get("nexadb"), ",")
 		index := append(parent[:len(parent):len(parent)], i)
+		var value []int
+		if sibling, ok := t.FieldByName(strings.TrimPrefix(option, "key=")); ok && strings.HasPrefix(option, "key=") {
+			option, value = "", append(parent[:len(parent):len(parent)], sibling.Index...)
+		}
 		switch {
 		case option != "" && option != "omitempty":
 			return fmt.Errorf("%v.%s has the unknown tag option %q", t, f.Name, option)
@@ -129,7 +135,7 @@ func (info *typeInfo) addFields(t reflect.Type, parent []int) error {
 			if name == "" {
 				name = f.Name
 			}
-			info.fields = append(info.fields, field{name, index, option != ""})
+			info.fields = append(info.fields, field{name, index, option != "", value})
 		case name != "":
 			return fmt.Errorf("%v.%s has a tag but is not exported", t, f.Name)
 		}

@@ -18,14 +18,14 @@ class CreateBuilder extends Builder {
 
 /** Returns a document by its key. */
 class ReadBuilder extends Builder {
-  key(value) { this.writer.text('key', value); return this; }
+  key(value) { this.writer.key('key', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }
 
 /** Updates a document by its key and returns the result. */
 class UpdateBuilder extends Builder {
-  key(value) { this.writer.text('key', value); return this; }
+  key(value) { this.writer.key('key', value); return this; }
   updates(value) { this.writer.value('updates', value); return this; }
   upsert(value) { this.writer.value('upsert', value); return this; }
   ifMatch(value) { this.writer.value('if_match', value); return this; }
@@ -36,7 +36,7 @@ class UpdateBuilder extends Builder {
 
 /** Deletes a document by its key. */
 class DeleteBuilder extends Builder {
-  key(value) { this.writer.text('key', value); return this; }
+  key(value) { this.writer.key('key', value); return this; }
   ifMatch(value) { this.writer.value('if_match', value); return this; }
   return(value) { this.writer.value('return', value); return this; }
 }
@@ -70,7 +70,7 @@ class UpdateByFilterBuilder extends Builder {
   return(value) { this.writer.value('return', value); return this; }
   projection(value) { this.writer.value('projection', value); return this; }
   many(value) { this.writer.value('many', value); return this; }
-  startAfter(value) { this.writer.value('start_after', value); return this; }
+  startAfter(value) { this.writer.key('start_after', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }
@@ -83,7 +83,7 @@ class DeleteByFilterBuilder extends Builder {
   return(value) { this.writer.value('return', value); return this; }
   projection(value) { this.writer.value('projection', value); return this; }
   many(value) { this.writer.value('many', value); return this; }
-  startAfter(value) { this.writer.value('start_after', value); return this; }
+  startAfter(value) { this.writer.key('start_after', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }
@@ -134,7 +134,7 @@ class MaterializeBuilder extends Builder {
 /** Returns the nearest neighbors of a vector. */
 class VectorSearchBuilder extends Builder {
   vector(value) { this.writer.value('vector', value); return this; }
-  like(value) { this.writer.text('like', value); return this; }
+  like(value) { this.writer.key('like', value); return this; }
   vectors(value) { this.writer.value('vectors', value); return this; }
   limit(value) { this.writer.value('limit', value); return this; }
   skip(value) { this.writer.value('skip', value); return this; }
@@ -193,7 +193,7 @@ class ExplainBuilder extends Builder {
   hint(value) { this.writer.value('hint', value); return this; }
   page(value) { this.writer.value('page', value); return this; }
   vector(value) { this.writer.value('vector', value); return this; }
-  like(value) { this.writer.text('like', value); return this; }
+  like(value) { this.writer.key('like', value); return this; }
   field(value) { this.writer.value('field', value); return this; }
   metric(value) { this.writer.value('metric', value); return this; }
   minScore(value) { this.writer.value('min_score', value); return this; }

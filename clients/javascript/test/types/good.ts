@@ -126,3 +126,13 @@ void main;
   }, { w: 'majority', maxAttempts: 3 });
   left.toFixed();
 }
+
+export async function keys(db: NexaClient): Promise<void> {
+  const numbered = db.collection<{ _id: number; name: string }>('numbered');
+  const inserted: number = (await numbered.insertOne({ _id: 7, name: 'Ann' })).insertedId;
+  const found: number | undefined = (await numbered.findOne({ _id: { $gte: inserted } }))?.id;
+  const upserted: number | null = (await numbered.updateOne({ _id: 8 }, { name: 'Bo' }, { upsert: true })).upsertedId;
+  const generated: string = (await db.collection('loose').insertOne({})).insertedId;
+  await db.create('loose', { _id: 7 });
+  await db.getMany('loose', [found ?? 0, upserted ?? 0, generated]);
+}

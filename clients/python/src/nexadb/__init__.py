@@ -59,7 +59,7 @@ from .errors import (
 from .events import CommandEvent, ConnectionEvent, Listener
 from .objectid import ObjectId
 from .options import ClientOptions
-from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Page, Ranking, TextHit, UpdateResult
+from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Key, Page, Ranking, TextHit, UpdateResult
 from .uri import ConnectionString, parse_uri
 from .vector import Vector
 
@@ -101,6 +101,7 @@ __all__ = [
     "HybridHit",
     "IncompleteWriteError",
     "InsertOne",
+    "Key",
     "Listener",
     "NexaClient",
     "NexaError",

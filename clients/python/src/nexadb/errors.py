@@ -145,8 +145,8 @@ class NotFoundError(ServerError):
 
 class DuplicateKeyError(ServerError):
     @property
-    def key(self) -> str | None:
-        return self._text("id")
+    def key(self) -> Any:
+        return self.details.get("id")
 
 
 class ConflictError(ServerError):
@@ -254,7 +254,7 @@ class IncompleteWriteError(NexaError):
 
     code = "INCOMPLETE"
 
-    def __init__(self, message: str, matched: int, modified: int, next: str):
+    def __init__(self, message: str, matched: int, modified: int, next: Any):
         super().__init__(message)
         self.matched, self.modified, self.next = matched, modified, next
 

@@ -15,7 +15,7 @@ _DIGITS = re.compile("[0-9a-fA-F]{24}")
 class ObjectId:
     """Twelve bytes that begin with the second of their creation.
 
-    It is made from 24 hexadecimal digits, from 12 bytes, or new. It cannot be the key of a document: use `str(id)` there.
+    It is made from 24 hexadecimal digits, from 12 bytes, or new.
     """
 
     __slots__ = ("_binary",)

@@ -5,10 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, Union
+from uuid import UUID
+
+from .objectid import ObjectId
 
 T = TypeVar("T")
 
 Document = dict[str, Any]
+#: The `_id` of a document. Results declare it as `Any`: the program knows which type it uses.
+Key = Union[str, int, UUID, ObjectId]
 Filter = Mapping[str, Any]
 Sort = Union[str, Mapping[str, int], Sequence[tuple[str, int]]]
 Projection = Union[Mapping[str, Any], Sequence[str]]
@@ -20,7 +25,7 @@ Update = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 class Hit(Generic[T]):
     """A result of a search. A higher score means a nearer vector or a better match."""
 
-    id: str
+    id: Any
     score: float
     document: T
 
@@ -67,7 +72,7 @@ class UpdateResult:
     #: The number of documents that were actually changed.
     modified: int
     #: The key of the document that an upsert created.
-    upserted_id: str | None = None
+    upserted_id: Any = None
 
 
 @dataclass(frozen=True)
@@ -91,7 +96,8 @@ class ChangeEvent(Generic[T]):
     operation: str
     database: str
     collection: str
-    key: str | None
+    #: None for a drop or rename.
+    key: Any
     document: T | None
     updated_fields: Document | None
     timestamp: float

@@ -3,6 +3,7 @@
 import datetime as dt
 import math
 import operator
+import uuid
 from decimal import Decimal
 
 import pytest
@@ -11,7 +12,7 @@ from msgpack import Timestamp
 from pyspark.sql import datasource as ds
 from pyspark.sql import types as T
 
-from nexadb import ConfigurationError, NexaClient, NotFoundError, SchemaError, ServerSelectionError, ValidationError
+from nexadb import ConfigurationError, NexaClient, NotFoundError, ObjectId, SchemaError, ServerSelectionError, ValidationError
 from nexadb.spark import retry
 from nexadb.spark.filters import translate
 from nexadb.spark.reader import Reader
@@ -34,6 +35,15 @@ def test_ranges_cover_every_document_once_in_bounded_batches(items, target):
     assert 2 <= len(ranges) <= 4
     assert max(map(len, batches)) <= 300
     assert [n for batch in batches for n in batch["n"].to_pylist()] == list(range(-1, 5001))
+
+
+def test_ranges_cover_keys_of_all_types(items, target):
+    keys = [*range(-500, 500), *(f"k{n:04}" for n in range(1000)), *(uuid.UUID(int=n) for n in range(1000))]
+    keys += [ObjectId(n.to_bytes(12, "big")) for n in range(1000)]
+    items.insert_many({"_id": key, "n": n} for n, key in enumerate(keys))
+    for count in (1, 7):
+        planned, _ = reader(NUMBERS, partitions=count, batchSize=300, **target)
+        assert [n for each in planned.partitions() for batch in planned.read(each) for n in batch["n"].to_pylist()] == list(range(4000))
 
 
 def test_a_missing_collection_is_an_error_and_an_empty_one_has_no_schema(items, target):

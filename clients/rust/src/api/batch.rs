@@ -5,11 +5,12 @@ use std::borrow::Borrow;
 use serde::{Deserialize, Serialize};
 
 use super::call::{Call, Reply};
+use crate::key::{deserialize_with_text, text};
 use crate::model::BatchError;
 use crate::request::BatchWrite;
 use crate::wire::codec::{self, REQUEST_DEPTH_MAX};
 use crate::wire::fields::Fields;
-use crate::{Collection, Document, Error, RequestType, Result};
+use crate::{Collection, Document, Error, RequestType, Result, Value};
 
 /// One write of a [batch](Collection::batch) or a [`BulkWriter`](crate::BulkWriter).
 #[derive(Clone)]
@@ -20,12 +21,13 @@ pub struct Operation {
 }
 
 impl Operation {
-    fn new(action: &str, key: Option<&str>) -> Self {
+    fn new(action: &str, key: Option<impl Serialize>) -> Self {
         // An operation is enclosed by the request and its array `operations`.
         let mut fields = Fields::nested(2);
         fields.set("op", action);
+        let is_insert = key.is_none();
         fields.set_some("key", key);
-        Self { fields, is_insert: key.is_none() }
+        Self { fields, is_insert }
     }
 
     fn with<V: Serialize + ?Sized>(mut self, name: &'static str, value: &V) -> Self {
@@ -48,21 +50,21 @@ impl Operation {
 
     /// Inserts a document.
     pub fn insert(document: &impl Serialize) -> Self {
-        Self::new("create", None).with_data(document)
+        Self::new("create", None::<&str>).with_data(document)
     }
 
     /// Inserts or replaces the document with this key.
-    pub fn put(key: &str, document: &impl Serialize) -> Self {
+    pub fn put(key: impl Serialize, document: &impl Serialize) -> Self {
         Self::new("put", Some(key)).with_data(document)
     }
 
     /// Sets fields or applies update operators. A missing document is a conflict.
-    pub fn update(key: &str, updates: Document) -> Self {
+    pub fn update(key: impl Serialize, updates: Document) -> Self {
         Self::new("update", Some(key)).with("updates", &updates)
     }
 
     /// Deletes a document. A missing document is a conflict.
-    pub fn delete(key: &str) -> Self {
+    pub fn delete(key: impl Serialize) -> Self {
         Self::new("delete", Some(key))
     }
 
@@ -114,15 +116,22 @@ impl Operations {
 /// The result of a batch.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
+#[serde(remote = "Self")]
 pub struct BatchResult {
     /// The keys of the documents that were written, in order.
+    #[serde(skip)]
     pub ids: Vec<Option<String>>,
+    /// The same keys in their own types.
+    #[serde(rename = "ids")]
+    pub id_values: Vec<Value>,
     /// The number of writes that were applied.
     pub count: u64,
     /// The items that failed. Only a batch with `atomic(false)` has any.
     #[serde(default)]
     pub errors: Vec<BatchError>,
 }
+
+deserialize_with_text! { BatchResult, ids = |it| it.id_values.iter().map(text).collect() }
 
 impl<T> Collection<T> {
     /// Applies up to 100,000 operations, atomically by default.
@@ -169,7 +178,7 @@ impl<T: Serialize> Collection<T> {
 
     /// Inserts or replaces the document with this key. For a conditional replacement, pass
     /// [`Operation::put`] to [`batch`](Self::batch).
-    pub fn put(&self, key: &str, document: &T) -> BatchWrite<BatchResult> {
+    pub fn put(&self, key: impl Serialize, document: &T) -> BatchWrite<BatchResult> {
         self.batch([Operation::put(key, document)])
     }
 }

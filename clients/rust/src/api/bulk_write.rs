@@ -14,7 +14,7 @@ use crate::model::{BatchError, Durability};
 use crate::wire::fields::Fields;
 use crate::{
     BatchResult, Collection, Document, Error, ErrorKind, Operation, RequestType, Result,
-    UpdateResult, WriteConcern,
+    UpdateResult, Value, WriteConcern,
 };
 
 const INSERT_COUNT_MAX: usize = 1000;
@@ -107,9 +107,9 @@ impl WriteModel {
 #[non_exhaustive]
 pub struct BulkWriteResult {
     /// The keys of the inserted documents, by the number of the operation.
-    pub inserted_ids: BTreeMap<u64, String>,
+    pub inserted_ids: BTreeMap<u64, Value>,
     /// The keys of the documents that upserts inserted, by the number of the operation.
-    pub upserted_ids: BTreeMap<u64, String>,
+    pub upserted_ids: BTreeMap<u64, Value>,
     /// The number of documents that updates and replacements matched.
     pub matched: u64,
     /// The number of those that changed.
@@ -277,7 +277,7 @@ impl BulkWrite {
     async fn insert(&self, batch: Operations, total: &mut BulkWriteResult) -> Result<()> {
         let request = batch.add_to(self.call(RequestType::BatchWrite, Reply::value::<BatchResult>));
         let done = request.atomic(self.is_in_transaction()).ordered(self.is_ordered).await?;
-        let mut ids = done.ids.into_iter().flatten();
+        let mut ids = done.id_values.into_iter().filter(|id| *id != Value::Null);
         let mut errors = done.errors.into_iter().peekable();
         for position in 0..batch.count as u64 {
             let index = total.acknowledged;
@@ -327,9 +327,16 @@ impl BulkWrite {
             let code = cause.code().filter(|code| OPERATION_ERRORS.contains(code));
             let Some(code) = code.filter(|_| !self.is_in_transaction()) else { return Err(error) };
             let (code, error) = (code.to_owned(), cause.to_string());
-            total.errors.push(BatchError { index, code, error, index_name: None, id: None });
+            total.errors.push(BatchError {
+                index,
+                code,
+                error,
+                index_name: None,
+                id: None,
+                id_value: Value::Null,
+            });
         }
-        total.upserted_ids.extend(done.upserted_id.map(|id| (index, id)));
+        total.upserted_ids.extend(done.upserted_id.map(|_| (index, done.upserted_id_value)));
         total.acknowledged += 1;
         Ok(())
     }

@@ -9,10 +9,10 @@ use super::scope::Scope;
 use crate::exec::command::{Command, Response};
 use crate::net::time::{timed_out, Deadline};
 use crate::request::{DeleteByFilter, UpdateByFilter};
-use crate::{doc, Collection, Document, Error, ErrorKind, RequestType, Result};
+use crate::{doc, key, Collection, Document, Error, ErrorKind, RequestType, Result, Value};
 
 /// The result of an update or replacement by filter.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct UpdateResult {
     /// The number of documents that matched.
@@ -21,7 +21,12 @@ pub struct UpdateResult {
     pub modified: u64,
     /// The key of the document that an upsert inserted.
     pub upserted_id: Option<String>,
+    /// The same key in its own type; null without one.
+    pub upserted_id_value: Value,
 }
+
+// A key is never a float.
+impl Eq for UpdateResult {}
 
 impl UpdateResult {
     /// Adds the counts of a response or an error. A deleted document counts as modified.
@@ -29,7 +34,8 @@ impl UpdateResult {
         let modified = step["modified"].as_u64().or(step["deleted"].as_u64()).unwrap_or(0);
         self.modified = self.modified.saturating_add(modified);
         self.matched = self.matched.saturating_add(step["matched"].as_u64().unwrap_or(modified));
-        self.upserted_id = step["upserted_id"].as_str().map(String::from);
+        self.upserted_id = key::text(&step["upserted_id"]);
+        self.upserted_id_value = step["upserted_id"].clone();
     }
 
     pub(super) fn of(reply: Reply) -> Result<Self> {
@@ -123,6 +129,10 @@ impl<T> UpdateByFilter<Option<T>> {
     }
 }
 
+fn next_of(step: &Document) -> Option<&Value> {
+    step.get("next").filter(|next| key::text(next).is_some())
+}
+
 /// Sends `command` until the node reports that it is done. Returns the response of each step.
 pub(super) async fn execute_many(
     scope: &Scope,
@@ -143,7 +153,7 @@ pub(super) async fn execute_many(
             return Ok(Response { frames, chunks: None });
         }
         total.add(&step);
-        let Some(key) = step["next"].as_str() else {
+        let Some(key) = next_of(&step) else {
             break Error::protocol("a response lacks next");
         };
         command.fields.set("start_after", key);
@@ -151,7 +161,7 @@ pub(super) async fn execute_many(
             // Otherwise a remainder without matches would insert a document.
             command.fields.remove("upsert");
         }
-        next = Some(key.to_owned());
+        next = Some(key.clone());
         if !deadline.allows(command.response_margin()) {
             break timed_out();
         }
@@ -159,12 +169,13 @@ pub(super) async fn execute_many(
     if let Some(attempt) = &scope.attempt {
         return Err(attempt.fail(error, true));
     }
-    if let Some(key) = error.details()["next"].as_str() {
+    if let Some(key) = next_of(error.details()) {
         total.add(error.details());
-        next = Some(key.to_owned());
+        next = Some(key.clone());
     }
     let Some(next) = next.filter(|_| total.matched > 0) else { return Err(error) };
-    let context = format!("{} documents up to key {next:?} are done, and then", total.matched);
+    let place = key::text(&next).unwrap_or_default();
+    let context = format!("{} documents up to key {place:?} are done, and then", total.matched);
     let details = doc! {"matched": total.matched, "modified": total.modified, "next": next};
     // The last step may have changed documents after `next`, and resuming would change them twice.
     let is_unknown = matches!(error.kind(), ErrorKind::UnknownOutcome | ErrorKind::WriteConcern);

@@ -14,12 +14,15 @@ use crate::request::{
     MultiRead, Read, RenameCollection, Update,
 };
 use crate::wire::types::response;
-use crate::{Document, RequestType, Watch};
+use crate::{key, Document, Error, RequestType, Watch};
 
 /// A collection whose documents are read and written as `T`. The handle is cheap to clone.
 ///
 /// A field named `_id` holds the key; if it is missing or `None`, the node generates one. A field
 /// named `_rev` receives the revision of a read with `rev(true)`, and is never stored.
+///
+/// A key is a string, an integer, a [`Uuid`](crate::Uuid) or an [`ObjectId`](crate::ObjectId), or
+/// a type that is serialized as one. `7` and `"7"` are different keys.
 ///
 /// Filters and updates are [`Document`]s and never structs, whose `None` fields Serde may skip.
 /// `doc! {}` matches every document.
@@ -74,20 +77,23 @@ impl<T> Collection<T> {
     }
 
     /// Deletes a document, and returns whether it existed.
-    pub fn delete(&self, key: &str) -> Delete<bool> {
+    pub fn delete(&self, key: impl Serialize) -> Delete<bool> {
         let existed = |reply: Reply| match reply.response.frames[0].kind {
             response::NOT_FOUND => Ok(false),
             _ => reply.ignore().map(|()| true),
         };
-        Delete(self.call(RequestType::Delete, existed).with("key", key))
+        Delete(self.call(RequestType::Delete, existed).with("key", &key))
     }
 }
 
 impl<T: Serialize> Collection<T> {
-    /// Inserts a document and returns its key. An existing key is a
+    /// Inserts a document and returns its key, as text if it is not a string;
+    /// [`insert_and_get`](Self::insert_and_get) returns it in its own type. An existing key is a
     /// [`DuplicateKey`](crate::ErrorKind::DuplicateKey) error.
     pub fn insert(&self, document: &T) -> Create<String> {
-        let call = self.call(RequestType::Create, Reply::value);
+        let call = self.call(RequestType::Create, |reply| {
+            key::text(&reply.value()?).ok_or_else(|| Error::protocol("a response lacks the key"))
+        });
         Create(call.with_document("data", document).with("return", "id"))
     }
 }
@@ -99,22 +105,21 @@ impl<T: DeserializeOwned> Collection<T> {
     }
 
     /// Returns the document with this key.
-    pub fn get(&self, key: &str) -> Read<Option<T>> {
-        Read(self.call(RequestType::Read, Reply::optional).with("key", key))
+    pub fn get(&self, key: impl Serialize) -> Read<Option<T>> {
+        Read(self.call(RequestType::Read, Reply::optional).with("key", &key))
     }
 
     /// Returns the documents with these keys, in order, from one snapshot.
-    pub fn get_many(&self, keys: &[impl AsRef<str>]) -> MultiRead<Vec<Option<T>>> {
-        let keys = Vec::from_iter(keys.iter().map(AsRef::as_ref));
-        MultiRead(self.call(RequestType::MultiRead, Reply::value).with("keys", &keys))
+    pub fn get_many(&self, keys: &[impl Serialize]) -> MultiRead<Vec<Option<T>>> {
+        MultiRead(self.call(RequestType::MultiRead, Reply::value).with("keys", keys))
     }
 
     /// Sets fields or applies update operators. Returns the new document, or `None` if there is no
     /// document with this key.
-    pub fn update(&self, key: &str, updates: Document) -> Update<Option<T>> {
+    pub fn update(&self, key: impl Serialize, updates: Document) -> Update<Option<T>> {
         Update(
             self.call(RequestType::Update, Reply::optional)
-                .with("key", key)
+                .with("key", &key)
                 .with("updates", &updates),
         )
     }

@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
+use serde::Serialize;
 
 use super::call::{Call, Reply};
 use crate::exec::command::{Keys, Mode};
@@ -47,9 +48,11 @@ impl<T: DeserializeOwned> Collection<T> {
 
 impl<T> Pipeline<T> {
     /// Adds a read.
-    pub fn get(&mut self, key: &str) -> &mut Self {
+    pub fn get(&mut self, key: impl Serialize) -> &mut Self {
         if let Mode::Pipeline(keys) = &mut self.call.command.mode {
-            codec::put(&mut keys.bytes, key);
+            if let Err(why) = codec::encode(&mut keys.bytes, &key, 0) {
+                self.call.command.fields.fail(Error::invalid(format_args!("invalid key: {why}")));
+            }
             keys.ends.push(keys.bytes.len());
         }
         self

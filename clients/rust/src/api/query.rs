@@ -1,6 +1,7 @@
 //! Queries, aggregation and searches.
 
 use serde::de::DeserializeOwned;
+use serde::Serialize;
 
 use super::call::{Call, Reply};
 use super::cursor::gather;
@@ -67,8 +68,8 @@ impl<T: DeserializeOwned> Collection<T> {
     }
 
     /// Returns the nearest neighbors of the document with this key, without that document.
-    pub fn vector_search_like(&self, key: &str) -> VectorSearch<Vec<Neighbor<T>>> {
-        VectorSearch(self.call(RequestType::VectorSearch, Reply::value).with("like", key))
+    pub fn vector_search_like(&self, key: impl Serialize) -> VectorSearch<Vec<Neighbor<T>>> {
+        VectorSearch(self.call(RequestType::VectorSearch, Reply::value).with("like", &key))
     }
 
     /// Returns the nearest neighbors of each of up to 1,000 vectors.

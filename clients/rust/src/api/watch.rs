@@ -23,7 +23,9 @@ use crate::net::socket::Socket;
 use crate::net::time::{backoff, Deadline};
 use crate::wire::fields::Fields;
 use crate::wire::{codec, scan, types::response};
-use crate::{Binary, Document, Error, ErrorKind, Position, ReadPreference, RequestType, Result};
+use crate::{
+    key, Binary, Document, Error, ErrorKind, Position, ReadPreference, RequestType, Result, Value,
+};
 
 const HEARTBEAT_MS: u64 = 1000;
 /// After three missed heartbeats the stream looks for another node.
@@ -62,6 +64,8 @@ pub struct ChangeEvent<T> {
     pub to: Option<(String, String)>,
     /// The key of the document, unless this is a drop or a rename.
     pub key: Option<String>,
+    /// The same key in its own type; null without one.
+    pub key_value: Value,
     /// The document after an insert or update, unless the event would exceed `max_frame`.
     pub document: Option<T>,
     /// What an update changed, unless it replaced the document.
@@ -94,12 +98,14 @@ fn at<V: DeserializeOwned>(map: &[u8], path: &[&str]) -> Result<V> {
 
 impl<T: DeserializeOwned> ChangeEvent<T> {
     fn decode(event: &[u8]) -> Result<Self> {
+        let key_value = at(event, &["documentKey", "_id"])?;
         Ok(Self {
             operation: at(event, &["operationType"])?,
             database: at(event, &["ns", "db"])?,
             collection: at(event, &["ns", "coll"])?,
             to: Option::zip(at(event, &["to", "db"])?, at(event, &["to", "coll"])?),
-            key: at(event, &["documentKey", "_id"])?,
+            key: key::text(&key_value),
+            key_value,
             document: at(event, &["fullDocument"])?,
             update: at(event, &["updateDescription"])?,
             timestamp: at(event, &["timestamp"])?,

@@ -113,10 +113,9 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
 fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {
     let mut segments = path.iter();
     let key = loop {
-        if let Some(Head::Str(key)) =
-            scan::field(bytes, "_id").and_then(|mut id| scan::head(&mut id))
-        {
-            break Some(String::from_utf8_lossy(key));
+        let id = scan::field(bytes, "_id").and_then(|id| rmp_serde::from_slice(id).ok());
+        if let Some(key) = id.as_ref().and_then(crate::key::text) {
+            break Some(key);
         }
         let inner = match segments.next() {
             Some(Segment::Map { key }) => scan::field(bytes, key),

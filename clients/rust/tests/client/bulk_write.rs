@@ -38,7 +38,11 @@ async fn a_bulk_write_stops_or_continues_at_a_failure() {
         let failure = c.bulk_write(models.clone()).ordered(is_ordered).await.unwrap_err();
         let r = &failure.result;
         assert_eq!([r.matched, r.modified, r.deleted, r.acknowledged], counts);
-        let ids = r.inserted_ids.iter().chain(&r.upserted_ids).map(|(at, id)| format!("{at}{id}"));
+        let ids = r
+            .inserted_ids
+            .iter()
+            .chain(&r.upserted_ids)
+            .map(|(at, id)| format!("{at}{}", id.as_str().unwrap()));
         assert_eq!(ids.collect::<Vec<_>>().join(" "), new);
         let failed = r.errors.iter().map(|error| format!("{}{}", error.index, error.code));
         assert_eq!(failed.collect::<Vec<_>>().join(" "), errors);
@@ -53,7 +57,7 @@ async fn a_bulk_write_numbers_inserts_across_batches() {
     let models = (0..2500).map(|n| insert(&format!("k{}", n % 2499)));
     let result = collection::<Document>().bulk_write(models).await.unwrap_err().result;
     assert_eq!((result.inserted_ids.len(), result.errors[0].index), (2499, 2499));
-    assert_eq!(result.inserted_ids[&2498], "k2498");
+    assert_eq!(result.inserted_ids[&2498], "k2498".into());
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 
-use nexadb::{doc, from_value, Binary, Client, Document, Error, Operation, RequestType};
+use nexadb::{doc, from_value, Binary, Client, Document, Error, Operation};
 use nexadb::{Result, Transaction, UpdateResult, Value, Vector};
 
 use crate::support::{client, conformance, unique};
@@ -115,7 +115,7 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
         (None, Some(database)) => client.database(database).collection(name),
         (None, None) => client.collection(name),
     };
-    let (key, documents) = (step["key"].as_str().unwrap_or_default(), step["documents"].as_array());
+    let (key, documents) = (&step["key"], step["documents"].as_array());
     let (filter, updates, data) =
         (map(&step["filters"]), map(&step["updates"]), &map(&step["data"]));
     let query = || {
@@ -123,17 +123,6 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
             "skip" => skip, "projection" => projection, "batchSize" => batch_size)
     };
     Ok(match op {
-        // The typed methods take only strings as keys, so other keys need the generic call.
-        "get" | "delete" | "update" if step["key"].as_str().is_none() => {
-            let mut fields = doc! {"collection": name, "key": step["key"].clone()};
-            step.get("updates").and_then(|updates| fields.insert("updates", updates.clone()));
-            let kind = match op {
-                "get" => RequestType::Read,
-                "delete" => RequestType::Delete,
-                _ => RequestType::Update,
-            };
-            client.command::<Document>(kind, fields).await?.into()
-        }
         "ping" => client.ping().await.map(|()| Value::Null)?,
         "create" => c.insert_and_get(data).await?.into(),
         "get" => c.get(key).await?.into(),

@@ -154,7 +154,7 @@ async fn a_pipeline_returns_its_documents_in_order() {
         let mut pipeline = c.pipeline();
         assert_eq!(pipeline.execute().await.unwrap().len(), 0);
         for n in 0..1000 {
-            pipeline.get(&format!("k{n}"));
+            pipeline.get(format!("k{n}"));
         }
         let responses = pipeline.execute().await.unwrap();
         assert_eq!(responses.raw().flatten().count(), 500);

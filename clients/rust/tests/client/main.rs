@@ -8,6 +8,7 @@ mod cluster;
 mod documents;
 mod faults;
 mod hostile;
+mod keys;
 mod scripted;
 mod streams;
 mod support;

@@ -186,7 +186,7 @@ async fn requests_that_are_dropped_before_they_are_sent_are_discarded() {
     // The writer cannot run between these polls, just as if its socket were stalled.
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     let mut reads =
-        Vec::from_iter((0..20).map(|n| (n, Box::pin(c.get(&n.to_string()).into_future()))));
+        Vec::from_iter((0..20).map(|n| (n, Box::pin(c.get(n.to_string()).into_future()))));
     let mut pipeline = c.pipeline();
     let mut pipelined = Box::pin(pipeline.get("a").get("b").execute());
     for (n, read) in &mut reads {

@@ -14,7 +14,7 @@ from .._core.engine import clock
 from .._core.messages import SUCCESS
 from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, steps_of
 from ..errors import NexaError
-from ..types import Filter, Page, Projection, Sort, Update, UpdateResult
+from ..types import Filter, Key, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import AsyncCollectionBase
 from .connection import Expired
 
@@ -88,7 +88,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     # All matching documents
 
     async def update_many(
-        self, filters: Filter, updates: Update, *, upsert: bool = False, start_after: str | None = None, hint: str | None = None
+        self, filters: Filter, updates: Update, *, upsert: bool = False, start_after: Key | None = None, hint: str | None = None
     ) -> UpdateResult:
         """Changes all documents that match; `{}` matches all.
 
@@ -99,7 +99,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
         message = requests.update_by_filter(packed_target(filters), packed_update(updates), {"upsert": upsert or None, "hint": hint})
         return await self._change_many(message, start_after)
 
-    async def delete_many(self, filters: Filter, *, start_after: str | None = None, hint: str | None = None) -> int:
+    async def delete_many(self, filters: Filter, *, start_after: Key | None = None, hint: str | None = None) -> int:
         """Deletes all matching documents in batches, like `update_many`, and returns their number; `{}` matches all."""
         return (await self._change_many(requests.delete_by_filter(packed_target(filters), {"hint": hint}), start_after)).matched
 
@@ -197,7 +197,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
         document = returned(document_of(await self._result(self._call(message))))
         return None if document is None else self._shape.of(document)
 
-    async def _change_many(self, message: requests.Message, start_after: str | None) -> UpdateResult:
+    async def _change_many(self, message: requests.Message, start_after: Key | None) -> UpdateResult:
         kind, values, given, names = message
         options = dict(given or {})
         engine = self._runner.engine

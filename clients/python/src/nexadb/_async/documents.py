@@ -21,7 +21,7 @@ from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort, Update
+from ..types import Document, Filter, Key, Projection, Sort, Update
 from .collection import AsyncCollection
 from .cursor import AsyncCursor
 from .runner import Runner
@@ -56,7 +56,7 @@ class AsyncDocuments:
     async def get(
         self,
         collection: str,
-        key: str,
+        key: Key,
         *,
         database: str | None = None,
         rev: bool | None = None,
@@ -74,7 +74,7 @@ class AsyncDocuments:
     async def get_many(
         self,
         collection: str,
-        keys: Iterable[str],
+        keys: Iterable[Key],
         *,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
@@ -94,7 +94,7 @@ class AsyncDocuments:
     async def update(
         self,
         collection: str,
-        key: str,
+        key: Key,
         updates: Update,
         *,
         upsert: bool = False,
@@ -120,7 +120,7 @@ class AsyncDocuments:
     async def delete(
         self,
         collection: str,
-        key: str,
+        key: Key,
         *,
         if_match: int | None = None,
         database: str | None = None,

@@ -9,7 +9,7 @@ from .._core import requests
 from .._core.arguments import document_of, documents_of
 from .._core.vectors import explain_search, search, several_searches
 from ..options import Effort
-from ..types import Document, Filter, Hit
+from ..types import Document, Filter, Hit, Key
 from ..vector import VectorLike
 from .indexes import AsyncIndexes
 
@@ -25,7 +25,7 @@ class AsyncVectors(AsyncIndexes[T]):
         filters: Filter | None = None,
         metric: str | None = None,
         field: str | None = None,
-        like: str | None = None,
+        like: Key | None = None,
         effort: Effort | None = None,
         exact: bool = False,
         min_score: float | None = None,
@@ -81,7 +81,7 @@ class AsyncVectors(AsyncIndexes[T]):
         filters: Filter | None = None,
         metric: str | None = None,
         field: str | None = None,
-        like: str | None = None,
+        like: Key | None = None,
         effort: Effort | None = None,
         exact: bool = False,
         check: bool = False,

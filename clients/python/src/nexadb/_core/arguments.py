@@ -5,10 +5,14 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import fields
-from typing import Any, Protocol, cast
+from numbers import Integral
+from typing import Any, Protocol, TypeGuard, cast
+from uuid import UUID
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
+from ..objectid import ObjectId
 from ..options import DEFAULT_PORT, ClientOptions
+from ..types import Key
 from ..uri import ipv6_host, parse_uri
 from . import requests
 from .calls import Call
@@ -35,17 +39,23 @@ def packed_key(key: object) -> bytes:
     return encode(key if isinstance(key, str) and key else checked_key(key))
 
 
-def checked_key(key: object) -> str:
+def is_key(value: object) -> TypeGuard[Key]:
+    return isinstance(value, (str, int, UUID, ObjectId)) and not isinstance(value, bool)
+
+
+def checked_key(key: object) -> Key:
     """Checks the key of a document. An invalid key is an error here, so that no request can affect another document, or all."""
-    if isinstance(key, str) and key:
-        return key
     if key is None or key == "":
         raise invalid(f"the key is {'None' if key is None else 'empty'}: it names no document", "key")
-    hint = "key.decode()" if isinstance(key, bytes) else "str(key)"
-    raise invalid(f"a key is text, not {type(key).__name__}: give {hint}", "key")
+    if is_key(key):
+        return key
+    # numpy's integers, which the rows of a data frame have, are no `int`.
+    if isinstance(key, Integral) and not isinstance(key, bool):
+        return int(key)
+    raise invalid(f"a key is a str, an int, a UUID or an ObjectId, not {type(key).__name__}", "key")
 
 
-def packed_keys(keys: Iterable[str]) -> bytes:
+def packed_keys(keys: Iterable[Key]) -> bytes:
     if isinstance(keys, (str, bytes)):
         raise invalid("several keys are a list: write [key] for one", "keys")
     return encode(list(keys))

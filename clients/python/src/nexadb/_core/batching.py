@@ -7,6 +7,7 @@ which they were added. All items before `acknowledged` of the result are finishe
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from ..errors import ProtocolError
 from .values import list_of, map_of
@@ -28,7 +29,7 @@ class BulkItemError:
 class BulkResult:
     """`ids[n]` is the key of item n, or None if it failed or was not sent."""
 
-    ids: list[str | None] = field(default_factory=list[str | None])
+    ids: list[Any] = field(default_factory=list[Any])
     errors: list[BulkItemError] = field(default_factory=list[BulkItemError])
     #: All items before this number are finished: written, or in `errors`.
     acknowledged: int = 0

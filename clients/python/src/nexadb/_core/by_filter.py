@@ -8,7 +8,8 @@ from collections.abc import Mapping
 from typing import Any, NoReturn, cast
 
 from ..errors import IncompleteWriteError, NexaError, ProtocolError, ServerError, TimeoutError, invalid
-from ..types import Filter, UpdateResult
+from ..types import Filter, Key, UpdateResult
+from .arguments import is_key
 from .conditions import packed_conditions
 
 
@@ -27,10 +28,10 @@ _ANSWER_MS_MAX = 1000
 class Progress:
     """The progress of a change of many documents, over all requests. `budget_ms` is the time limit for all of them; 0: none."""
 
-    def __init__(self, start_after: str | None, budget_ms: int, now: float):
+    def __init__(self, start_after: Key | None, budget_ms: int, now: float):
         self.matched = self.modified = 0
         self.next = start_after
-        self._upserted_id: str | None = None
+        self._upserted_id: Key | None = None
         #: The time that is reserved for the last response, which contains the progress.
         self.answer_ms = min(budget_ms // 4, _ANSWER_MS_MAX)
         self._deadline = now + budget_ms / 1000 if budget_ms else float("inf")
@@ -57,7 +58,7 @@ class Progress:
         if answer.get("done") is True:
             return True
         following = answer.get("next")
-        if not isinstance(following, str):
+        if not is_key(following):
             raise ProtocolError("the node did not finish, and did not say where it stands")
         self.next = following
         return False
@@ -68,7 +69,7 @@ class Progress:
 
     def end(self, error: NexaError) -> NoReturn:
         """Raises the error of a failed request, or IncompleteWriteError if documents were changed before."""
-        if isinstance(error, ServerError) and isinstance(error.details.get("next"), str):
+        if isinstance(error, ServerError) and is_key(error.details.get("next")):
             # The update is invalid for a document. The batches before it were written.
             modified = _count(error.details, "modified")
             self.matched += error.details.get("matched", modified)

@@ -9,7 +9,7 @@ from ..errors import ConnectionError, NexaError, ProtocolError, ServerError, Tim
 from ..types import ChangeEvent
 from .codec import decode
 from .typed import Shape
-from .values import map_of, text_of
+from .values import map_of
 
 T = TypeVar("T")
 
@@ -28,7 +28,7 @@ def event_of(body: bytes | memoryview, shape: Shape[T]) -> ChangeEvent[T]:
         operation=str(fields.get("operationType", "")),
         database=str(namespace.get("db", "")),
         collection=str(namespace.get("coll", "")),
-        key=text_of(key.get("_id")),
+        key=key.get("_id"),
         document=None if document is None else shape.of(map_of(document)),
         updated_fields=map_of(fields.get("updateDescription")).get("updatedFields"),
         timestamp=float(fields.get("timestamp") or 0.0),

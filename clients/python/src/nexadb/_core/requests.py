@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..types import Key
 from .messages import Request
 
 #: The type, the encoded values, the options, and the names of the values (None: the compact form).
@@ -82,7 +83,7 @@ if TYPE_CHECKING:
         "return": str | None,
         "projection": Mapping[str, Any] | Sequence[str] | None,
         "many": bool | None,
-        "start_after": str | None,
+        "start_after": Key | None,
         "rev": bool | None,
         "include_vector": bool | None,
         "durability": str | None,
@@ -96,7 +97,7 @@ if TYPE_CHECKING:
         "return": str | None,
         "projection": Mapping[str, Any] | Sequence[str] | None,
         "many": bool | None,
-        "start_after": str | None,
+        "start_after": Key | None,
         "rev": bool | None,
         "include_vector": bool | None,
         "durability": str | None,
@@ -158,7 +159,7 @@ if TYPE_CHECKING:
     }, total=False)
 
     VectorSearchOptions = TypedDict("VectorSearchOptions", {
-        "like": str | None,
+        "like": Key | None,
         "vectors": Sequence[bytes | Sequence[float]] | None,
         "skip": int | None,
         "filters": Mapping[str, Any] | None,
@@ -225,7 +226,7 @@ if TYPE_CHECKING:
         "hint": str | None,
         "page": bool | bytes | None,
         "vector": bytes | Sequence[float] | None,
-        "like": str | None,
+        "like": Key | None,
         "field": str | None,
         "metric": str | None,
         "min_score": float | None,

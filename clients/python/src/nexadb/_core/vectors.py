@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ..errors import invalid
+from ..types import Key
 from ..vector import VectorLike, float32_bytes
 from . import requests
 from .arguments import checked_key
 from .codec import encode
 
 
-def search(vector: VectorLike | None, like: str | None, limit: int, options: requests.VectorSearchOptions) -> requests.Message:
+def search(vector: VectorLike | None, like: Key | None, limit: int, options: requests.VectorSearchOptions) -> requests.Message:
     """A search for the neighbours of a vector, or of that of the document `like`."""
     _check_target(vector, like)
     if vector is None:
@@ -19,7 +20,7 @@ def search(vector: VectorLike | None, like: str | None, limit: int, options: req
     return requests.vector_search(encode(float32_bytes(vector)), encode(limit), options)
 
 
-def explain_search(vector: VectorLike | None, like: str | None, limit: int, options: requests.ExplainOptions) -> requests.Message:
+def explain_search(vector: VectorLike | None, like: Key | None, limit: int, options: requests.ExplainOptions) -> requests.Message:
     _check_target(vector, like)
     if vector is None:
         return requests.explain_like(encode(limit), {**options, "like": checked_key(like)})
@@ -30,6 +31,6 @@ def several_searches(vectors: Iterable[VectorLike], limit: int, options: request
     return requests.vector_search_many(encode([float32_bytes(vector) for vector in vectors]), encode(limit), options)
 
 
-def _check_target(vector: VectorLike | None, like: str | None) -> None:
+def _check_target(vector: VectorLike | None, like: Key | None) -> None:
     if (vector is None) == (like is None):
         raise invalid("a vector search takes a vector, or like= with the key of a document", "vector")

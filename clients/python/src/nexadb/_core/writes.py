@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import NamedTuple, Union
+from typing import Any, NamedTuple, Union
 
 from ..errors import BulkWriteError, IncompleteWriteError, NexaError, ServerError, invalid
 from ..types import Filter, Sort, Update, UpdateResult
@@ -113,7 +113,7 @@ class BulkWriteResult(BulkResult):
     modified: int = 0
     deleted: int = 0
     #: The keys that upserts created, by the number of the operation.
-    upserted_ids: dict[int, str] = field(default_factory=dict[int, str])
+    upserted_ids: dict[int, Any] = field(default_factory=dict[int, Any])
 
     @property
     def inserted(self) -> int:

@@ -100,8 +100,8 @@ def record_batch(documents: list[Document], schema: Any, *, checks_fields: bool 
 
 
 def _stored_ids(documents: list[Document]) -> list[Any]:
-    """The values of `id`, without the copy of `_id` that the node shows in a document that has none."""
-    return [None if each.get("id") == each.get("_id") else each.get("id") for each in documents]
+    """The values of `id`, without the copy of a string `_id` that the node shows in a document that has none."""
+    return [None if type(each.get("_id")) is str and each.get("id") == each["_id"] else each.get("id") for each in documents]
 
 
 def _server_times(values: list[Any]) -> list[Any]:

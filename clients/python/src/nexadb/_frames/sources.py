@@ -24,7 +24,7 @@ from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix, stored_values
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def keyed_slices(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[tuple[str, Document]]]:
+def keyed_slices(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[tuple[str | int, Document]]]:
     """The rows of a frame, a slice at a time. Generated keys ascend in the order of the rows."""
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
@@ -40,7 +40,7 @@ def keyed_slices(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls
         slices = (rows for batch in reader for rows in layout.arrow_rows(batch))
     prefix, count = new_key_prefix(), 0
     for rows in slices:
-        yield [(given or f"{prefix}-{n:010x}", document) for n, (given, document) in enumerate(rows, count)]
+        yield [(f"{prefix}-{n:010x}" if given is None else given, document) for n, (given, document) in enumerate(rows, count)]
         count += len(rows)
 
 

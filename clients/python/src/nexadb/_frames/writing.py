@@ -28,7 +28,7 @@ SLICE_ROW_COUNT = 1000
 _MARKERS = ("_nexadb_collection_marker", "_collection_init")
 
 #: The key of a row, if the frame has keys, and its document without `_id`.
-Row = tuple[str | None, Document]
+Row = tuple[str | int | None, Document]
 
 
 def new_key_prefix() -> str:
@@ -85,7 +85,7 @@ class Layout:
         """Assembles `count` rows from stored values. Consumes `columns`."""
         for name in self.vectors:
             columns[name] = [None if each is None else _vector(name, each) for each in columns[name]]
-        keys: list[str | None] = [None] * count if self.key is None else [_key(self.key, each) for each in columns[self.key]]
+        keys: list[str | int | None] = [None] * count if self.key is None else [_key(self.key, each) for each in columns[self.key]]
         columns.pop("_id", None)
         documents = _objects(columns, count, self.omit_nulls)
         if self.key == "_id" and "id" in columns:
@@ -96,14 +96,13 @@ class Layout:
         return list(zip(keys, documents, strict=True))
 
 
-def _key(column: str, value: object) -> str:
+def _key(column: str, value: object) -> str | int:
     if isinstance(value, str) and value:
         return value
-    # Another column is also stored as a field, which keeps the integer.
-    if type(value) is int and column != "_id":
-        return str(value)
-    allowed = "a non-empty string" if column == "_id" else "a non-empty string or an integer"
-    raise invalid(f"the key column '{column}' contains {value!r}: a key is {allowed}", column)
+    # Stored collections have the decimal form of another column as their keys. Its field keeps the integer.
+    if type(value) is int:
+        return value if column == "_id" else str(value)
+    raise invalid(f"the key column '{column}' contains {value!r}: a key is a non-empty string or an integer", column)
 
 
 def _vector(column: str, value: Any) -> bytes:

@@ -16,7 +16,7 @@ from .._core.codec import encode
 from .._core.conditions import packed_conditions
 from .._core.engine import clock
 from ..errors import BulkWriteError, ClosedError
-from ..types import Filter, Update
+from ..types import Filter, Key, Update
 from .beside import Beside, Lock
 from .runner import Runner
 
@@ -70,7 +70,7 @@ class BulkWriter(Generic[T]):
     def insert(self, document: T) -> None:
         self._add(packed_document(document), is_document=True)
 
-    def put(self, key: str, document: T, *, filters: Filter | None = None, if_match: int | None = None) -> None:
+    def put(self, key: Key, document: T, *, filters: Filter | None = None, if_match: int | None = None) -> None:
         """Stores a document, and replaces it if the key exists.
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
@@ -78,11 +78,11 @@ class BulkWriter(Generic[T]):
         fields = _PUT + packed_key(key) + _DATA + packed_document(document)
         self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
-    def update(self, key: str, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:
+    def update(self, key: Key, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:
         item = encode({"op": "update", "key": checked_key(key), "updates": updates, "upsert": upsert})
         self._add(self._guarded(item, filters, if_match))
 
-    def delete(self, key: str, *, filters: Filter | None = None, if_match: int | None = None) -> None:
+    def delete(self, key: Key, *, filters: Filter | None = None, if_match: int | None = None) -> None:
         self._add(self._guarded(encode({"op": "delete", "key": checked_key(key)}), filters, if_match))
 
     def flush(self) -> BulkResult:

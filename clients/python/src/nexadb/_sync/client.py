@@ -19,7 +19,7 @@ from .._core.typed import Shape
 from .._core.vectors import search
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Sort
+from ..types import Document, Filter, Key, Sort
 from ..vector import VectorLike
 from .administration import Administration
 from .documents import Documents
@@ -109,7 +109,7 @@ class NexaClient(Documents, Administration):
         filters: Filter | None = None,
         metric: str | None = None,
         field: str | None = None,
-        like: str | None = None,
+        like: Key | None = None,
         effort: Effort | None = None,
         exact: bool = False,
         min_score: float | None = None,

@@ -22,7 +22,7 @@ from .._core.arguments import (
 )
 from .._core.messages import NOT_FOUND
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort, Update
+from ..types import Document, Filter, Key, Projection, Sort, Update
 from .bulk import BulkWriter
 from .cursor import Cursor
 from .text import Text
@@ -64,23 +64,23 @@ class Collection(Text[T]):
         call = self._call(requests.create(packed_document(document)))
         return self._shape.of(document_of(self._result(call)))
 
-    def insert_many(self, documents: Iterable[T]) -> list[str]:
+    def insert_many(self, documents: Iterable[T]) -> list[Any]:
         """Stores all documents or none in one request, and returns their keys. For more than one frame use `bulk_writer`."""
         call = batch_call(self._runner, self.name, documents, None, self._write, self.database)
         return list(document_of(self._result(call))["ids"])
 
-    def update(self, key: str, updates: Update, *, upsert: bool = False, if_match: int | None = None) -> T | None:
+    def update(self, key: Key, updates: Update, *, upsert: bool = False, if_match: int | None = None) -> T | None:
         """Replaces the given fields and returns the updated document, or None if it does not exist (without `upsert`)."""
         options: requests.UpdateOptions = {"upsert": upsert or None, "if_match": if_match}
         reply = self._runner.run(self._call(requests.update(packed_key(key), packed_update(updates), options)), self._timeout_ms)
         return None if reply[0] == NOT_FOUND else self._shape.of(document_of(self._runner.engine.result(reply)))
 
-    def put(self, key: str, document: T) -> None:
+    def put(self, key: Key, document: T) -> None:
         """Stores a document, and replaces it if the key exists."""
         operation = {"op": "put", "key": checked_key(key), "data": document}
         self._result(batch_call(self._runner, self.name, None, [operation], self._write, self.database))
 
-    def delete(self, key: str, *, if_match: int | None = None) -> bool:
+    def delete(self, key: Key, *, if_match: int | None = None) -> bool:
         """Deletes a document. Returns whether it existed."""
         return self._result(self._call(requests.delete(packed_key(key), {"if_match": if_match}))) is not None
 
@@ -126,12 +126,12 @@ class Collection(Text[T]):
 
     # Reading
 
-    def get(self, key: str) -> T | None:
+    def get(self, key: Key) -> T | None:
         """The document with this key, or None."""
         reply = self._runner.read(self.name, packed_key(key), self._read, self.database, self._preference, self._timeout_ms)
         return None if reply[0] == NOT_FOUND else self._shape.of(document_of(self._runner.engine.result(reply)))
 
-    def get_many(self, keys: Sequence[str]) -> list[T | None]:
+    def get_many(self, keys: Sequence[Key]) -> list[T | None]:
         """The documents with these keys, in the same order; None for missing ones."""
         found = documents_of(self._result(self._call(requests.multi_read(packed_keys(keys)))))
         return [None if each is None else self._shape.of(each) for each in found]  # pyright: ignore[reportUnnecessaryComparison]
@@ -172,7 +172,7 @@ class Collection(Text[T]):
         call = self._call(requests.count(packed_filter(filters), {"hint": hint} if hint else None))
         return int(document_of(self._result(call))["count"])
 
-    def split_points(self, count: int) -> list[str]:
+    def split_points(self, count: int) -> list[Any]:
         """At most `count - 1` ascending keys that divide the collection into ranges of similar size."""
         return list(document_of(self._result(self._call(requests.split_points({"count": count}))))["points"])
 

@@ -22,7 +22,7 @@ from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Projection, Sort, Update
+from ..types import Document, Filter, Key, Projection, Sort, Update
 from .collection import Collection
 from .cursor import Cursor
 from .runner import Runner
@@ -57,7 +57,7 @@ class Documents:
     def get(
         self,
         collection: str,
-        key: str,
+        key: Key,
         *,
         database: str | None = None,
         rev: bool | None = None,
@@ -75,7 +75,7 @@ class Documents:
     def get_many(
         self,
         collection: str,
-        keys: Iterable[str],
+        keys: Iterable[Key],
         *,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
@@ -95,7 +95,7 @@ class Documents:
     def update(
         self,
         collection: str,
-        key: str,
+        key: Key,
         updates: Update,
         *,
         upsert: bool = False,
@@ -121,7 +121,7 @@ class Documents:
     def delete(
         self,
         collection: str,
-        key: str,
+        key: Key,
         *,
         if_match: int | None = None,
         database: str | None = None,

@@ -11,15 +11,18 @@ import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
+from uuid import UUID
 
 from .._core import requests
+from .._core.codec import decode, encode
 from .._core.values import list_of, map_of
 from .._frames.reading import infer_schema, record_batch
 from .._sync.client import NexaClient
 from .._sync.collection import Collection
 from ..errors import ConfigurationError, NexaError, SchemaError
+from ..objectid import ObjectId
 from ..options import Address
-from ..types import Document
+from ..types import Document, Key
 from ..uri import parse_address
 from .api import arrow_schema, datasource, pa, spark_type
 from .filters import is_path_segment, translate
@@ -32,16 +35,19 @@ _PARTITION_DISK_BYTES = 16 << 20
 _SAMPLE_RANGE_COUNT = 10
 #: The node's limit.
 _PROJECTION_FIELDS_MAX = 1000
+#: The least key of each type, in key order.
+_LEAST_KEYS: tuple[Key, ...] = (-(1 << 63), "", UUID(int=0), ObjectId(bytes(12)))
 
 
 @dataclass
 class KeyRange(datasource.InputPartition):  # type: ignore[misc]
     """The keys from `low` up to but excluding `high`. None is unbounded."""
 
-    low: str | None
-    high: str | None
+    low: Key | None
+    high: Key | None
     #: All members of the cluster. A new client that knew only the leader would read from it.
     hosts: tuple[Address, ...] = ()
+    excludes_low: bool = False
 
 
 def sample_schema(options: ReadOptions) -> Any:
@@ -70,7 +76,8 @@ def _sample(collection: Collection[Document], options: ReadOptions) -> list[Docu
             found = [each for chunk in _scan(collection, keys, [options.filter], options.columns, options.batch_size, share) for each in chunk]
             documents += found
             if len(found) == share:
-                unread.append(KeyRange(found[-1]["_id"] + "\0", keys.high))
+                # A chunk has UUIDs and ObjectIds as undecoded extensions.
+                unread.append(KeyRange(decode(encode(found[-1]["_id"])), keys.high, excludes_low=True))
         ranges = unread
     return documents
 
@@ -125,7 +132,13 @@ class PushingReader(Reader):
 
 
 def _ranges(collection: Collection[Document], count: int, hosts: tuple[Address, ...] = ()) -> list[KeyRange]:
-    return [KeyRange(low, high, hosts) for low, high in itertools.pairwise([None, *collection.split_points(count), None])]
+    # A string that begins with NUL may precede the integers on the node.
+    points = sorted(collection.split_points(count), key=_type_rank)
+    return [KeyRange(low, high, hosts) for low, high in itertools.pairwise([None, *points, None])]
+
+
+def _type_rank(key: Key) -> int:
+    return [type(each) for each in _LEAST_KEYS].index(type(key))
 
 
 def _members(client: NexaClient) -> tuple[Address, ...]:
@@ -145,17 +158,28 @@ def _scan(
     """The matching documents of a range in key order, in chunks."""
     is_projected = 0 < len(columns) < _PROJECTION_FIELDS_MAX and all(map(is_path_segment, columns))
     projection = dict.fromkeys(("_id", *columns), 1) if is_projected else None
-    start, failures = {"$gte": keys.low or ""}, 0
-    while limit != 0:
-        bounds = start if keys.high is None else {**start, "$lt": keys.high}
-        filters = {"$and": [{"_id": bounds}, *filter(None, conditions)]}
-        try:
-            with collection.find(filters, sort="_id", projection=projection, batch_size=batch_size, limit=limit) as cursor:
-                while chunk := cursor._next_exact_chunk():
-                    start, failures = {"$gt": chunk[-1]["_id"]}, 0
-                    limit = None if limit is None else limit - len(chunk)
-                    yield chunk
-            return
-        except NexaError as error:
-            failures += 1
-            pause_or_raise(error, failures)
+    for start, end in _bounds(keys):
+        failures = 0
+        while limit != 0:
+            filters = {"$and": [{"_id": {**start, **end}}, *filter(None, conditions)]}
+            try:
+                with collection.find(filters, sort="_id", projection=projection, batch_size=batch_size, limit=limit) as cursor:
+                    while chunk := cursor._next_exact_chunk():
+                        start, failures = {"$gt": chunk[-1]["_id"]}, 0
+                        limit = None if limit is None else limit - len(chunk)
+                        yield chunk
+                break
+            except NexaError as error:
+                failures += 1
+                pause_or_raise(error, failures)
+
+
+def _bounds(keys: KeyRange) -> Iterator[tuple[Document, Document]]:
+    """The lower and upper bound for each type of key in a range, because a comparison matches only its own type."""
+    first = 0 if keys.low is None else _type_rank(keys.low)
+    last = len(_LEAST_KEYS) - 1 if keys.high is None else _type_rank(keys.high)
+    for index in range(first, last + 1):
+        start: Document = {"$gte": _LEAST_KEYS[index]}
+        if index == first and keys.low is not None:
+            start = {"$gt" if keys.excludes_low else "$gte": keys.low}
+        yield start, {"$lt": keys.high} if index == last and keys.high is not None else {}

@@ -102,7 +102,7 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
             for rows in self._layout.arrow_rows(record_batch):
                 for key, document in rows:
                     data = encode_portably(document)
-                    key = key or keys.next(data)
+                    key = keys.next(data) if key is None else key
                     if "id" in document:
                         # Without `_id`, the node takes `id` for the key.
                         data = encode_portably({"_id": key, **document})

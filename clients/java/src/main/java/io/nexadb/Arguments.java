@@ -2,11 +2,13 @@ package io.nexadb;
 
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.errors.ValidationException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import org.msgpack.core.MessagePack;
 
 /** Checks of arguments. An empty or null name, key or filter never means a default, or all. */
 final class Arguments {
@@ -34,12 +36,29 @@ final class Arguments {
         return value;
     }
 
-    static String key(String key) {
-        keyBytes(key);
+    static Object key(Object key) {
+        if (key == null || key instanceof String) {
+            keyBytes((String) key);
+        } else if (!Keys.isKey(key)) {
+            throw new ValidationException(
+                    "a key is a string, an integer, a UUID or an ObjectId, not " + key.getClass().getSimpleName());
+        }
         return key;
     }
 
-    static byte[] keyBytes(String key) {
+    /** Returns a key as MessagePack. A string needs no encoder with its buffer. */
+    static byte[] encodedKey(Object key) {
+        if (!(key instanceof String text)) {
+            return Encoder.encode(key(key), 1);
+        }
+        byte[] bytes = keyBytes(text);
+        ByteBuffer out = bytes.length < 32
+                ? ByteBuffer.allocate(1 + bytes.length).put((byte) (MessagePack.Code.FIXSTR_PREFIX | bytes.length))
+                : ByteBuffer.allocate(3 + bytes.length).put(MessagePack.Code.STR16).putShort((short) bytes.length);
+        return out.put(bytes).array();
+    }
+
+    private static byte[] keyBytes(String key) {
         if (key == null || key.isEmpty()) {
             throw new ValidationException("the key is null or empty");
         }

@@ -78,12 +78,13 @@ public final class AsyncCollection<T> {
     }
 
     /**
-     * Inserts a document and returns its key. An existing key is a {@link DuplicateKeyException}.
+     * Inserts a document and returns its key, as text if it is not a string; {@link #create} returns
+     * it in its own type. An existing key is a {@link DuplicateKeyException}.
      */
     public CompletableFuture<String> insert(T document) {
         return scope.run(RequestType.CREATE,
                 () -> fields().append("data", Mapper.toDocument(document)).append("return", "id"),
-                frame -> Frame.expect(frame.value(), String.class));
+                frame -> Keys.text(Keys.expect(frame.value())));
     }
 
     /** Inserts a document and returns it as stored, with its key and times. */
@@ -93,17 +94,17 @@ public final class AsyncCollection<T> {
     }
 
     /** Inserts or replaces the document with this key. */
-    public CompletableFuture<Void> put(String key, T document) {
+    public CompletableFuture<Void> put(Object key, T document) {
         return Futures.map(write(List.of(Write.put(key, document))), result -> null);
     }
 
     /** Returns the document with this key. */
-    public CompletableFuture<Optional<T>> get(String key) {
+    public CompletableFuture<Optional<T>> get(Object key) {
         return scope.run(RequestType.READ, () -> reading().append("key", Arguments.key(key)), this::optional);
     }
 
     /** Returns the documents with these keys, in order, from one snapshot. */
-    public CompletableFuture<List<Optional<T>>> getMany(List<String> keys) {
+    public CompletableFuture<List<Optional<T>>> getMany(List<?> keys) {
         return scope.run(RequestType.MULTI_READ,
                 () -> reading().append("keys", each("keys", keys, Arguments::key)),
                 frame -> Frame.list(frame.value(), value -> Optional.ofNullable(value).map(this::convert)));
@@ -113,12 +114,12 @@ public final class AsyncCollection<T> {
      * Sends one read for each of up to 10,000 keys in a single write. Unlike {@link #getMany}, the
      * reads share no snapshot and no size limit, and their documents are decoded on access.
      */
-    public CompletableFuture<PipelinedReads<T>> getPipelined(List<String> keys) {
+    public CompletableFuture<PipelinedReads<T>> getPipelined(List<?> keys) {
         return Futures.call(() -> {
             if (Arguments.present("keys", keys).size() > PIPELINE_KEYS_MAX) {
                 throw new TooLargeException("a pipeline has at most " + PIPELINE_KEYS_MAX + " keys");
             }
-            byte[][] encoded = keys.stream().map(Arguments::keyBytes).toArray(byte[][]::new);
+            byte[][] encoded = keys.stream().map(Arguments::encodedKey).toArray(byte[][]::new);
             CompletableFuture<Frame[]> responses = encoded.length == 0 ? Futures.done(new Frame[0])
                     : scope.start(RequestType.READ, () -> fields().append("key", ""), (request, node, extra, flags) -> {
                         // A point read is short, and the client's own timer bounds the wait.
@@ -136,23 +137,23 @@ public final class AsyncCollection<T> {
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
-    public CompletableFuture<Optional<T>> update(String key, Map<String, ?> updates) {
+    public CompletableFuture<Optional<T>> update(Object key, Map<String, ?> updates) {
         return update(key, updates, new UpdateOptions());
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
-    public CompletableFuture<Optional<T>> update(String key, Map<String, ?> updates, UpdateOptions options) {
+    public CompletableFuture<Optional<T>> update(Object key, Map<String, ?> updates, UpdateOptions options) {
         return scope.run(RequestType.UPDATE,
                 () -> reading(options).append("key", Arguments.key(key)).append("updates", updates), this::optional);
     }
 
     /** Deletes a document. Returns whether it existed. */
-    public CompletableFuture<Boolean> delete(String key) {
+    public CompletableFuture<Boolean> delete(Object key) {
         return delete(key, new DeleteOptions());
     }
 
     /** Deletes a document. Returns whether it existed. */
-    public CompletableFuture<Boolean> delete(String key, DeleteOptions options) {
+    public CompletableFuture<Boolean> delete(Object key, DeleteOptions options) {
         return scope.run(RequestType.DELETE, () -> fields(options).append("key", Arguments.key(key)), Frame::isFound);
     }
 
@@ -354,7 +355,7 @@ public final class AsyncCollection<T> {
     }
 
     /** Returns the nearest neighbors of a document's vector, without that document. */
-    public CompletableFuture<List<Hit<T>>> vectorSearchLike(String key, VectorSearchOptions options) {
+    public CompletableFuture<List<Hit<T>>> vectorSearchLike(Object key, VectorSearchOptions options) {
         return search(RequestType.VECTOR_SEARCH, () -> reading(options).append("like", Arguments.key(key)));
     }
 
@@ -475,7 +476,7 @@ public final class AsyncCollection<T> {
     private CompletableFuture<List<Hit<T>>> search(RequestType request, Supplier<Document> fields) {
         return scope.run(request, fields, frame -> Frame.list(frame.value(), value -> {
             Document hit = Frame.expect(value, Document.class);
-            return new Hit<>(Frame.expect(hit.remove("id"), String.class),
+            return new Hit<>(Keys.expect(hit.remove("id")),
                     Frame.expect(hit.remove("score"), Number.class).doubleValue(),
                     convert(hit.remove("document")), hit);
         }));

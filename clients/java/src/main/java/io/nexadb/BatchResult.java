@@ -1,15 +1,16 @@
 package io.nexadb;
 
+import java.util.AbstractList;
 import java.util.List;
 
 /**
  * The result of a batch.
  *
- * @param ids the keys in the order of the writes; null for a write that failed
+ * @param idValues the keys in the order of the writes; null for a write that failed
  * @param count the number of writes that were applied
  * @param errors the failures of a batch that is not atomic
  */
-public record BatchResult(List<String> ids, long count, List<Failure> errors) {
+public record BatchResult(@Field("ids") List<?> idValues, long count, List<Failure> errors) {
     /**
      * A write that failed.
      *
@@ -23,5 +24,20 @@ public record BatchResult(List<String> ids, long count, List<Failure> errors) {
     /** Replaces absent errors with an empty list. */
     public BatchResult {
         errors = errors == null ? List.of() : errors;
+    }
+
+    /** Returns the keys as text, such as {@code Long('7')} for one that is not a string. */
+    public List<String> ids() {
+        return new AbstractList<>() {
+            @Override
+            public String get(int index) {
+                return Keys.text(idValues.get(index));
+            }
+
+            @Override
+            public int size() {
+                return idValues.size();
+            }
+        };
     }
 }

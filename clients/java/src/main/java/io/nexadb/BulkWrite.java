@@ -34,8 +34,8 @@ final class BulkWrite {
     private final String collection;
     private final boolean isOrdered;
     private final List<Encoded> operations = new ArrayList<>();
-    private final Map<Integer, String> insertedIds = new TreeMap<>();
-    private final Map<Integer, String> upsertedIds = new TreeMap<>();
+    private final Map<Integer, Object> insertedIds = new TreeMap<>();
+    private final Map<Integer, Object> upsertedIds = new TreeMap<>();
     private final List<BatchResult.Failure> errors = new ArrayList<>();
     private long matched;
     private long modified;
@@ -110,7 +110,7 @@ final class BulkWrite {
     }
 
     private void addBatch(BatchResult batch, int count) {
-        Iterator<String> ids = batch.ids().stream().filter(Objects::nonNull).iterator();
+        Iterator<?> ids = batch.idValues().stream().filter(Objects::nonNull).iterator();
         int failures = 0;
         for (int position = 0; position < count && !isStopped(); position++, acknowledged++) {
             if (failures < batch.errors().size() && batch.errors().get(failures).index() == position) {
@@ -137,8 +137,8 @@ final class BulkWrite {
             }
             if (error == null) {
                 addCounts(operation, done.matched(), done.modified());
-                if (done.upsertedId() != null) {
-                    upsertedIds.put(acknowledged, done.upsertedId());
+                if (done.upsertedIdValue() != null) {
+                    upsertedIds.put(acknowledged, done.upsertedIdValue());
                 }
             } else if (scope.transaction() == null && cause instanceof NexaException known
                     && OPERATION_ERRORS.contains(known.code())) {

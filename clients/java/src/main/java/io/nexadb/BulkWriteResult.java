@@ -14,6 +14,6 @@ import java.util.Map;
  * @param errors the operations that failed
  * @param acknowledged the number of operations that are finished: applied, or listed in the errors
  */
-public record BulkWriteResult(Map<Integer, String> insertedIds, Map<Integer, String> upsertedIds, long matched,
+public record BulkWriteResult(Map<Integer, Object> insertedIds, Map<Integer, Object> upsertedIds, long matched,
         long modified, long deleted, List<BatchResult.Failure> errors, int acknowledged) {
 }

@@ -19,7 +19,7 @@ final class ManyWrite {
     private Document fields;
     private long matched;
     private long modified;
-    private String lastKey;
+    private Object lastKey;
 
     private ManyWrite(Scope scope, RequestType type) {
         this.scope = scope;
@@ -46,11 +46,11 @@ final class ManyWrite {
             if (error != null) {
                 throw error instanceof NexaException known ? stopped(known) : Futures.unchecked(error);
             }
-            String upsertedId = add(result);
+            Object upsertedId = add(result);
             if (Boolean.TRUE.equals(result.get("done"))) {
                 return Futures.done(Optional.of(new UpdateResult(matched, modified, upsertedId)));
             }
-            lastKey = Frame.expect(result.get("next"), String.class);
+            lastKey = Keys.expect(result.get("next"));
             if (deadline - Scheduler.now() <= Call.responseMillis(scope.settings().timeoutMillis())) {
                 throw stopped(new NexaTimeoutException(type + " timed out"));
             }
@@ -58,11 +58,11 @@ final class ManyWrite {
         });
     }
 
-    private String add(Map<String, Object> progress) {
+    private Object add(Map<String, Object> progress) {
         UpdateResult part = UpdateResult.of(progress);
         matched += part.matched();
         modified += part.modified();
-        return part.upsertedId();
+        return part.upsertedIdValue();
     }
 
     private NexaException stopped(NexaException error) {
@@ -70,11 +70,11 @@ final class ManyWrite {
             scope.transaction().report(error, true);
             return error;
         }
-        if (error.details().get("next") instanceof String next) {
+        if (Keys.isKey(error.details().get("next"))) {
             Document progress = new Document(error.details());
             progress.putIfAbsent("matched", progress.getOrDefault("modified", progress.get("deleted")));
             add(progress);
-            lastKey = next;
+            lastKey = progress.get("next");
         }
         return matched == 0 ? error : new IncompleteWriteException(matched, modified, lastKey, error);
     }

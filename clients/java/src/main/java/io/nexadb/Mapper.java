@@ -173,7 +173,9 @@ final class Mapper {
     }
 
     private static MappingException failure(Document document, PathException e) {
-        String subject = document.id() == null ? "a document" : "document '" + document.id() + "'";
+        Object key = document.get("_id");
+        String subject = Keys.isKey(key) ? "document " + (key instanceof String ? "'" + key + "'" : Keys.text(key))
+                : "a document";
         return new MappingException("cannot convert " + subject + ": " + e.describe(), e.getCause());
     }
 

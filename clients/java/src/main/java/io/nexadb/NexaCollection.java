@@ -68,7 +68,8 @@ public final class NexaCollection<T> {
     }
 
     /**
-     * Inserts a document and returns its key. An existing key is a {@link DuplicateKeyException}.
+     * Inserts a document and returns its key, as text if it is not a string; {@link #create} returns
+     * it in its own type. An existing key is a {@link DuplicateKeyException}.
      */
     public String insert(T document) {
         return Futures.await(() -> async.insert(document));
@@ -80,17 +81,17 @@ public final class NexaCollection<T> {
     }
 
     /** Inserts or replaces the document with this key. */
-    public void put(String key, T document) {
+    public void put(Object key, T document) {
         Futures.await(() -> async.put(key, document));
     }
 
     /** Returns the document with this key. */
-    public Optional<T> get(String key) {
+    public Optional<T> get(Object key) {
         return Futures.await(() -> async.get(key));
     }
 
     /** Returns the documents with these keys, in order, from one snapshot. */
-    public List<Optional<T>> getMany(List<String> keys) {
+    public List<Optional<T>> getMany(List<?> keys) {
         return Futures.await(() -> async.getMany(keys));
     }
 
@@ -98,27 +99,27 @@ public final class NexaCollection<T> {
      * Sends one read for each of up to 10,000 keys in a single write. Unlike {@link #getMany}, the
      * reads share no snapshot and no size limit, and their documents are decoded on access.
      */
-    public PipelinedReads<T> getPipelined(List<String> keys) {
+    public PipelinedReads<T> getPipelined(List<?> keys) {
         return Futures.await(() -> async.getPipelined(keys));
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
-    public Optional<T> update(String key, Map<String, ?> updates) {
+    public Optional<T> update(Object key, Map<String, ?> updates) {
         return Futures.await(() -> async.update(key, updates));
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
-    public Optional<T> update(String key, Map<String, ?> updates, UpdateOptions options) {
+    public Optional<T> update(Object key, Map<String, ?> updates, UpdateOptions options) {
         return Futures.await(() -> async.update(key, updates, options));
     }
 
     /** Deletes a document. Returns whether it existed. */
-    public boolean delete(String key) {
+    public boolean delete(Object key) {
         return Futures.await(() -> async.delete(key));
     }
 
     /** Deletes a document. Returns whether it existed. */
-    public boolean delete(String key, DeleteOptions options) {
+    public boolean delete(Object key, DeleteOptions options) {
         return Futures.await(() -> async.delete(key, options));
     }
 
@@ -297,7 +298,7 @@ public final class NexaCollection<T> {
     }
 
     /** Returns the nearest neighbors of a document's vector, without that document. */
-    public List<Hit<T>> vectorSearchLike(String key, VectorSearchOptions options) {
+    public List<Hit<T>> vectorSearchLike(Object key, VectorSearchOptions options) {
         return Futures.await(() -> async.vectorSearchLike(key, options));
     }
 

@@ -1,6 +1,7 @@
 package io.nexadb;
 
 import io.nexadb.errors.ValidationException;
+import java.io.Serializable;
 import java.time.Instant;
 import java.util.Locale;
 import java.util.regex.Pattern;
@@ -10,7 +11,7 @@ import java.util.regex.Pattern;
  *
  * @param hex its 24 hexadecimal digits
  */
-public record ObjectId(String hex) {
+public record ObjectId(String hex) implements Serializable {
     private static final Pattern DIGITS = Pattern.compile("[0-9a-fA-F]{24}");
 
     /** Checks the digits and converts them to lower case. */

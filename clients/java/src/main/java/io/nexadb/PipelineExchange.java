@@ -19,30 +19,22 @@ final class PipelineExchange extends Exchange<Frame[]> {
         this.missing = count;
     }
 
+    /** The keys are encoded. */
     static PipelineExchange of(String collection, byte[][] keys, Map<String, Object> options, int flags) {
         byte[] name = Encoder.encode(collection, 1);
         byte[] suffix = options.isEmpty() ? new byte[0] : Encoder.encode(options, 1);
         int fixedBytes = 1 + name.length + suffix.length;
         int size = 0;
         for (byte[] key : keys) {
-            size += Frame.PREFIX_BYTES + fixedBytes + stringBytes(key);
+            size += Frame.PREFIX_BYTES + fixedBytes + key.length;
         }
         ByteBuffer out = ByteBuffer.allocate(size);
         byte head = (byte) (MessagePack.Code.FIXARRAY_PREFIX | (options.isEmpty() ? 2 : 3));
         for (byte[] key : keys) {
-            Frame.putPrefix(out, RequestType.READ, flags, fixedBytes + stringBytes(key)).put(head).put(name);
-            if (key.length < 32) {
-                out.put((byte) (MessagePack.Code.FIXSTR_PREFIX | key.length));
-            } else {
-                out.put(MessagePack.Code.STR16).putShort((short) key.length);
-            }
+            Frame.putPrefix(out, RequestType.READ, flags, fixedBytes + key.length).put(head).put(name);
             out.put(key).put(suffix);
         }
         return new PipelineExchange(out.array(), keys.length);
-    }
-
-    private static int stringBytes(byte[] key) {
-        return key.length + (key.length < 32 ? 1 : 3);
     }
 
     @Override

@@ -104,7 +104,7 @@ final class Subscription<T> {
             Object document = event.get("fullDocument");
             events.put(new ChangeEvent<>(
                     operation, namespace.get("db", String.class), namespace.get("coll", String.class),
-                    event.get("documentKey") instanceof Document key ? key.id() : null,
+                    event.get("documentKey") instanceof Document key ? key.get("_id") : null,
                     document == null ? null : convert.apply(document), token, event));
         } else if (events.size() == 0) {
             consumedToken = token;

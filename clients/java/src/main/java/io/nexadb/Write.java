@@ -16,17 +16,17 @@ public final class Write {
     }
 
     /** Inserts or replaces the document with this key. */
-    public static Write put(String key, Object document) {
+    public static Write put(Object key, Object document) {
         return new Write(Document.of("op", "put").append("key", key).append("data", document));
     }
 
     /** Sets fields or applies update operators. A missing document is a conflict. */
-    public static Write update(String key, Map<String, ?> updates) {
+    public static Write update(Object key, Map<String, ?> updates) {
         return new Write(Document.of("op", "update").append("key", key).append("updates", updates));
     }
 
     /** Deletes a document. A missing document is a conflict. */
-    public static Write delete(String key) {
+    public static Write delete(Object key) {
         return new Write(Document.of("op", "delete").append("key", key));
     }
 
@@ -57,7 +57,7 @@ public final class Write {
     Document toFields() {
         Document checked = new Document(fields);
         checked.replaceAll((name, value) -> switch (name) {
-            case "key" -> Arguments.key((String) value);
+            case "key" -> Arguments.key(value);
             case "collection" -> Arguments.name(name, (String) value);
             case "data" -> Mapper.toDocument(value);
             default -> Arguments.present(name, value);

@@ -19,7 +19,6 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
 import org.junit.AfterClass;
@@ -85,11 +84,6 @@ public class ConformanceTest {
 
     private Object run(NexaDatabase db, Document step) {
         String op = step.get("op", String.class);
-        if (step.get("key") != null && !(step.get("key") instanceof String)) {
-            // Only the generic call can express a key that is not a string.
-            return db.command(op.equals("get") ? RequestType.READ : RequestType.DELETE,
-                    Map.of("collection", step.get("collection"), "key", step.get("key")));
-        }
         switch (op) {
             case "ping":
                 db.ping();
@@ -109,7 +103,7 @@ public class ConformanceTest {
     }
 
     private static Object run(NexaCollection<Document> c, String op, Document step) {
-        String key = step.get("key", String.class);
+        Object key = step.get("key");
         Document data = step.get("data", Document.class);
         Document updates = step.get("updates", Document.class);
         Document filter = (Document) step.getOrDefault("filters", Filters.all());
@@ -186,7 +180,7 @@ public class ConformanceTest {
         do {
             Page<Document> page = c.page(filter, options, token);
             if (!page.documents().isEmpty()) {
-                pages.add(page.documents().stream().map(Document::id).toList());
+                pages.add(page.documents().stream().map(each -> each.get("_id")).toList());
             }
             token = page.next();
         } while (token != null);

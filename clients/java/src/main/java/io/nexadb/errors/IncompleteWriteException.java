@@ -11,11 +11,12 @@ public class IncompleteWriteException extends NexaException {
     private final long matched;
     /** The number of documents that changed. */
     private final long modified;
-    /** The last key processed. */
-    private final String lastKey;
+    /** The last key processed. Every type of key is serializable. */
+    @SuppressWarnings("serial")
+    private final Object lastKey;
 
     /** Creates the error from the progress and the error that ended it. */
-    public IncompleteWriteException(long matched, long modified, String lastKey, NexaException cause) {
+    public IncompleteWriteException(long matched, long modified, Object lastKey, NexaException cause) {
         super("the write stopped after " + matched + " documents, at key '" + lastKey + "': " + cause.getMessage(),
                 cause);
         this.matched = matched;
@@ -37,7 +38,19 @@ public class IncompleteWriteException extends NexaException {
      * Returns the last key that is known to be processed, for the option {@code startAfter}. If the
      * cause is an {@link UnknownOutcomeException}, later documents may have changed too.
      */
-    public String lastKey() {
+    public Object lastKeyValue() {
         return lastKey;
+    }
+
+    /**
+     * Returns {@link #lastKeyValue} for a collection whose keys are strings.
+     *
+     * @throws MappingException if it is not a string, because its text would resume at another place
+     */
+    public String lastKey() {
+        if (lastKey == null || lastKey instanceof String) {
+            return (String) lastKey;
+        }
+        throw new MappingException("the key " + lastKey + " is not a string: use lastKeyValue()");
     }
 }

@@ -35,7 +35,7 @@ public final class DeleteByFilterOptions extends Options {
     }
 
     /** Resumes after this key: the {@code next} of a response with {@code done: false}. */
-    public DeleteByFilterOptions startAfter(String value) {
+    public DeleteByFilterOptions startAfter(Object value) {
         set("start_after", value);
         return this;
     }

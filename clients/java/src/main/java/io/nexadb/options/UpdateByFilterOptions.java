@@ -41,7 +41,7 @@ public final class UpdateByFilterOptions extends Options {
     }
 
     /** Resumes after this key: the {@code next} of a response with {@code done: false}. */
-    public UpdateByFilterOptions startAfter(String value) {
+    public UpdateByFilterOptions startAfter(Object value) {
         set("start_after", value);
         return this;
     }

@@ -1,0 +1,55 @@
+import NexaClient
+import Testing
+
+/// Integers, UUIDs and ObjectIds as keys.
+@Suite struct KeyTests {
+    private struct User: Codable, Equatable {
+        var _id: ObjectID
+        var visits: Int
+    }
+
+    /// In key order.
+    private let keys: [DocumentValue] = [.int(.min), 0, 7, .uint(.max), "7", UUIDValue().keyValue, ObjectID().keyValue]
+
+    @Test func aKeyKeepsItsTypeInRequestsAndResults() async throws {
+        try await ClientNode.run { client, _ in
+            let things = client.collection("things")
+            let puts: [GuardedOperation] = keys.enumerated().map { .put(["vector": .vector([Float($0), 1])], key: $1) }
+            let batch = try await things.batchWrite(guarded: puts)
+            #expect(batch.idValues == keys.map { Optional.some($0) })
+            #expect(Array(batch.ids[2...4]) == ["Long('7')", "Long('18446744073709551615')", "7"])
+            #expect(try await things.getMany(keys).compactMap { $0?["_id"] } == keys)
+            let matches = try await things.vectorSearch(like: Int64.min, VectorSearchOptions(metric: .l2))
+            #expect(matches.map(\.idValue) == Array(keys[1...]))
+            for (index, key) in keys.enumerated() {
+                #expect(try await things.updateMany([:], ["n": 1], startAfter: key).matched == 6 - index)
+                #expect(try await things.batchWrite(guarded: [.update(key: key, ["n": 2]), .delete(key: key)]).count == 2)
+                #expect(try await things.get(key) == nil)
+                #expect(try await things.updateOne(["_id": key], ["n": 3], upsert: true).upsertedIDValue == key)
+            }
+        }
+    }
+
+    @Test func aModelWithAnObjectID() async throws {
+        try await ClientNode.run { client, _ in
+            let things = client.collection("things")
+            let users = things.of(User.self)
+            let id = ObjectID()
+            let text: String = try await users.insert(User(_id: id, visits: 1))
+            #expect(text == "ObjectId('\(id)')")
+            #expect(try await users.update(id, ["$inc": ["visits": 1]]) == User(_id: id, visits: 2))
+            #expect(try await users.get(id.description) == nil)
+            #expect(try await users.delete(id))
+            let bulk = try await things.bulkWrite([.insertOne(["_id": 7]), .updateOne(["_id": 8], ["n": 1], upsert: true)])
+            #expect(bulk.insertedIDs == [0: 7] && bulk.upsertedIDs == [1: 8])
+        }
+    }
+
+    @Test func aChangeOfManyContinuesAfterAnyKey() throws {
+        for key in keys {
+            var progress = ChangeProgress(startAfter: nil)
+            #expect(try !progress.take(["deleted": 1, "done": false, "next": key]))
+            #expect(progress.ended(by: NexaError(refusal: ["code": "READ_ONLY", "error": ""])).details?["next"] == key)
+        }
+    }
+}
