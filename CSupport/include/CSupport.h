@@ -7,6 +7,7 @@
 #include "nexa_bloom.h"
 #include "nexa_codec.h"
 #include "nexa_codes.h"
+#include "nexa_collation.h"
 #include "nexa_filter.h"
 #include "nexa_hash.h"
 #include "nexa_key.h"

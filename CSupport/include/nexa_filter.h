@@ -27,7 +27,7 @@
 #ifndef NEXA_FILTER_H
 #define NEXA_FILTER_H
 
-#include "nexa_msgpack.h"
+#include "nexa_collation.h"
 
 typedef enum {
     NEXA_FILTER_AND = 0, /* all children; true without children */
@@ -39,7 +39,7 @@ typedef enum {
     NEXA_FILTER_GTE,
     NEXA_FILTER_LT,
     NEXA_FILTER_LTE,
-    NEXA_FILTER_IN,        /* operand: members, sorted by nexa_mp_compare */
+    NEXA_FILTER_IN,        /* operand: members, sorted by nexa_mp_collate */
     NEXA_FILTER_EXISTS,    /* no operand */
     NEXA_FILTER_TYPE,      /* operand: a set of nexa_filter_type */
     NEXA_FILTER_MOD,       /* operand: a nexa_filter_mod in the pool */
@@ -111,6 +111,7 @@ typedef struct {
     uint32_t member_count;
     uint32_t pool_len;
     uint32_t regex_count;
+    nexa_collation collation;
 } nexa_filter;
 
 /* How deep ELEM_MATCH nodes may be nested. */

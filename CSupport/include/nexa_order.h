@@ -8,6 +8,7 @@
  *                                  Below the doubles: 12 zeros; above them: the exponent 1023 and 127 ones; then for both 14
  *                                  bits of decimal exponent + 8192 and 113 bits of a coefficient of 34 digits
  *   text, binary                   the bytes, 00 written 01 01 and 01 written 01 02, then 00
+ *   text with a collation          its nexa_collation_key, then 00
  *   array                          the elements, then 00
  *   map                            for each entry the class of its value, the name as a text without kind, the value; then 00
  *   time                           seconds as int64 with the sign bit turned over, nanoseconds as uint32
@@ -17,7 +18,7 @@
 #ifndef NEXA_ORDER_H
 #define NEXA_ORDER_H
 
-#include "nexa_msgpack.h"
+#include "nexa_collation.h"
 
 /* First bytes, in the order of nexa_mp_compare. Neither they nor their inverses are 00 or ff. */
 typedef enum {
@@ -49,6 +50,9 @@ typedef enum {
  * nexa_index_values) and sorts below null. No encoding is the beginning of another one of the same direction. */
 size_t nexa_order_encode(const void *value, size_t len, bool descending, uint8_t *out, bool *cut);
 
+/* The same for the order of nexa_mp_collate. */
+size_t nexa_order_collate(const void *value, size_t len, bool descending, nexa_collation collation, uint8_t *out, bool *cut);
+
 /* Passes to `visit` the values that an index holds for the document at this path. The conditions of filters are tested against
  * the same values: an array gives each of its elements and then itself, and a missing value gives NULL, 0. A path that leads
  * nowhere through arrays (a.b in {a: [1, 2]}), where no condition is met, gives NULL, 1. So each document has at least one value,
@@ -63,6 +67,7 @@ typedef struct nexa_index_field {
     const nexa_segment *segments;
     size_t segment_count;
     bool descending;
+    nexa_collation collation;
 } nexa_index_field;
 
 typedef struct nexa_index_keys_result {

@@ -32,6 +32,10 @@ static inline bool holds(uint32_t op, int order) {
     }
 }
 
+static inline int compare(const nexa_filter *f, const uint8_t *a, size_t a_len, const uint8_t *b, size_t b_len) {
+    return f->collation == 0 ? nexa_mp_compare(a, a_len, b, b_len) : nexa_mp_collate(a, a_len, b, b_len, f->collation);
+}
+
 /* One value against an operand of the same class. Values of other classes never satisfy a comparison. */
 static bool compare_leaf(const leaf *l, const uint8_t *value) {
     const uint8_t *const operand = l->filter->pool + l->node->operand;
@@ -52,6 +56,7 @@ static bool compare_leaf(const leaf *l, const uint8_t *value) {
         return holds(op, mp_compare_numbers(&a, &b));
     }
     case MP_CLASS_STRING: {
+        if (l->filter->collation != 0) return holds(op, nexa_collation_compare(l->filter->collation, v.body, v.len, o.body, o.len));
         if (op == NEXA_FILTER_EQ) return v.len == o.len && memcmp(v.body, o.body, v.len) == 0;
         const int c = memcmp(v.body, o.body, v.len < o.len ? v.len : o.len);
         return holds(op, c != 0 ? c : (v.len > o.len) - (v.len < o.len));
@@ -60,7 +65,7 @@ static bool compare_leaf(const leaf *l, const uint8_t *value) {
         /* UUIDs and ObjectIds are classes of their own here. */
         if (v.ext_type != o.ext_type && (o.ext_type == NEXA_EXT_UUID || o.ext_type == NEXA_EXT_OBJECT_ID)) return false;
         const uint8_t *next = mp_next(value, l->end);
-        return next != NULL && holds(op, nexa_mp_compare(value, (size_t)(next - value), operand, l->node->operand_len));
+        return next != NULL && holds(op, compare(l->filter, value, (size_t)(next - value), operand, l->node->operand_len));
     }
     }
 }
@@ -70,7 +75,7 @@ static bool is_member(const leaf *l, const uint8_t *value, size_t len) {
     uint32_t low = 0, high = l->node->operand_len;
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        const int order = nexa_mp_compare(value, len, l->filter->pool + members[middle].offset, members[middle].len);
+        const int order = compare(l->filter, value, len, l->filter->pool + members[middle].offset, members[middle].len);
         if (order == 0) return true;
         if (order < 0) {
             high = middle;
@@ -402,7 +407,7 @@ static bool members_are_sound(const nexa_filter *f, const nexa_filter_node *n) {
     for (uint32_t i = 0; i < n->operand_len; i++) {
         const nexa_filter_member *m = &f->members[n->operand + i];
         if (!value_is_whole(f, m->offset, m->len)) return false;
-        if (i != 0 && nexa_mp_compare(f->pool + m[-1].offset, m[-1].len, f->pool + m->offset, m->len) > 0) return false;
+        if (i != 0 && compare(f, f->pool + m[-1].offset, m[-1].len, f->pool + m->offset, m->len) > 0) return false;
     }
     return true;
 }

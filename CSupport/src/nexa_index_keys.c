@@ -13,6 +13,7 @@ typedef struct {
     size_t *bounds;
     size_t count;
     bool descending;
+    nexa_collation collation;
     bool is_present;
     bool is_unusual;
 } encodings;
@@ -23,7 +24,7 @@ static bool add_value(void *context, const void *value, size_t len) {
     if (e->count == VALUE_COUNT_MAX || sizeof e->bytes - e->len < NEXA_ORDER_BYTES_MAX) return e->is_unusual = true;
     uint8_t *const added = e->bytes + e->len;
     /* A value that is cut is unusual, too. */
-    const size_t added_len = nexa_order_encode(value, len, e->descending, added, &e->is_unusual);
+    const size_t added_len = nexa_order_collate(value, len, e->descending, e->collation, added, &e->is_unusual);
     for (size_t i = 0; i < e->count; i++) {
         if (e->bounds[i + 1] - e->bounds[i] == added_len && memcmp(e->bytes + e->bounds[i], added, added_len) == 0)
             return e->is_unusual;
@@ -49,6 +50,7 @@ nexa_index_keys_result nexa_index_keys(
         e.bounds[0] = e.len;
         e.count = 0;
         e.descending = field->descending;
+        e.collation = field->collation;
         result.has_arrays |= nexa_index_values(doc, len, field->path, field->segments, field->segment_count, add_value, &e);
         if (e.is_unusual || e.count == 0 || (e.count > 1 && varying != none)) return unusual;
         if (e.count > 1) {

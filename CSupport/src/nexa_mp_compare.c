@@ -2,6 +2,7 @@
  * levels, beyond which values count as equal: validated documents nest at most 100 deep. */
 #include <math.h>
 
+#include "nexa_collation.h"
 #include "nexa_mp_inline.h"
 #include "nexa_mp_order.h"
 
@@ -76,7 +77,8 @@ static int compare_timestamps(const mp_head *a, const mp_head *b) {
 
 /* Compares the values at *a and *b. When they are equal it moves both past them, or sets them to NULL where that cannot be done
  * (malformed bytes, nesting): the comparison of the containers around them ends there. */
-static int compare(const uint8_t **a, const uint8_t *a_end, const uint8_t **b, const uint8_t *b_end, int nesting) {
+static int compare(
+    const uint8_t **a, const uint8_t *a_end, const uint8_t **b, const uint8_t *b_end, int nesting, nexa_collation collation) {
     mp_head x, y;
     const int class_a = mp_class_of(*a, a_end, &x), class_b = mp_class_of(*b, b_end, &y);
     if (class_a != class_b) return class_a < class_b ? -1 : 1;
@@ -93,6 +95,9 @@ static int compare(const uint8_t **a, const uint8_t *a_end, const uint8_t **b, c
         break;
     }
     case MP_CLASS_STRING:
+        result = collation == 0 ? compare_bytes(x.body, x.len, y.body, y.len)
+                                : nexa_collation_compare(collation, x.body, x.len, y.body, y.len);
+        break;
     case MP_CLASS_BIN:
         result = compare_bytes(x.body, x.len, y.body, y.len);
         break;
@@ -123,11 +128,11 @@ static int compare(const uint8_t **a, const uint8_t *a_end, const uint8_t **b, c
                 mp_head unused;
                 const int c = mp_class_of(v, a_end, &unused), d = mp_class_of(w, b_end, &unused);
                 if (c != d) return c < d ? -1 : 1;
-                const int keys = compare(&p, a_end, &q, b_end, nesting + 1);
+                const int keys = compare(&p, a_end, &q, b_end, nesting + 1, 0);
                 if (keys != 0) return keys;
             }
             if (p == NULL || q == NULL) break;
-            const int members = compare(&p, a_end, &q, b_end, nesting + 1);
+            const int members = compare(&p, a_end, &q, b_end, nesting + 1, collation);
             if (members != 0) return members;
             if (p == NULL || q == NULL) break;
         }
@@ -154,7 +159,12 @@ int nexa_mp_compare(const void *a, size_t a_len, const void *b, size_t b_len) {
     /* Two whole short strings, as most keys are. */
     if (a_len - 1 < 32 && b_len - 1 < 32 && p[0] == 0xA0 + a_len - 1 && q[0] == 0xA0 + b_len - 1)
         return compare_bytes(p + 1, a_len - 1, q + 1, b_len - 1);
-    return compare(&p, p + a_len, &q, q + b_len, 0);
+    return compare(&p, p + a_len, &q, q + b_len, 0, 0);
+}
+
+int nexa_mp_collate(const void *a, size_t a_len, const void *b, size_t b_len, nexa_collation collation) {
+    const uint8_t *p = a, *q = b;
+    return compare(&p, p + a_len, &q, q + b_len, 0, collation);
 }
 
 bool nexa_mp_equal(const void *a, size_t a_len, const void *b, size_t b_len) {

@@ -21,6 +21,7 @@ typedef struct {
     uint8_t *end;
     XXH3_state_t *hash;
     bool full;
+    nexa_collation collation;
 } writer;
 
 static void make_room(writer *w) {
@@ -71,6 +72,12 @@ static void put_text(writer *w, const uint8_t *p, size_t len) {
         len -= plain + 1;
     }
     put(w, END);
+}
+
+static bool put_key(void *context, const uint8_t *bytes, size_t len) {
+    writer *const w = context;
+    put_bytes(w, bytes, len);
+    return w->full;
 }
 
 /* value = ± mantissa / 2^63 * 2^exponent, the mantissa's highest bit set. */
@@ -176,7 +183,12 @@ static const uint8_t *put_value(writer *w, const uint8_t *p, const uint8_t *end,
     case MP_CLASS_STRING:
     case MP_CLASS_BIN:
         put(w, class == MP_CLASS_STRING ? NEXA_ORDER_STRING : NEXA_ORDER_BIN);
-        put_text(w, h.body, h.len);
+        if (w->collation != 0 && class == MP_CLASS_STRING) {
+            nexa_collation_key(w->collation, h.body, h.len, put_key, w);
+            put(w, END);
+        } else {
+            put_text(w, h.body, h.len);
+        }
         return h.body + h.len;
     case MP_CLASS_TIMESTAMP: put_timestamp(w, &h); return h.body + h.len;
     case MP_CLASS_EXT:
@@ -204,10 +216,10 @@ static const uint8_t *put_value(writer *w, const uint8_t *p, const uint8_t *end,
 }
 
 /* The hash that ends a cut encoding, of all bytes that the value would have. */
-static __attribute__((noinline)) void hash_value(const uint8_t *value, size_t len, uint8_t *out) {
+static __attribute__((noinline)) void hash_value(const uint8_t *value, size_t len, nexa_collation collation, uint8_t *out) {
     uint8_t buffer[NEXA_ORDER_BYTES_MAX];
     XXH3_state_t state;
-    writer w = {buffer, buffer, buffer + sizeof buffer, &state, false};
+    writer w = {buffer, buffer, buffer + sizeof buffer, &state, false, collation};
     XXH3_128bits_reset(&state);
     put_value(&w, value, value + len, 0);
     make_room(&w);
@@ -217,7 +229,11 @@ static __attribute__((noinline)) void hash_value(const uint8_t *value, size_t le
 }
 
 size_t nexa_order_encode(const void *value, size_t len, bool descending, uint8_t *out, bool *cut) {
-    writer w = {out, out, out + NEXA_ORDER_BYTES_MAX, NULL, false};
+    return nexa_order_collate(value, len, descending, 0, out, cut);
+}
+
+size_t nexa_order_collate(const void *value, size_t len, bool descending, nexa_collation collation, uint8_t *out, bool *cut) {
+    writer w = {out, out, out + NEXA_ORDER_BYTES_MAX, NULL, false, collation};
     if (value == NULL) {
         put(&w, len == 0 ? NEXA_ORDER_NULL : NEXA_ORDER_NOWHERE);
     } else {
@@ -227,7 +243,7 @@ size_t nexa_order_encode(const void *value, size_t len, bool descending, uint8_t
     /* An encoding that is not cut has at most NEXA_ORDER_BYTES_KEPT bytes, and a cut one keeps that many of its own: so neither
      * can be the beginning of the other. */
     if (count > NEXA_ORDER_BYTES_KEPT) {
-        hash_value(value, len, out + NEXA_ORDER_BYTES_KEPT);
+        hash_value(value, len, collation, out + NEXA_ORDER_BYTES_KEPT);
         count = NEXA_ORDER_BYTES_MAX;
         *cut = true;
     }

@@ -1,5 +1,7 @@
 #include "nexa_path.h"
 
+#include "nexa_collation.h"
+
 #include "nexa_mp_order.h"
 
 static bool has_entry(const mp_walk *w, const uint8_t *map, const nexa_segment *segment) {
@@ -92,6 +94,7 @@ typedef struct {
     int best_class;
     bool any;
     bool descending;
+    nexa_collation collation;
 } sort_choice;
 
 /* Takes the candidate when it comes before the best so far. A missing value is compared as null. */
@@ -108,7 +111,7 @@ static void consider(sort_choice *s, nexa_sort_class class, const uint8_t *value
         if (class == NEXA_SORT_EMPTY_ARRAY || s->best_class == NEXA_SORT_EMPTY_ARRAY) {
             order = (class != NEXA_SORT_EMPTY_ARRAY) - (s->best_class != NEXA_SORT_EMPTY_ARRAY);
         } else {
-            order = nexa_mp_compare(v.ptr, v.len, s->best.ptr, s->best.len);
+            order = nexa_mp_collate(v.ptr, v.len, s->best.ptr, s->best.len, s->collation);
         }
         if (s->descending ? order <= 0 : order >= 0) return;
     }
@@ -141,7 +144,13 @@ static bool weigh(void *context, const uint8_t *value, bool by_index) {
 
 nexa_sort_class nexa_path_sort_value(
     const void *doc, size_t len, const void *path, const nexa_segment *segments, size_t count, bool descending, nexa_bytes *value) {
-    sort_choice s = {.end = (const uint8_t *)doc + len, .descending = descending, .best_class = NEXA_SORT_MISSING};
+    return nexa_path_collated_sort_value(doc, len, path, segments, count, descending, 0, value);
+}
+
+nexa_sort_class nexa_path_collated_sort_value(
+    const void *doc, size_t len, const void *path, const nexa_segment *segments, size_t count, bool descending,
+    nexa_collation collation, nexa_bytes *value) {
+    sort_choice s = {.end = (const uint8_t *)doc + len, .descending = descending, .collation = collation, .best_class = NEXA_SORT_MISSING};
     const mp_walk w = {path, s.end, weigh, &s};
     *value = (nexa_bytes){NULL, 0};
     if (count != 0) mp_walk_map(&w, doc, segments, count);

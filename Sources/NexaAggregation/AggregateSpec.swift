@@ -13,6 +13,7 @@ package struct AggregateSpec {
     package var database = "default"
     /// The name of the index to use, or "none"; nil: whatever costs least.
     package var hint: String?
+    package var collation: Collation = .binary
     /// The shape of documents in the dialect, which decides whether they have an `id`.
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0

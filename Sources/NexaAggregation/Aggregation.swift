@@ -44,7 +44,7 @@ package final class Aggregation {
 
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
-        work = WorkClock(worker.context, deadline: spec.deadline)
+        work = WorkClock(worker.context, deadline: spec.deadline, spec.collation)
         let source: PipelineSource = PipelineSource(
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
             atLeast: spec.atLeast, shape: spec.shape, transaction: worker.transaction,
@@ -131,10 +131,11 @@ package final class Aggregation {
         guard let pipeline, ordered.needsFewBytes || matches!.isSelective, matches!.isDivisible(context) else { return }
         let cutoff: () -> SortBound? = { [sort = ordered as? SortStage] in sort?.copyCutoff() }
         matches!.divide(source.engine, context, cutoff: cutoff) {
-            [source, computed, text = matches!.textSchema] (context: WorkContext) throws(DocumentError) -> (
-                CompiledFilter, (any MorselEncoder)?
-            ) in
-            let work: WorkClock = WorkClock(context, deadline: nil)
+            [source, computed, collation = work.collation, text = matches!.textSchema] (context: WorkContext)
+                throws(DocumentError) -> (
+                    CompiledFilter, (any MorselEncoder)?
+                ) in
+            let work: WorkClock = WorkClock(context, deadline: nil, collation)
             var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
             let filter: CompiledFilter = try pipeline.span.withUnsafeBytes { pipeline throws(DocumentError) in
                 try compiler.compile(pipeline)

@@ -16,8 +16,8 @@ final class ExpressionFilter: FilterExpressions {
     }
 
     /// For a filter outside of a pipeline.
-    convenience init(_ context: WorkContext, now: Int64) {
-        self.init(ExpressionCompiler(ExpressionProgram(work: WorkClock(context, deadline: nil)), now: now), now: now)
+    convenience init(_ context: WorkContext, now: Int64, _ collation: Collation) {
+        self.init(ExpressionCompiler(ExpressionProgram(work: WorkClock(context, deadline: nil, collation)), now: now), now: now)
     }
 
     func compile(_ expression: ValueBytes) throws(DocumentError) -> (number: Int32, fields: ComputedFields) {
@@ -39,6 +39,6 @@ final class ExpressionFilter: FilterExpressions {
 
 /// For `WorkContext.makeExpressions`.
 @Sendable
-package func makeFilterExpressions(_ context: WorkContext, now: Int64?) -> any FilterExpressions {
-    ExpressionFilter(context, now: now ?? WallClock.system.microseconds())
+package func makeFilterExpressions(_ context: WorkContext, now: Int64?, collation: Collation) -> any FilterExpressions {
+    ExpressionFilter(context, now: now ?? WallClock.system.microseconds(), collation)
 }

@@ -115,11 +115,14 @@ extension PipelineCompiler {
                 throw refuse(op, "takes 'groupBy', 'boundaries', 'default' and 'output'; '\(walk.name.text)' is invalid")
             }
         }
-        guard let key, boundaries.count >= 2, zip(boundaries, boundaries.dropFirst()).allSatisfy({ compareValues($0, $1) < 0 })
+        guard let key, boundaries.count >= 2,
+            zip(boundaries, boundaries.dropFirst()).allSatisfy({ work.collation.compare($0, $1) < 0 })
         else {
             throw refuse(op, "needs 'groupBy', and at least two 'boundaries' in ascending order")
         }
-        if fallback >= 0, compareValues(fallbackValue, boundaries[0]) >= 0, compareValues(fallbackValue, boundaries.last!) < 0 {
+        if fallback >= 0, work.collation.compare(fallbackValue, boundaries[0]) >= 0,
+            work.collation.compare(fallbackValue, boundaries.last!) < 0
+        {
             throw refuse(op, "needs a 'default' outside of its boundaries")
         }
         if !hasOutput {

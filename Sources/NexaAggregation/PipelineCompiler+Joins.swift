@@ -32,7 +32,9 @@ extension PipelineCompiler {
         let keys: [JoinKey] = JoinKey.all(inFilter: filter)
         if let (local, foreign) = equality {
             plan.join = (equiJoin(collection, on: foreign, computing: pipeline.computed), local, .field)
-        } else if let collection, let key = keys.first(where: { source.hasFastWay(to: $0.field, in: collection) }) ?? keys.first {
+        } else if let collection,
+            let key = keys.first(where: { source.hasFastWay(to: $0.field, in: collection, work.collation) }) ?? keys.first
+        {
             plan.join = (
                 equiJoin(collection, on: key.field, computing: pipeline.computed), LocalValues([], work),
                 .expression(try expressions.compile(key.variable), isArray: key.isArray)

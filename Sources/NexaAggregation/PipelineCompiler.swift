@@ -61,7 +61,8 @@ struct PipelineCompiler {
         var first: ExpressionCompiler = expressions
         first.stage = 1
         return try CompiledFilter.compile(
-            filter, shape: source.shape, text: text, expressions: ExpressionFilter(first, now: source.now))
+            filter, shape: source.shape, text: text, expressions: ExpressionFilter(first, now: source.now),
+            collation: work.collation)
     }
 
     /// Except in `$facet`, a leading `$match` is returned as `filter` and is not among the stages.
@@ -218,6 +219,7 @@ struct PipelineCompiler {
         guard value.isMap else { throw refuse("$match", "needs a filter object") }
         do throws(DocumentError) {
             var subject: FilterSubject = subject
+            subject.collation = work.collation
             subject.expressions = ExpressionFilter(expressions, now: source.now)
             let compiled: CompiledFilter = try CompiledFilter.compile(value, on: subject)
             try program.charge(compiled.byteCount)
@@ -229,7 +231,7 @@ struct PipelineCompiler {
 
     func sort(_ value: ValueBytes, capacity: Int) throws(DocumentError) -> Stage {
         do throws(DocumentError) {
-            guard value.isMap, let sort = try SortSpec(value) else {
+            guard value.isMap, let sort = try SortSpec(value, collation: work.collation) else {
                 throw refuse("$sort", "needs an object that maps fields to 1 or -1")
             }
             return SortStage(sort, capacity: capacity, byteCountMax: byteCountMax, source.engine, work)

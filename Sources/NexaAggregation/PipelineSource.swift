@@ -40,12 +40,12 @@ struct PipelineSource {
     }
 
     /// Whether the documents with a given value in `field` are found by key or by an index, without a scan of the collection.
-    func hasFastWay(to field: FieldPath, in collection: Collection) -> Bool {
-        field.text == Array("_id".utf8)
+    func hasFastWay(to field: FieldPath, in collection: Collection, _ collation: Collation) -> Bool {
+        (field.text == Array("_id".utf8) && collation.isBinary)
             || collection.indexes.contains { index in
                 let definition = index.definition
                 return index.usableFrom != .max && definition.filter == nil && !definition.isSparse
-                    && definition.keys[0].path == field
+                    && definition.keys[0].path == field && definition.collation.agrees(with: collation)
             }
     }
 

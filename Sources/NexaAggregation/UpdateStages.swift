@@ -10,7 +10,9 @@ final class UpdateStages: UpdatePipeline {
     private var chain: StageChain
     private let last: ResultStage
 
-    fileprivate init(_ stages: ValueBytes, _ source: PipelineSource, now: Int64?, _ context: WorkContext) throws(DocumentError) {
+    fileprivate init(_ stages: ValueBytes, _ source: PipelineSource, now: Int64?, _ collation: Collation, _ context: WorkContext)
+        throws(DocumentError)
+    {
         var elements: ElementWalk = ElementWalk(stages)
         var number: Int = 0
         while let element: ValueBytes = elements.next() {
@@ -20,7 +22,7 @@ final class UpdateStages: UpdatePipeline {
                 stage: number, printable(walk.name.text, characterCountMax: 100),
                 "is not allowed in an update, which takes \(Self.allowed.joined(separator: ", "))")
         }
-        let work: WorkClock = WorkClock(context, deadline: nil)
+        let work: WorkClock = WorkClock(context, deadline: nil, collation)
         var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
         if let now { compiler.expressions = ExpressionCompiler(compiler.program, now: now) }
         try compiler.compile(stages)
@@ -61,11 +63,11 @@ package struct UpdateStageCompiler: UpdatePipelineCompiler {
     package init(_ store: DocumentStore) { self.store = store }
 
     package func compile(
-        _ stages: UnsafeRawBufferPointer, shape: DocumentShape, now: Int64?, _ context: WorkContext
+        _ stages: UnsafeRawBufferPointer, shape: DocumentShape, now: Int64?, collation: Collation, _ context: WorkContext
     ) throws(DocumentError) -> any UpdatePipeline {
         // No stage of an update reads a collection.
         let source: PipelineSource = PipelineSource(
             store: store, database: "", catalog: store.catalog.view, atLeast: 0, shape: shape, transaction: nil, snapshot: nil)
-        return try UpdateStages(stages, source, now: now, context)
+        return try UpdateStages(stages, source, now: now, collation, context)
     }
 }

@@ -11,12 +11,15 @@ final class WorkClock {
     private var credit = WorkClock.creditMax
     let context: WorkContext
     let deadline: UInt64?
+    /// The request's, by which all stages and expressions compare strings.
+    let collation: Collation
     /// Some stage has seen that the time of this step is up. It stays set, so that the stages in front of it pause as well.
     private(set) var isStepOver: Bool = false
     /// How often `look` has been called.
     private(set) var lookCount: Int = 0
 
-    init(_ context: WorkContext, deadline: UInt64?) {
+    init(_ context: WorkContext, deadline: UInt64?, _ collation: Collation) {
+        self.collation = collation
         self.context = context
         self.deadline = deadline
         clock = StepClock(StepBudget(), deadline: deadline)

@@ -97,7 +97,7 @@ package final class ClientConnection {
         var hello: [MessagePackValue.Entry] = [
             .init("client", .string(options.clientName)), .init("version", "1"),
             .init("dialect", .string(options.dialect)),
-            .init("features", .array(options.features.map { .string($0) })),
+            .init("features", .array(options.features.map { .string($0) } + ["collation"])),
         ]
         if let username = options.username { hello.append(.init("username", .string(username))) }
         if let password = options.password { hello.append(.init("password", .string(password))) }
@@ -125,6 +125,10 @@ package final class ClientConnection {
     func beginRequest(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
         try expectUsable()
         precondition(owed == 0, "answers to pipelined requests are still to be received")
+        // A node without the feature would ignore the field.
+        if payload["collation"] ?? .null != .null, serverInfo["features"]?.arrayValue?.contains("collation") != true {
+            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": "The node is too old for 'collation'"]))
+        }
         isCancelled = false
         enqueue(type, payload)
         awaitedID = newestID

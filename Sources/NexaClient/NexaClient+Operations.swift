@@ -39,7 +39,7 @@ extension NexaClient {
         try await self.collection(collection).query(filter, options)
     }
 
-    /// See ``NexaCollection/count(_:hint:)``.
+    /// See ``NexaCollection/count(_:hint:collation:)``.
     public func count(_ collection: String, _ filter: Document = [:]) async throws(NexaError) -> Int {
         try await self.collection(collection).count(filter)
     }

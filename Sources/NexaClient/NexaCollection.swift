@@ -98,8 +98,10 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     }
 
     /// Number of matches.
-    public func count(_ filter: Document = [:], hint: String? = nil) async throws(NexaError) -> Int {
-        let value = try await client.perform(.count(database: database, collection: name, filters: filter, hint: hint)).value()
+    public func count(_ filter: Document = [:], hint: String? = nil, collation: Collation? = nil) async throws(NexaError) -> Int {
+        let value = try await client.perform(
+            .count(database: database, collection: name, filters: filter, hint: hint).collated(collation)
+        ).value()
         guard let count = value.intValue ?? value.documentValue?["count"]?.intValue else {
             throw NexaError(.protocolViolation, "COUNT answered no number")
         }

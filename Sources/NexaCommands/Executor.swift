@@ -133,6 +133,7 @@ package final class Executor {
         } catch {
             throw DocumentError(error)
         }
+        if fields.rawCollation != nil { try fields.checkCollation(in: type) }
         if fields.hasTwoFilters, messages.isWrite(type) {
             throw DocumentError.badField(
                 .filters, "\(type.name) takes one of 'filters', 'filter' and 'query': join them with $and")

@@ -1,6 +1,6 @@
 /* What the C scanner costs per document: validation, filters, lookups, vectors. One thread, documents of about 150 bytes.
  *
- *   clang -O2 -D_GNU_SOURCE -ICSupport/include Tests/bench/scanner.c CSupport/src/nexa_{mp_validate,mp_compare,msgpack,path,filter,vector,hash*}.c \
+ *   clang -O2 -D_GNU_SOURCE -ICSupport/include Tests/bench/scanner.c CSupport/src/nexa_{collation,mp_validate,mp_compare,msgpack,path,filter,vector,hash*}.c \
  *      -lm -o .bench/scanner && .bench/scanner
  */
 #include <stdio.h>

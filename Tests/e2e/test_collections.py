@@ -469,7 +469,8 @@ def test_nothing_that_an_older_follower_would_misread_is_written(proxied, monkey
         line, data.replace(b"\xabcollections", b"\xabunknown.one").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
     nodes = proxied(2)
     changes = [(wire.CREATE_COLLECTION, {"collection": "v", "validator": ADULTS}), (wire.ALTER_COLLECTION, {"validator": ADULTS}),
-               (wire.ALTER_INDEX, {"name": "at_1", "expire_after": 1}), (wire.RENAME_COLLECTION, {"to": "b"})]
+               (wire.ALTER_INDEX, {"name": "at_1", "expire_after": 1}), (wire.CREATE_INDEX, {"keys": "s", "collation": {"locale": "en"}}),
+               (wire.RENAME_COLLECTION, {"to": "b"})]
     with Link(nodes[0]) as link:
         link.ok(wire.CREATE_COLLECTION, collection="a")
         link.ok(wire.CREATE_INDEX, collection="a", keys={"at": 1})

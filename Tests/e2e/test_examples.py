@@ -37,8 +37,8 @@ def test_the_tutorial(node, tmp_path):
     assert list((tmp_path / "restored").glob("MANIFEST-*"))
 
 
-@pytest.mark.parametrize("page", ["documents", "collections", "queries", "updates", "indexes", "aggregation", "joins-and-windows",
-                                  "vector-search", "text-search"])
+@pytest.mark.parametrize("page", ["documents", "collections", "queries", "collation", "updates", "indexes", "aggregation",
+                                  "joins-and-windows", "vector-search", "text-search"])
 def test_shell_examples_on_the_data_of_the_tutorial(node, tmp_path, page):
     run(blocks(TUTORIAL)[0], node, tmp_path)
     check([block for block in blocks(f"docs/using/{page}.md") if block.language == "js"], node, tmp_path)

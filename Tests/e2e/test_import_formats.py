@@ -161,7 +161,7 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
         {"v": 2, "key": {"_fts": "text", "_ftsx": one}, "name": "words"}, {"v": 2, "key": {"$**": one}, "name": "all"},
         {"v": 2, "key": {"_fts": "text", "_ftsx": one}, "name": "prose", "weights": {"body": one, "title": {"$numberInt": "3"}},
          "default_language": "german", "language_override": "language", "textIndexVersion": {"$numberInt": "3"}},
-        {"v": 2, "key": {"city": one}, "name": "german", "collation": {"locale": "de"}},
+        {"v": 2, "key": {"city": one}, "name": "swedish", "collation": {"locale": "sv"}},
         {"v": 2, "key": {f"f{n}": one for n in range(9)}, "name": "wide"}]}
     written(tmp_path / "c.metadata.json.gz", gzip.compress(json.dumps(metadata).encode()))
     file = written(tmp_path / "c.bson.gz", gzip.compress(bson(mail=(2, string("a")))))
@@ -171,7 +171,7 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
         "prose": {"keys": [["body", 1], ["title", 1]], "text": {"language": "german", "weights": {"body": 1, "title": 3}}},
         "adults": {"keys": [["z", 1], ["a", -1]], "filters": {"age": {"$gte": 18}}}}
     omitted = json.loads(ran.stdout)["not_restored"]
-    assert [line.split("'")[1] for line in omitted] == ["capped", "words", "all", "german", "wide"]
+    assert [line.split("'")[1] for line in omitted] == ["capped", "words", "all", "swedish", "wide"]
     assert all(line in ran.stderr for line in omitted)
 
     # A unique index that cannot be built does not keep the others from being built.

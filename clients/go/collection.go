@@ -133,7 +133,7 @@ func (c *Collection[T]) SplitPointValues(ctx context.Context, count int, opts ..
 // that takes, until ctx is done; the node then continues to build.
 //
 // Options: WithName, WithUnique, WithSparse, WithFilter, WithExpireAfter, WithVectorIndex,
-// WithTextIndex, WithWait.
+// WithTextIndex, WithCollation, WithWait.
 func (c *Collection[T]) CreateIndex(ctx context.Context, keys Sort, opts ...Option) (Index, error) {
 	for {
 		r := c.request(CommandCreateIndex).set("keys", keys).with(opts)

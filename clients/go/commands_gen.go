@@ -175,40 +175,40 @@ var specs = [256]*spec{
 
 	CommandUpdateByFilter: {"UPDATE_BY_FILTER", true, false, []string{
 		"collection", "filters", "sort", "upsert", "hint", "updates", "data", "return",
-		"projection", "many", "start_after", "rev", "include_vector", "op_id", "database",
-		"durability", "w", "wtimeout_ms", "timeout_ms",
+		"projection", "many", "start_after", "rev", "include_vector", "collation", "op_id",
+		"database", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDeleteByFilter: {"DELETE_BY_FILTER", true, false, []string{
 		"collection", "filters", "sort", "hint", "return", "projection", "many", "start_after",
-		"rev", "include_vector", "op_id", "database", "durability", "w", "wtimeout_ms",
-		"timeout_ms",
+		"rev", "include_vector", "collation", "op_id", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandQuery: {"QUERY", false, false, []string{
 		"collection", "filters", "sort", "limit", "skip", "projection", "hint", "page", "stream",
-		"batch_size", "rev", "include_vector", "database", "after", "wait_ms", "max_staleness_ms",
-		"read_concern", "timeout_ms",
+		"batch_size", "rev", "include_vector", "collation", "database", "after", "wait_ms",
+		"max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandCount: {"COUNT", false, false, []string{
-		"collection", "filters", "hint", "database", "after", "wait_ms", "max_staleness_ms",
-		"read_concern", "timeout_ms",
+		"collection", "filters", "hint", "collation", "database", "after", "wait_ms",
+		"max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandDistinct: {"DISTINCT", false, false, []string{
-		"collection", "field", "filters", "limit", "hint", "database", "after", "wait_ms",
-		"max_staleness_ms", "read_concern", "timeout_ms",
+		"collection", "field", "filters", "limit", "hint", "collation", "database", "after",
+		"wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandAggregate: {"AGGREGATE", false, false, []string{
-		"collection", "pipeline", "hint", "stream", "batch_size", "database", "after", "wait_ms",
-		"max_staleness_ms", "read_concern", "timeout_ms",
+		"collection", "pipeline", "hint", "stream", "batch_size", "collation", "database",
+		"after", "wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandMaterialize: {"MATERIALIZE", true, false, []string{
-		"collection", "pipeline", "hint", "database", "durability", "w", "wtimeout_ms",
-		"timeout_ms",
+		"collection", "pipeline", "hint", "collation", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandVectorSearch: {"VECTOR_SEARCH", false, false, []string{
@@ -233,7 +233,7 @@ var specs = [256]*spec{
 	CommandExplain: {"EXPLAIN", false, false, []string{
 		"collection", "filters", "sort", "limit", "skip", "projection", "hint", "page", "vector",
 		"like", "field", "metric", "min_score", "effort", "exact", "text", "match", "weights",
-		"candidates", "rank_constant", "check", "database", "after", "wait_ms",
+		"candidates", "rank_constant", "check", "collation", "database", "after", "wait_ms",
 		"max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
@@ -306,7 +306,8 @@ var specs = [256]*spec{
 
 	CommandCreateIndex: {"CREATE_INDEX", true, false, []string{
 		"collection", "keys", "name", "unique", "sparse", "filters", "expire_after", "vector",
-		"text", "wait", "op_id", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+		"text", "wait", "collation", "op_id", "database", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
 	}},
 
 	CommandAlterIndex: {"ALTER_INDEX", true, false, []string{

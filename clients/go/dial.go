@@ -87,7 +87,7 @@ func closeSocket(socket net.Conn) {
 func greet(socket net.Conn, config *Config) (*nodeInfo, error) {
 	features := []string{
 		"request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent",
-		"transactions",
+		"transactions", "collation",
 	}
 	if config.Compress {
 		features = append(features, "lz4")

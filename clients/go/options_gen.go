@@ -150,6 +150,11 @@ func WithSparse() Option {
 	return Option{"sparse", true}
 }
 
+// WithCollation sets "collation". How strings are compared. Needs the feature collation.
+func WithCollation(value Collation) Option {
+	return Option{"collation", value}
+}
+
 // WithVectorIndex sets "vector". Makes it a vector index.
 func WithVectorIndex(value VectorIndex) Option {
 	return Option{"vector", value}

@@ -41,6 +41,8 @@ type request struct {
 	preference ReadPreference
 	hasGuard   bool
 	opID       []byte
+	// hasCollation keeps the request from a node that would ignore the field.
+	hasCollation bool
 
 	deadline time.Time // zero for none
 	// isOpenEnded withholds the deadline from the node, where it would end a whole stream.
@@ -98,6 +100,8 @@ func (r *request) add(name string, value any) *request {
 		if w, _ := value.(WriteConcern); w < 0 {
 			return r.reject("the write concern must be a number of nodes or Majority, not %d", w)
 		}
+	case "collation":
+		r.hasCollation = true
 	case "data":
 		mode = codec.Document
 	case "filters", "pipeline":

@@ -155,6 +155,16 @@ type Highlight struct {
 	Ranges [][]int64 `nexadb:"ranges"`
 }
 
+// Collation is a collation.
+type Collation struct {
+	// en or another language with the same order; simple compares bytes.
+	Locale string `nexadb:"locale"`
+	// 1 ignores case and accents, 2 only case, and 3, the default, neither.
+	Strength int64 `nexadb:"strength,omitempty"`
+	// Compares runs of digits as numbers.
+	NumericOrdering bool `nexadb:"numeric_ordering,omitempty"`
+}
+
 // Plan is a query plan.
 type Plan struct {
 	// keys (lookups of the keys in the filter), key range, collection, index, indexes (one per
@@ -188,6 +198,8 @@ type Plan struct {
 	Filter bool `nexadb:"filter"`
 	// The source of the order: none, key, index or memory.
 	Sort string `nexadb:"sort"`
+	// That of the query.
+	Collation Collation `nexadb:"collation,omitempty"`
 	// The planner's estimate.
 	Estimate int64 `nexadb:"estimate,omitempty"`
 	// The alternatives considered.
@@ -242,6 +254,8 @@ type Index struct {
 	Filters M `nexadb:"filters,omitempty"`
 	// The TTL in seconds.
 	ExpireAfter *int64 `nexadb:"expire_after,omitempty"`
+	// Absent if it compares bytes.
+	Collation Collation `nexadb:"collation,omitempty"`
 	// Present for a vector index.
 	Vector VectorIndex `nexadb:"vector,omitempty"`
 	// Present for a text index.

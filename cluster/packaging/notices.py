@@ -32,7 +32,7 @@ def texts(build: Path, swift: Path):
     facts = json.loads(subprocess.run([swift, "-print-target-info"], check=True, capture_output=True).stdout)
     runtime = Path(facts["paths"]["runtimeResourcePath"])
     yield "Swift's runtime", (runtime.parents[1] / "share/swift/LICENSE.txt").read_text()
-    yield "Stop word lists", STOP_WORDS_NOTICE.read_text()
+    yield "Stop word lists and collation weights", STOP_WORDS_NOTICE.read_text()
     for archive in sorted((build / "libraries").glob("lib*.a")):
         package = DEBIAN_NAMES.get(archive.stem, archive.stem)
         for page in sorted(Path("/usr/share/doc").glob(f"{package}-dev/copyright")):

@@ -44,7 +44,8 @@ final class BucketAutoStage: Stage {
 
     override func restart() {
         (phase, boundaries) = (.collecting, nil)
-        sorter = ExternalSort(Self.order, capacity: .max, byteCountMax: byteCountMax, work.context)
+        sorter = ExternalSort(
+            SortSpec(keys: Self.order.keys, collation: work.collation), capacity: .max, byteCountMax: byteCountMax, work.context)
         records.removeAll()
     }
 
@@ -75,7 +76,8 @@ final class BucketAutoStage: Stage {
         phase = .sorting
         sorter!.finish()
         try records.finish()
-        boundaries = BucketBoundaries(countMax: plan.bucketCount, valueCount: records.count, plan.granularity, work.context)
+        boundaries = BucketBoundaries(
+            countMax: plan.bucketCount, valueCount: records.count, plan.granularity, work.collation, work.context)
     }
 
     override var isPending: Bool { phase == .collecting ? sorter!.isPending : phase != .over }

@@ -8,6 +8,7 @@ import NexaWire
 final class BucketBoundaries {
     private let countMax: Int
     private let depth: Int
+    private let collation: Collation
     private let granularity: Granularity?
     /// Values, one behind the other. Bucket i lies between values i and i + 1.
     private let bytes: RowBuffer
@@ -18,8 +19,8 @@ final class BucketBoundaries {
     /// With a granularity, where the open bucket ends once it has its share.
     private var limit: UpdateNumber?
 
-    init(countMax: Int, valueCount: Int, _ granularity: Granularity?, _ context: WorkContext) {
-        (self.countMax, self.granularity) = (countMax, granularity)
+    init(countMax: Int, valueCount: Int, _ granularity: Granularity?, _ collation: Collation, _ context: WorkContext) {
+        (self.countMax, self.granularity, self.collation) = (countMax, granularity, collation)
         depth = max(1, Int((Double(valueCount) / Double(countMax)).rounded()))
         (bytes, previous) = (RowBuffer(context, for: "$bucketAuto"), RowBuffer(context, for: "$bucketAuto"))
         ends = ReservedList(context, for: "$bucketAuto")
@@ -49,7 +50,7 @@ final class BucketBoundaries {
             // A bucket of zeros would have no width.
             try append(limit.isZero ? rounded(value, isAbove: false)! : limit)
         } else {
-            guard compareValues(value, previous.bytes) != 0 else { return }
+            guard collation.compare(value, previous.bytes) != 0 else { return }
             try append(value)
         }
         (filled, limit) = (0, nil)
@@ -65,7 +66,7 @@ final class BucketBoundaries {
         var (low, high): (Int, Int) = (0, ends.count - 2)
         while low < high {
             let middle: Int = (low + high + 1) / 2
-            if compareValues(self[middle], value) <= 0 { low = middle } else { high = middle - 1 }
+            if collation.compare(self[middle], value) <= 0 { low = middle } else { high = middle - 1 }
         }
         return low
     }

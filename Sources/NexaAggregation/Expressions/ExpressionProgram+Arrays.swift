@@ -46,7 +46,7 @@ extension ExpressionProgram {
         }
         while let element = elements.next() {
             try work.note(element.count)
-            if value.count > 0, valuesAreEqual(value, element) { return single.bool(true) }
+            if value.count > 0, work.collation.equates(value, element) { return single.bool(true) }
         }
         return single.bool(false)
     }

@@ -7,7 +7,7 @@ extension ExpressionProgram {
     func compare(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let left = try operand(0, node, row)
         let right = try operand(1, node, row)
-        let order = Self.orderOfTimes(left, right) ?? Self.order(left, right)
+        let order = Self.orderOfTimes(left, right) ?? self.order(left, right)
         switch node.op {
         case .eq: return single.bool(order == 0)
         case .ne: return single.bool(order != 0)
@@ -19,9 +19,9 @@ extension ExpressionProgram {
         }
     }
 
-    static func order(_ left: ValueBytes, _ right: ValueBytes) -> Int32 {
+    func order(_ left: ValueBytes, _ right: ValueBytes) -> Int32 {
         if left.count == 0 || right.count == 0 { return (left.count == 0 ? 0 : 1) - (right.count == 0 ? 0 : 1) }
-        return compareValues(left, right)
+        return work.collation.compare(left, right)
     }
 
     /// The order of a server time and a timestamp or an ISO 8601 string; nil for other values.
@@ -68,7 +68,7 @@ extension ExpressionProgram {
         while low < high {
             let middle = (low + high) / 2
             let boundary = try operand(middle, node, row)
-            if Self.orderOfTimes(boundary, value) ?? Self.order(boundary, value) <= 0 { low = middle + 1 } else { high = middle }
+            if Self.orderOfTimes(boundary, value) ?? order(boundary, value) <= 0 { low = middle + 1 } else { high = middle }
         }
         // `low` is the first boundary above the value.
         if low > 2, low < Int(node.operandCount) { return try operand(low - 1, node, row) }

@@ -118,7 +118,7 @@ extension ExpressionProgram {
 
     /// `$sum` and its kin as expressions: over all operands, or over the elements of the only one if it is an array.
     func summarize(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
-        var summary = Summary(op: node.op)
+        var summary = Summary(op: node.op, collation: work.collation)
         if node.operandCount == 1 {
             let value = try operand(0, node, row)
             guard value.isArray else {
@@ -138,13 +138,14 @@ extension ExpressionProgram {
 
     private struct Summary {
         let op: ExpressionOperator
+        let collation: Collation
         var total = AccumulatorState()
         var best = ValueBytes.none
 
         mutating func add(_ value: ValueBytes) {
             if op == .min || op == .max {
                 if value.isNullOrMissing { return }
-                let order = best.count == 0 ? 0 : compareValues(value, best)
+                let order = best.count == 0 ? 0 : collation.compare(value, best)
                 if best.count == 0 || (op == .min ? order < 0 : order > 0) { best = value }
             } else if let number = UpdateNumber(value) {
                 if op == .stdDevPop || op == .stdDevSamp { total.addToDeviation(number.asDouble) } else { total.add(number) }

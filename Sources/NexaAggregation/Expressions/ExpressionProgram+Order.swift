@@ -26,7 +26,7 @@ extension ExpressionProgram {
         let work: WorkClock = work
         try items.elements.sortStably { left, right throws(DocumentError) in
             try work.note(left.key.count)
-            return compareValues(left.key, right.key).signum() == -direction
+            return work.collation.compare(left.key, right.key).signum() == -direction
         }
     }
 
@@ -40,11 +40,11 @@ extension ExpressionProgram {
         }
         try items.elements.sortStably { left, right throws(DocumentError) in
             try work.note(left.value.count + right.value.count)
-            var (order, index): (Int32, Int) = (compareValues(left.key, right.key), 0)
+            var (order, index): (Int32, Int) = (work.collation.compare(left.key, right.key), 0)
             while order == 0, index + 1 < keys.count {
                 index += 1
                 let path: FieldPath = keys[index].path
-                order = compareValues(
+                order = work.collation.compare(
                     Self.sortValue(at: path, in: left.value) ?? null, Self.sortValue(at: path, in: right.value) ?? null)
             }
             return keys[index].isDescending ? order > 0 : order < 0
@@ -144,7 +144,7 @@ extension ExpressionProgram {
         defer { parts.removeLast(parts.count - begin) }
         try work.note(row.count)
         for index in keys.indices {
-            switch keys[index].path.sortValue(in: row, descending: keys[index].isDescending) {
+            switch keys[index].path.sortValue(in: row, descending: keys[index].isDescending, collation: work.collation) {
             case .emptyArray: parts.append(single.emptyArray)
             case .missing:
                 parts.append(single[0x91])

@@ -28,7 +28,8 @@ final class GroupTable {
     let accumulators: [Accumulator]
     let memory: TableMemory
     let work: WorkClock
-    let hash: ValueHash = ValueHash()
+    let hash: ValueHash
+    private let collation: Collation
     private var operations: FlatList<Accumulator.Operation> = FlatList()
     private let keyOffset: Int
     private var slots: HashSlots = HashSlots()
@@ -38,8 +39,13 @@ final class GroupTable {
     private var last: Group?
     private(set) var count: Int = 0
 
-    /// `spillByteCount`: as in `TableMemory`.
-    init(_ accumulators: [Accumulator], for subject: StaticString, spillByteCount: Int? = nil, _ work: WorkClock) {
+    /// `spillByteCount`: as in `TableMemory`. `isBinary`: the request's collation does not apply.
+    init(
+        _ accumulators: [Accumulator], for subject: StaticString, spillByteCount: Int? = nil, isBinary: Bool = false,
+        _ work: WorkClock
+    ) {
+        collation = isBinary ? .binary : work.collation
+        hash = ValueHash(collation)
         self.accumulators = accumulators
         self.work = work
         memory = TableMemory(work.context, for: subject, spillByteCount: spillByteCount)
@@ -81,7 +87,7 @@ final class GroupTable {
 
     @inline(__always)
     private func find(_ key: ValueBytes, _ hash: UInt64) -> Group? {
-        slots.find(hash) { valuesAreEqual(self.key($0.assumingMemoryBound(to: GroupHeader.self)), key) }?
+        slots.find(hash) { collation.equates(self.key($0.assumingMemoryBound(to: GroupHeader.self)), key) }?
             .assumingMemoryBound(to: GroupHeader.self)
     }
 
@@ -139,7 +145,7 @@ final class GroupTable {
         case .min, .max:
             if value.isNullOrMissing { return }
             if state.pointee.count > 0 {
-                let order = compareValues(value, held(state.pointee))
+                let order = collation.compare(value, held(state.pointee))
                 if operation == .min ? order >= 0 : order <= 0 { return }
             }
             try hold(value, state)
@@ -236,7 +242,7 @@ final class GroupTable {
         let hash = hash(value) ^ hash.mixed(UInt64(owner))
         let known = members.find(hash) {
             $0.load(as: UInt.self) == owner
-                && valuesAreEqual(Self.value(($0 + 8).assumingMemoryBound(to: ElementHeader.self)), value)
+                && collation.equates(Self.value(($0 + 8).assumingMemoryBound(to: ElementHeader.self)), value)
         }
         if let known { return known - payloadByteCount }
         let payload = try append(value, state, prefixByteCount: payloadByteCount + 8)

@@ -17,12 +17,14 @@ final class Selection {
     private var constantLimit: Int?
     private let program: ExpressionProgram
     private let stage: Int
+    private let collation: Collation
 
     /// `limit` is the expression of `n`, which is evaluated on the key of each group.
     init(_ operation: Accumulator.Operation, order: SortSpec?, limit: Int32, _ program: ExpressionProgram, stage: Int)
         throws(DocumentError)
     {
         (self.operation, self.limit, self.program, self.stage) = (operation, limit, program, stage)
+        collation = program.work.collation
         keyCount = order?.keys.count ?? 0
         descending = order?.keys.reversed().reduce(0) { $0 << 1 | ($1.isDescending ? 1 : 0) } ?? 0
         if program.nodes[Int(limit)].op == .constant { constantLimit = try countMax(ofGroup: .none) }
@@ -41,12 +43,12 @@ final class Selection {
 
     /// Below 0 if `left` comes first in the result, 0 for a tie.
     func compare(_ left: ValueBytes, _ right: ValueBytes) -> Int32 {
-        if operation == .minN { return compareValues(left, right) }
-        if operation == .maxN { return compareValues(right, left) }
+        if operation == .minN { return collation.compare(left, right) }
+        if operation == .maxN { return collation.compare(right, left) }
         guard keyCount > 0 else { return 0 }
         var (left, right) = (ElementWalk(left), ElementWalk(right))
         for index in 0..<keyCount {
-            let order: Int32 = compareValues(left.next()!, right.next()!)
+            let order: Int32 = collation.compare(left.next()!, right.next()!)
             if order != 0 { return descending >> index & 1 == 0 ? order : -order }
         }
         return 0

@@ -48,7 +48,7 @@ final class EquiJoin {
     ) {
         (self.collection, self.field, self.source, self.byteCountMax, self.work) = (collection, field, source, byteCountMax, work)
         self.computed = computed.union(ComputedFields(path: field.text)).intersection(ComputedFields(availableIn: source.shape))
-        isByKey = field.text.elementsEqual("_id".utf8)
+        isByKey = field.text.elementsEqual("_id".utf8) && work.collation.isBinary
         candidates = ReservedList(work.context, for: "$lookup")
         filter = RowBuffer(work.context)
     }
@@ -78,7 +78,7 @@ final class EquiJoin {
             method = .hash
             return
         }
-        guard !source.hasFastWay(to: field, in: collection) else {
+        guard !source.hasFastWay(to: field, in: collection, work.collation) else {
             method = .search
             return
         }
@@ -140,7 +140,9 @@ final class EquiJoin {
             // The bounds of so many values in an index would take much more memory than the values.
             let hint: String? = values.count > FilterLimits().memberCountMax ? IndexDefinition.noIndexName : nil
             documents.scan = try source.matches(
-                collection!, CompiledFilter.compile(filter.bytes, shape: source.shape, limits: .storedValues), hint: hint)
+                collection!,
+                CompiledFilter.compile(filter.bytes, shape: source.shape, collation: work.collation, limits: .storedValues),
+                hint: hint)
             try source.checkAlive(collection!, work)
         }
         return try documents.feed(computing: computed, work, sink.take)

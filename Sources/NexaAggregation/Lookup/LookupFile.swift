@@ -20,7 +20,7 @@ final class LookupFile {
 
     private let path: FieldPath
     private let work: WorkClock
-    private let hash: ValueHash = ValueHash()
+    private let hash: ValueHash
     private let file: SpillStore
     private var sorter: RecordSorter?
     private var lastEntry: Entry?
@@ -34,7 +34,7 @@ final class LookupFile {
 
     init(_ path: FieldPath, byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
         self.path = path
-        self.work = work
+        (self.work, hash) = (work, ValueHash(work.collation))
         file = try SpillStore(work.context)
         sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work)
         firstHashes = RowBuffer(work.context, for: "$lookup")
@@ -117,7 +117,7 @@ final class LookupFile {
         try file.read(candidate.position..<candidate.position + Int(candidate.byteCount), into: document)
         var isFound = false
         try path.eachJoinValue(in: document.bytes) {
-            isFound = isFound || valuesAreEqual($0, value)
+            isFound = isFound || work.collation.equates($0, value)
             return !isFound
         }
         return isFound ? document.bytes : nil

@@ -124,8 +124,9 @@ final class LookupQueue {
     private static func firstEntryKey(of value: ValueBytes, in index: Index) -> [UInt8]? {
         withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Int(NEXA_ORDER_BYTES_MAX)) { room -> [UInt8]? in
             var isCut: Bool = false
-            let count: Int = nexa_order_encode(
-                value.baseAddress, value.count, index.definition.keys[0].isDescending, room.baseAddress, &isCut)
+            let count: Int = nexa_order_collate(
+                value.baseAddress, value.count, index.definition.keys[0].isDescending, index.definition.collation.code,
+                room.baseAddress, &isCut)
             return isCut ? nil : withUnsafeBytes(of: index.id.bigEndian) { Array($0) } + room[..<count]
         }
     }

@@ -25,9 +25,12 @@ struct MergeOperations {
         let on: [FieldPath] = merge.on
         let unique: [IndexDefinition] = (collection?.indexes ?? []).filter { $0.state == .ready }.map(\.definition).filter {
             $0.isUnique && $0.filter == nil && $0.keys.count == on.count && $0.keys.allSatisfy { on.contains($0.path) }
+                && $0.collation.agrees(with: work.collation)
         }
         guard on.isEmpty || !unique.isEmpty else {
-            throw destination.refuse("needs a unique index of '\(destination.collection)' on exactly the fields of 'on'")
+            throw destination.refuse(
+                "needs a unique index of '\(destination.collection)' on exactly the fields of 'on', with the pipeline's collation"
+            )
         }
         isSparse = unique.allSatisfy(\.isSparse)
     }
@@ -96,7 +99,8 @@ struct MergeOperations {
             filter.output.writeString("$eq")
             if value.isEmpty { filter.output.writeNil() } else { filter.output.append(value) }
         }
-        return try CompiledFilter.compile(filter.bytes, limits: .storedValues)
+        return try CompiledFilter.compile(
+            filter.bytes, collation: merge.on.isEmpty ? .binary : work.collation, limits: .storedValues)
     }
 
     private func write(_ operation: StaticString, _ document: ValueBytes, key: ValueBytes?, revision: LSN?, to batch: RowBuffer)

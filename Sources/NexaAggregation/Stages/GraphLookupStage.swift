@@ -39,7 +39,7 @@ final class GraphLookupStage: JoinStage {
 
     init(_ plan: Plan, _ target: Target, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
         self.plan = plan
-        (values, visited) = (GroupTable([], for: "$graphLookup", work), GroupTable([], for: "$graphLookup", work))
+        (values, visited) = (GroupTable([], for: "$graphLookup", work), GroupTable([], for: "$graphLookup", isBinary: true, work))
         (probed, visitor, shaped) = (LocalValues([], work), Visitor(work), RowBuffer(work.context))
         super.init(target, ListStage(for: "$graphLookup", work), program, stage: number, work)
         visitor.owner = self

@@ -57,7 +57,11 @@ final class LookupStage: JoinStage {
         if queue == nil, !sequence(first: self as Stage, next: { $0.next }).contains(where: { $0 is LimitStage }) {
             let field: FieldPath = join.field
             let index: Index? =
-                field.text == Array("_id".utf8) ? nil : collection.indexes.first { $0.definition.keys[0].path == field }
+                field.text == Array("_id".utf8) && work.collation.isBinary
+                ? nil
+                : collection.indexes.first {
+                    $0.definition.keys[0].path == field && $0.definition.collation.agrees(with: work.collation)
+                }
             queue = LookupQueue(engine, collection, index: index, work.context)
         }
         return queue

@@ -10,12 +10,15 @@ struct ValueHash {
 
     /// Random, so that clients cannot store values that collide.
     private let seed = UInt64.random(in: .min ... .max)
+    private let collation: Collation
+
+    init(_ collation: Collation) { self.collation = collation }
 
     @inline(__always)
     func callAsFunction(_ value: ValueBytes) -> UInt64 {
         guard value.count > 0 else { return seed }
         let tag = value[0]
-        if tag & 0xE0 == 0xA0 { return nexa_xxh3(value.baseAddress! + 1, value.count - 1, seed) }
+        if tag & 0xE0 == 0xA0, collation.isBinary { return nexa_xxh3(value.baseAddress! + 1, value.count - 1, seed) }
         if tag < 0x80 { return mixed(UInt64(tag)) }
         // A timestamp of whole seconds.
         if tag == 0xD6, value[1] == 0xFF {
@@ -69,7 +72,8 @@ struct ValueHash {
             }
         case .string:
             guard let text = try? reader.readStringBytes() else { return 0 }
-            return nexa_xxh3(text.baseAddress, text.count, seed)
+            if collation.isBinary { return nexa_xxh3(text.baseAddress, text.count, seed) }
+            return nexa_collation_hash(collation.code, text.baseAddress?.assumingMemoryBound(to: UInt8.self), text.count, seed)
         case .binary:
             guard let bytes = try? reader.readBinBytes() else { return 0 }
             return nexa_xxh3(bytes.baseAddress, bytes.count, ~seed)

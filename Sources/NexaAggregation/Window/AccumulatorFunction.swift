@@ -126,7 +126,7 @@ final class SlidingExtremeFunction: FrameFunction {
     override func add(_ record: RecordCursor) throws(DocumentError) {
         let new: ValueBytes = record.field(input)
         if new.isNullOrMissing { return }
-        while entries.count > head, sign * Int(compareValues(new, value(entries.count - 1))) < 0 {
+        while entries.count > head, sign * Int(work.collation.compare(new, value(entries.count - 1))) < 0 {
             bytes.output.truncate(to: entries.elements.removeLast().bytes.lowerBound)
         }
         try entries.append((record.index, bytes.byteCount..<bytes.byteCount + new.count))

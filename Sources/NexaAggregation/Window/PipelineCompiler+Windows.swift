@@ -64,7 +64,10 @@ extension PipelineCompiler {
             }
         }
         if !keys.isEmpty {
-            stages.append(SortStage(SortSpec(keys: keys), capacity: .max, byteCountMax: byteCountMax, source.engine, work))
+            stages.append(
+                SortStage(
+                    SortSpec(keys: keys, collation: work.collation), capacity: .max, byteCountMax: byteCountMax, source.engine,
+                    work))
         }
         return stages + [WindowStage(window.plan, program, stage: number, work)]
     }

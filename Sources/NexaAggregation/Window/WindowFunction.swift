@@ -59,7 +59,7 @@ final class RankFunction: WindowFunction {
         values.removeAll()
         for key in keys {
             let value: ValueBytes =
-                switch key.path.sortValue(in: row, descending: key.isDescending) {
+                switch key.path.sortValue(in: row, descending: key.isDescending, collation: work.collation) {
                 case .emptyArray: .none
                 case .missing: program.single.null
                 case .value(let value): value
@@ -67,7 +67,7 @@ final class RankFunction: WindowFunction {
             try values.append(field: value)
             guard isPeer else { continue }
             let other: ValueBytes = earlier.takeField()
-            isPeer = value.isEmpty || other.isEmpty ? value.count == other.count : valuesAreEqual(value, other)
+            isPeer = value.isEmpty || other.isEmpty ? value.count == other.count : work.collation.equates(value, other)
         }
         swap(&previous, &values)
         if !isPeer { rank = isDense ? rank + 1 : current.index + 1 }

@@ -49,7 +49,7 @@ final class WindowStage: Stage {
             if records.count == 0 {
                 key.release()
                 try key.append(value)
-            } else if !valuesAreEqual(value, key.bytes) {
+            } else if !work.collation.equates(value, key.bytes) {
                 try held.append(row)
                 try finish()
                 return .stop

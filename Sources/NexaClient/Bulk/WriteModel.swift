@@ -14,37 +14,44 @@ public struct WriteModel<Element: Codable & Sendable>: Sendable {
     var sort: [QueryOptions.Order] = []
     var upsert: Bool = false
     var hint: String?
+    var collation: Collation?
 
     /// Inserts a document. A key that exists is a failure.
     public static func insertOne(_ element: Element) -> Self { Self(action: .insert(element)) }
 
     /// Updates the first document that matches.
     public static func updateOne(
-        _ filter: Document, _ updates: Document, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil
+        _ filter: Document, _ updates: Document, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil,
+        collation: Collation? = nil
     ) -> Self {
-        Self(action: .update(updates), filter: filter, sort: sort, upsert: upsert, hint: hint)
+        Self(action: .update(updates), filter: filter, sort: sort, upsert: upsert, hint: hint, collation: collation)
     }
 
     /// Updates every document that matches.
-    public static func updateMany(_ filter: Document, _ updates: Document, upsert: Bool = false, hint: String? = nil) -> Self {
-        Self(action: .update(updates), filter: filter, isMany: true, upsert: upsert, hint: hint)
+    public static func updateMany(
+        _ filter: Document, _ updates: Document, upsert: Bool = false, hint: String? = nil, collation: Collation? = nil
+    ) -> Self {
+        Self(action: .update(updates), filter: filter, isMany: true, upsert: upsert, hint: hint, collation: collation)
     }
 
     /// Replaces the first document that matches.
     public static func replaceOne(
-        _ filter: Document, _ element: Element, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil
+        _ filter: Document, _ element: Element, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil,
+        collation: Collation? = nil
     ) -> Self {
-        Self(action: .replace(element), filter: filter, sort: sort, upsert: upsert, hint: hint)
+        Self(action: .replace(element), filter: filter, sort: sort, upsert: upsert, hint: hint, collation: collation)
     }
 
     /// Deletes the first document that matches.
-    public static func deleteOne(_ filter: Document, sort: [QueryOptions.Order] = [], hint: String? = nil) -> Self {
-        Self(action: .delete, filter: filter, sort: sort, hint: hint)
+    public static func deleteOne(
+        _ filter: Document, sort: [QueryOptions.Order] = [], hint: String? = nil, collation: Collation? = nil
+    ) -> Self {
+        Self(action: .delete, filter: filter, sort: sort, hint: hint, collation: collation)
     }
 
     /// Deletes every document that matches.
-    public static func deleteMany(_ filter: Document, hint: String? = nil) -> Self {
-        Self(action: .delete, filter: filter, isMany: true, hint: hint)
+    public static func deleteMany(_ filter: Document, hint: String? = nil, collation: Collation? = nil) -> Self {
+        Self(action: .delete, filter: filter, isMany: true, hint: hint, collation: collation)
     }
 }
 

@@ -11,43 +11,51 @@ extension NexaCollection {
     /// conditions of the filter and the updates.
     @discardableResult
     public func updateOne(
-        _ filter: Document, _ updates: Document, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil
+        _ filter: Document, _ updates: Document, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil,
+        collation: Collation? = nil
     ) async throws(NexaError) -> UpdateResult {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            updates: .document(updates))
+            updates: .document(updates)
+        ).collated(collation)
         return try await changeOne(request)
     }
 
     /// Replaces the first document that matches by a whole document, which keeps the key.
     @discardableResult
     public func replaceOne(
-        _ filter: Document, _ element: Element, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil
+        _ filter: Document, _ element: Element, sort: [QueryOptions.Order] = [], upsert: Bool = false, hint: String? = nil,
+        collation: Collation? = nil
     ) async throws(NexaError) -> UpdateResult {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            data: try encode(element))
+            data: try encode(element)
+        ).collated(collation)
         return try await changeOne(request)
     }
 
     /// Deletes the first document that matches. Answers whether there was one.
     @discardableResult
     public func deleteOne(
-        _ filter: Document, sort: [QueryOptions.Order] = [], hint: String? = nil
+        _ filter: Document, sort: [QueryOptions.Order] = [], hint: String? = nil, collation: Collation? = nil
     ) async throws(NexaError) -> Bool {
-        try await changeOne(.deleteByFilter(database: database, collection: name, filters: filter, sort: sort.value, hint: hint))
-            .matched > 0
+        try await changeOne(
+            .deleteByFilter(database: database, collection: name, filters: filter, sort: sort.value, hint: hint).collated(
+                collation)
+        )
+        .matched > 0
     }
 
     /// Does what `updateOne` does, and answers the document from before or after the change; nil if there was none.
     @discardableResult
     public func findOneAndUpdate(
         _ filter: Document, _ updates: Document, returning: ReturnedDocument = .before, sort: [QueryOptions.Order] = [],
-        projection: QueryOptions.Projection? = nil, upsert: Bool = false, hint: String? = nil
+        projection: QueryOptions.Projection? = nil, upsert: Bool = false, hint: String? = nil, collation: Collation? = nil
     ) async throws(NexaError) -> Element? {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            updates: .document(updates), returning: returning.rawValue, projection: projection?.value)
+            updates: .document(updates), returning: returning.rawValue, projection: projection?.value
+        ).collated(collation)
         return try await findAndChange(request)
     }
 
@@ -55,23 +63,26 @@ extension NexaCollection {
     @discardableResult
     public func findOneAndReplace(
         _ filter: Document, _ element: Element, returning: ReturnedDocument = .before, sort: [QueryOptions.Order] = [],
-        projection: QueryOptions.Projection? = nil, upsert: Bool = false, hint: String? = nil
+        projection: QueryOptions.Projection? = nil, upsert: Bool = false, hint: String? = nil, collation: Collation? = nil
     ) async throws(NexaError) -> Element? {
         let request = Request.updateByFilter(
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
-            data: try encode(element), returning: returning.rawValue, projection: projection?.value)
+            data: try encode(element), returning: returning.rawValue, projection: projection?.value
+        ).collated(collation)
         return try await findAndChange(request)
     }
 
     /// Deletes the first document that matches, and answers it; nil where there was none.
     @discardableResult
     public func findOneAndDelete(
-        _ filter: Document, sort: [QueryOptions.Order] = [], projection: QueryOptions.Projection? = nil, hint: String? = nil
+        _ filter: Document, sort: [QueryOptions.Order] = [], projection: QueryOptions.Projection? = nil, hint: String? = nil,
+        collation: Collation? = nil
     ) async throws(NexaError) -> Element? {
         try await findAndChange(
             .deleteByFilter(
                 database: database, collection: name, filters: filter, sort: sort.value, hint: hint, returning: "before",
-                projection: projection?.value))
+                projection: projection?.value
+            ).collated(collation))
     }
 
     // MARK: All that match
@@ -84,19 +95,22 @@ extension NexaCollection {
     @discardableResult
     public func updateMany(
         _ filter: Document, _ updates: Document, upsert: Bool = false, startAfter: (any KeyConvertible)? = nil,
-        hint: String? = nil
+        hint: String? = nil,
+        collation: Collation? = nil
     ) async throws(NexaError) -> UpdateResult {
         let request = Request.updateByFilter(
-            database: database, collection: name, filters: filter, hint: hint, updates: .document(updates), many: true)
+            database: database, collection: name, filters: filter, hint: hint, updates: .document(updates), many: true
+        ).collated(collation)
         return try await changeMany(request, startAfter?.keyValue, upsert: upsert)
     }
 
     /// Deletes every document that matches, in batches as `updateMany`, and answers how many it deleted.
     @discardableResult
     public func deleteMany(
-        _ filter: Document, startAfter: (any KeyConvertible)? = nil, hint: String? = nil
+        _ filter: Document, startAfter: (any KeyConvertible)? = nil, hint: String? = nil, collation: Collation? = nil
     ) async throws(NexaError) -> Int {
         let request = Request.deleteByFilter(database: database, collection: name, filters: filter, hint: hint, many: true)
+            .collated(collation)
         return try await changeMany(request, startAfter?.keyValue).matched
     }
 

@@ -46,10 +46,11 @@ extension NexaCollection {
 
     /// The distinct values of a field or dotted path, in order. For an array its elements count, not the array.
     public func distinct(
-        _ path: String, _ filter: Document = [:], limit: Int? = nil, hint: String? = nil
+        _ path: String, _ filter: Document = [:], limit: Int? = nil, hint: String? = nil, collation: Collation? = nil
     ) async throws(NexaError) -> [DocumentValue] {
         let request = Request.distinct(
-            database: database, collection: name, field: path, filters: filter, limit: limit, hint: hint)
+            database: database, collection: name, field: path, filters: filter, limit: limit, hint: hint
+        ).collated(collation)
         return try await client.perform(request).elements("values", of: DocumentValue.self)
     }
 }

@@ -4,7 +4,9 @@ import NexaWire
 /// The exchange of CONNECT, as pure functions: the client's request, and the reading of the answer.
 package enum Handshake {
     /// The protocol features that this client supports. The node's answer names those that both support.
-    static let features = ["request_id", "token", "stream", "duplicate", "op_id", "guard", "traceparent", "transactions"]
+    static let features = [
+        "request_id", "token", "stream", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation",
+    ]
 
     /// The payload of CONNECT.
     package static func greeting(_ configuration: ClientConfiguration) -> Document {
@@ -50,6 +52,8 @@ package struct ServerHello: Sendable {
     package var hasCompression: Bool
     /// Whether the node checks `filters` on the operations of a batch. Older nodes ignore them.
     package var hasGuards: Bool
+    /// Likewise for `collation`.
+    package var hasCollation: Bool
     /// Older nodes would ignore `txn` and write at once.
     package var hasTransactions: Bool
     /// Older nodes reject the field in some requests.
@@ -74,6 +78,7 @@ package struct ServerHello: Sendable {
         hasTokens = granted.contains("token")
         hasOperationIDs = granted.contains("op_id")
         hasGuards = granted.contains("guard")
+        hasCollation = granted.contains("collation")
         hasTransactions = granted.contains("transactions")
         takesTraceparent = granted.contains("traceparent")
         hasCompression = granted.contains("lz4")

@@ -184,6 +184,7 @@ final class ChunkSource: @unchecked Sendable {
         var request: Request = if let scope { try scope.statement(request) } else { request }
         let connection =
             if let scope { try await scope.connect() } else { try await client.topology.acquire(need, deadline: deadline) }
+        if let error: NexaError = request.refusal(by: connection) { throw error }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()
         attempt.sendsTraceparent = connection.hello.takesTraceparent

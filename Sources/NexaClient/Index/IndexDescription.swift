@@ -16,10 +16,13 @@ public struct IndexOptions: Sendable {
     public var vector: VectorIndexOptions?
     /// Makes it a full-text index of the fields.
     public var text: TextIndexOptions?
+    /// The index then serves queries with the same collation.
+    public var collation: Collation?
 
     public init(
         name: String? = nil, isUnique: Bool = false, isSparse: Bool = false, filter: Document = [:],
-        expireAfterSeconds: Int? = nil, vector: VectorIndexOptions? = nil, text: TextIndexOptions? = nil
+        expireAfterSeconds: Int? = nil, vector: VectorIndexOptions? = nil, text: TextIndexOptions? = nil,
+        collation: Collation? = nil
     ) {
         self.name = name
         self.isUnique = isUnique
@@ -28,6 +31,7 @@ public struct IndexOptions: Sendable {
         self.expireAfterSeconds = expireAfterSeconds
         self.vector = vector
         self.text = text
+        self.collation = collation
     }
 }
 

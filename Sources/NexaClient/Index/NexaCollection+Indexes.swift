@@ -17,7 +17,8 @@ extension NexaCollection {
             database: database, collection: name, keys: keys, name: options.name, unique: options.isUnique.trueOrNil,
             sparse: options.isSparse.trueOrNil, filters: options.filter, expireAfter: options.expireAfterSeconds,
             vector: options.vector.map { .document($0.document) }, text: options.text.map { .document($0.document) },
-            wait: waits ? nil : false)
+            wait: waits ? nil : false
+        ).collated(options.collation)
         // The node gets less time than the client waits, so that its answer about the progress arrives in time.
         request.answerMilliseconds = Int(min((client.timeoutNanoseconds ?? 0) / 4_000_000, 1_000))
         while true {
@@ -47,17 +48,21 @@ extension NexaCollection {
 
     /// The results of a pipeline of stages, one by one: `[["$match": [...]], ["$group": [...]]]`.
     public func aggregate<Result: Codable & Sendable>(
-        _ pipeline: [Document], as type: Result.Type = Document.self, hint: String? = nil, batchSize: Int? = nil
+        _ pipeline: [Document], as type: Result.Type = Document.self, hint: String? = nil, batchSize: Int? = nil,
+        collation: Collation? = nil
     ) -> Cursor<Result> {
-        let request = Request.aggregate(database: database, collection: name, pipeline: pipeline, hint: hint)
+        let request = Request.aggregate(database: database, collection: name, pipeline: pipeline, hint: hint).collated(collation)
         return Cursor(client: client, request: request, batchSize: batchSize)
     }
 
     /// Runs a pipeline that ends in `$out` or `$merge`, and returns the number of documents written.
     /// It is not retried.
     @discardableResult
-    public func materialize(_ pipeline: [Document], hint: String? = nil) async throws(NexaError) -> Int {
-        let request: Request = .materialize(database: database, collection: name, pipeline: pipeline, hint: hint)
+    public func materialize(_ pipeline: [Document], hint: String? = nil, collation: Collation? = nil) async throws(NexaError)
+        -> Int
+    {
+        let request: Request = .materialize(database: database, collection: name, pipeline: pipeline, hint: hint).collated(
+            collation)
         return try await client.write(request).document()["count"]?.intValue ?? 0
     }
 }

@@ -42,7 +42,7 @@ extension NexaClient {
     @inline(__always)
     private func carryOut(_ request: Request, began: UInt64, deadline: UInt64) async throws(NexaError) -> Reply {
         let need = request.isWrite ? Need.write : .read(configuration.readPreference)
-        guard scope == nil, !request.hasGuards, let connection = topology.choose(need),
+        guard scope == nil, !request.hasGuards, !request.hasCollation, let connection = topology.choose(need),
             !request.isWrite || !connection.slowDown.isAsked
         else {
             return try await tryRepeatedly(request, began: began, deadline: deadline, first: nil)
@@ -123,6 +123,9 @@ extension NexaClient {
                     let error = NexaError(.server, message, code: "UNSUPPORTED")
                     throw retries?.isInDoubt == true ? .inDoubt(error) : error
                 }
+            }
+            if let error: NexaError = request.refusal(by: connection) {
+                throw retries?.isInDoubt == true ? .inDoubt(error) : error
             }
             let attempt =
                 made?.attempt ?? prepare(request, for: connection, now: now, deadline: deadline, operationID: operationID)

@@ -28,10 +28,12 @@ public struct QueryOptions: Sendable {
     public var batchSize: Int?
     /// The name of the index to use, or `none` to examine all documents; nil: the node chooses.
     public var hint: String?
+    /// Nil: strings are compared by their bytes.
+    public var collation: Collation?
 
     public init(
         sort: [Order] = [], limit: Int? = nil, skip: Int? = nil, projection: Projection? = nil, batchSize: Int? = nil,
-        hint: String? = nil
+        hint: String? = nil, collation: Collation? = nil
     ) {
         self.sort = sort
         self.limit = limit
@@ -39,6 +41,7 @@ public struct QueryOptions: Sendable {
         self.projection = projection
         self.batchSize = batchSize
         self.hint = hint
+        self.collation = collation
     }
 }
 
@@ -49,7 +52,8 @@ extension Request {
         query(
             database: database, collection: collection, filters: filter, sort: options.sort.value, limit: options.limit,
             skip: options.skip, projection: options.projectionDocument.map(DocumentValue.document) ?? options.projection?.value,
-            hint: options.hint, page: page)
+            hint: options.hint, page: page
+        ).collated(options.collation)
     }
 }
 

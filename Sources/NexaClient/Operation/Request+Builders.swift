@@ -80,7 +80,7 @@ extension Request {
         database: String? = nil, collection: String, filters: Document, sort: DocumentValue? = nil, upsert: Bool? = nil,
         hint: String? = nil, updates: DocumentValue? = nil, data: EncodedValue? = nil, returning: String? = nil,
         projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil, rev: Bool? = nil,
-        includeVector: Bool? = nil
+        includeVector: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.updateByFilter, isWrite: true, database: database, collection: collection)
         request.add(filter: filters, isRequired: true)
@@ -95,6 +95,7 @@ extension Request {
         request.add("start_after", startAfter)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
+        request.add("collation", collation)
         return request
     }
 
@@ -102,7 +103,7 @@ extension Request {
     static func deleteByFilter(
         database: String? = nil, collection: String, filters: Document, sort: DocumentValue? = nil, hint: String? = nil,
         returning: String? = nil, projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil,
-        rev: Bool? = nil, includeVector: Bool? = nil
+        rev: Bool? = nil, includeVector: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.deleteByFilter, isWrite: true, database: database, collection: collection)
         request.add(filter: filters, isRequired: true)
@@ -114,6 +115,7 @@ extension Request {
         request.add("start_after", startAfter)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
+        request.add("collation", collation)
         return request
     }
 
@@ -122,7 +124,7 @@ extension Request {
         database: String? = nil, collection: String, filters: Document = [:], sort: DocumentValue? = nil,
         limit: Int? = nil, skip: Int? = nil, projection: DocumentValue? = nil, hint: String? = nil,
         page: DocumentValue? = nil, stream: Bool? = nil, batchSize: Int? = nil, rev: Bool? = nil,
-        includeVector: Bool? = nil
+        includeVector: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.query, database: database, collection: collection)
         request.add(filter: filters)
@@ -136,52 +138,59 @@ extension Request {
         request.add("batch_size", scalar: batchSize)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
+        request.add("collation", collation)
         return request
     }
 
     /// Counts the documents that match a filter.
     static func count(
-        database: String? = nil, collection: String, filters: Document = [:], hint: String? = nil
+        database: String? = nil, collection: String, filters: Document = [:], hint: String? = nil,
+        collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.count, database: database, collection: collection)
         request.add(filter: filters)
         request.add("hint", scalar: hint)
+        request.add("collation", collation)
         return request
     }
 
     /// Returns the distinct values of a field, in sort order.
     static func distinct(
         database: String? = nil, collection: String, field: String, filters: Document = [:], limit: Int? = nil,
-        hint: String? = nil
+        hint: String? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.distinct, database: database, collection: collection)
         request.add("field", scalar: field)
         request.add(filter: filters)
         request.add("limit", scalar: limit)
         request.add("hint", scalar: hint)
+        request.add("collation", collation)
         return request
     }
 
     /// Runs an aggregation pipeline.
     static func aggregate(
         database: String? = nil, collection: String, pipeline: [Document], hint: String? = nil, stream: Bool? = nil,
-        batchSize: Int? = nil
+        batchSize: Int? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.aggregate, database: database, collection: collection)
         request.add(pipeline: pipeline)
         request.add("hint", scalar: hint)
         request.add("stream", scalar: stream)
         request.add("batch_size", scalar: batchSize)
+        request.add("collation", collation)
         return request
     }
 
     /// Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection.
     static func materialize(
-        database: String? = nil, collection: String, pipeline: [Document], hint: String? = nil
+        database: String? = nil, collection: String, pipeline: [Document], hint: String? = nil,
+        collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.materialize, isWrite: true, database: database, collection: collection)
         request.add(pipeline: pipeline)
         request.add("hint", scalar: hint)
+        request.add("collation", collation)
         return request
     }
 
@@ -265,7 +274,7 @@ extension Request {
         page: DocumentValue? = nil, vector: DocumentValue? = nil, like: DocumentValue? = nil, field: String? = nil,
         metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil, exact: Bool? = nil,
         text: String? = nil, match: String? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
-        rankConstant: Int? = nil, check: Bool? = nil
+        rankConstant: Int? = nil, check: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.explain, database: database, collection: collection)
         request.add(filter: filters)
@@ -288,6 +297,7 @@ extension Request {
         request.add("candidates", scalar: candidates)
         request.add("rank_constant", scalar: rankConstant)
         request.add("check", scalar: check)
+        request.add("collation", collation)
         return request
     }
 
@@ -412,7 +422,7 @@ extension Request {
     static func createIndex(
         database: String? = nil, collection: String, keys: DocumentValue, name: String? = nil, unique: Bool? = nil,
         sparse: Bool? = nil, filters: Document = [:], expireAfter: Int? = nil, vector: DocumentValue? = nil,
-        text: DocumentValue? = nil, wait: Bool? = nil
+        text: DocumentValue? = nil, wait: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.createIndex, isWrite: true, database: database, collection: collection)
         request.add("keys", keys)
@@ -424,6 +434,7 @@ extension Request {
         request.add("vector", vector)
         request.add("text", text)
         request.add("wait", scalar: wait)
+        request.add("collation", collation)
         return request
     }
 

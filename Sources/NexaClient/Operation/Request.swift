@@ -20,6 +20,8 @@ package struct Request: Sendable {
     package var answerMilliseconds = 0
     /// Whether an operation of this batch has a guard. Only a node that checks guards may receive it.
     package var hasGuards = false
+    /// Likewise for `collation`.
+    var hasCollation: Bool = false
     /// The caller's W3C trace context.
     package var traceparent: String?
     /// Why this request must not be sent. It is thrown with the errors of `checkNames`, because cursors are created without

@@ -49,6 +49,7 @@ final class TransactionScope: Sendable {
         defer { leave() }
         do throws(NexaError) {
             let connection = try await connect()
+            if let error: NexaError = request.refusal(by: connection) { throw error }
             let reply = try await exchange(request, on: connection, deadline: min(deadline, plan.deadline))
             if request.isWrite, reply.type == .duplicate { fail(reply.refusal) }
             return reply

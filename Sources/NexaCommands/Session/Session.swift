@@ -31,12 +31,14 @@ package struct Features: OptionSet, Sendable {
     package static let traceparent = Features(rawValue: 256)
     /// A client must not send `txn` without this: an older node would ignore the field.
     package static let transactions = Features(rawValue: 512)
+    /// Nor must it send `collation` without this.
+    package static let collation = Features(rawValue: 1024)
 
     /// All that this node knows, by the names of the protocol.
     package static let names: [(name: StaticString, feature: Features)] = [
         ("request_id", .requestID), ("token", .token), ("lz4", .lz4), ("stream", .stream), ("compact", .compact),
         ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard), ("traceparent", .traceparent),
-        ("transactions", .transactions),
+        ("transactions", .transactions), ("collation", .collation),
     ]
 }
 

@@ -36,7 +36,7 @@ extension UpdateFields {
         try program.budget.reserve(.program, Self.pipelineByteCount)
         do throws(DocumentError) {
             let compiled: any UpdatePipeline = try pipelineCompiler.compile(
-                stages, shape: usesIDField ? .addsID : [], now: pipelineTime, context)
+                stages, shape: usesIDField ? .addsID : [], now: pipelineTime, collation: program.collation, context)
             pipeline = LoadedPipeline(stages: compiled, key: key, usesIDField: usesIDField)
         } catch {
             throw failure(error)

@@ -58,8 +58,10 @@ package struct UpdateFields {
     /// operators, for invalid operators, and for another `_id`. `filter` is the one that found the document, which `$` in a path
     /// needs; its bytes are not kept.
     package mutating func load(
-        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer = .none
+        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer = .none,
+        collation: Collation = .binary
     ) throws(DocumentError) {
+        program.collation = collation
         fields.removeAll(keepingCapacity: true)
         if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none

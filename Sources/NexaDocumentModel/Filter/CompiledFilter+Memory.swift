@@ -15,12 +15,15 @@ extension CompiledFilter {
     /// Compiles the filter of a request. Afterwards `memory` covers the filter and the plan that is made from it.
     package static func compile(
         _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
-        reserving memory: inout MemoryReservation
+        collation: Collation = .binary, reserving memory: inout MemoryReservation
     ) throws(DocumentError) -> CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
         var subject: FilterSubject = FilterSubject(documents: shape, text: text)
-        subject.makeExpressions = memory.context.filterExpressions
+        subject.collation = collation
+        subject.makeExpressions = { [context = memory.context] () throws(DocumentError) in
+            try context.filterExpressions(collation)
+        }
         let compiled = try compile(filter, on: subject)
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
@@ -32,7 +35,7 @@ extension CompiledFilter {
     /// with `$text` too, as in MongoDB.
     package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
         var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder)
-        subject.makeExpressions = context.filterExpressions
+        subject.makeExpressions = { () throws(DocumentError) in try context.filterExpressions(.binary) }
         _ = try compile(filter, on: subject)
     }
 
@@ -49,8 +52,8 @@ extension CompiledFilter {
 
 extension WorkContext {
     /// The time of an expression has no small bound, so it never runs on an event loop.
-    fileprivate func filterExpressions() throws(DocumentError) -> any FilterExpressions {
+    fileprivate func filterExpressions(_ collation: Collation) throws(DocumentError) -> any FilterExpressions {
         guard mode != .inline, let makeExpressions else { throw .wouldBlock }
-        return makeExpressions(self, nil)
+        return makeExpressions(self, nil, collation)
     }
 }

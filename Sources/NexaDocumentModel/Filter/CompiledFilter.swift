@@ -27,6 +27,7 @@ package final class CompiledFilter: @unchecked Sendable {
     /// The number of instructions of all regular expressions: how much work they may do for each byte of a document.
     package let patternSize: Int
 
+    package let collation: Collation
     package let program: nexa_filter
     /// The expressions that the program points to; held here so that they stay valid.
     package let regexes: [FilterRegex]
@@ -38,7 +39,8 @@ package final class CompiledFilter: @unchecked Sendable {
     /// The filter that owns the program's memory, if this one does not.
     private let owner: CompiledFilter?
 
-    init(_ parts: FilterProgram, keyRange: KeyRange, availableFields: ComputedFields = []) {
+    init(_ parts: FilterProgram, keyRange: KeyRange, availableFields: ComputedFields = [], collation: Collation) {
+        self.collation = collation
         self.keyRange = keyRange
         self.availableFields = availableFields
         computedFields = parts.computedFields
@@ -65,7 +67,7 @@ package final class CompiledFilter: @unchecked Sendable {
                     number, in: UnsafeRawBufferPointer(start: document, count: count))
             }, node_count: UInt32(parts.nodes.count), segment_count: UInt32(parts.segments.count),
             member_count: UInt32(parts.members.count), pool_len: UInt32(parts.pool.count),
-            regex_count: UInt32(parts.regexes.count))
+            regex_count: UInt32(parts.regexes.count), collation: collation.code)
         withUnsafePointer(to: program) { precondition(nexa_filter_check($0), "the compiler made a malformed program") }
     }
 
@@ -73,7 +75,7 @@ package final class CompiledFilter: @unchecked Sendable {
     package init(assumingTextOf filter: CompiledFilter) {
         var program: nexa_filter = filter.program
         program.text_matches = { _, _, _ in true }
-        self.program = program
+        (self.program, collation) = (program, filter.collation)
         // The root and the TEXT node.
         matchesEverything = program.node_count == 2 && program.nodes[1].op == NEXA_FILTER_TEXT.rawValue
         (keyRange, computedIDRange) = (filter.keyRange, filter.computedIDRange)
@@ -94,19 +96,21 @@ package final class CompiledFilter: @unchecked Sendable {
     /// Compiles the MessagePack map `filter`. No bytes and nil count as the empty filter. Throws BAD_FILTER naming operator and
     /// path.
     package static func compile(
-        _ filter: UnsafeRawBufferPointer, limits: FilterLimits = FilterLimits()
+        _ filter: UnsafeRawBufferPointer, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
-        try compile(filter, on: FilterSubject(), limits: limits)
+        var subject: FilterSubject = FilterSubject()
+        subject.collation = collation
+        return try compile(filter, on: subject, limits: limits)
     }
 
     /// Compiles the filter of a request, in which the server's own fields mean what a response of
     /// this shape shows. `$text` is refused without `text`, and `$expr` without `expressions`.
     package static func compile(
         _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
-        expressions: (any FilterExpressions)? = nil, limits: FilterLimits = FilterLimits()
+        expressions: (any FilterExpressions)? = nil, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
         var subject: FilterSubject = FilterSubject(documents: shape, text: text)
-        subject.expressions = expressions
+        (subject.expressions, subject.collation) = (expressions, collation)
         return try compile(filter, on: subject, limits: limits)
     }
 
@@ -116,26 +120,31 @@ package final class CompiledFilter: @unchecked Sendable {
         var compiler = FilterCompiler(limits: limits)
         compiler.subject = subject
         try compiler.compile(filter)
-        return CompiledFilter(compiler.program, keyRange: compiler.keyRange, availableFields: subject.computedFields)
+        return CompiledFilter(
+            compiler.program, keyRange: compiler.keyRange, availableFields: subject.computedFields, collation: subject.collation)
     }
 
     /// Compiles a filter on the elements of one array, for `matchesElement`. Every path begins with `name`, which stands for the
     /// element, as in `{"item.price": {"$gt": 5}}` with the name `item`.
     package static func compile(
-        _ filter: UnsafeRawBufferPointer, ofElement name: UnsafeRawBufferPointer, limits: FilterLimits = FilterLimits()
+        _ filter: UnsafeRawBufferPointer, ofElement name: UnsafeRawBufferPointer, collation: Collation = .binary,
+        limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
         var compiler = FilterCompiler(limits: limits, elementName: name)
+        compiler.subject.collation = collation
         try compiler.compile(filter)
-        return CompiledFilter(compiler.program, keyRange: KeyRange())
+        return CompiledFilter(compiler.program, keyRange: KeyRange(), collation: collation)
     }
 
     /// Compiles the condition of a field, a literal or a map of operators, for `matchesElement`. Error messages name `path`.
     package static func compile(
-        condition: UnsafeRawBufferPointer, path: UnsafeRawBufferPointer, limits: FilterLimits = FilterLimits()
+        condition: UnsafeRawBufferPointer, path: UnsafeRawBufferPointer, collation: Collation = .binary,
+        limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
         var compiler = FilterCompiler(limits: limits)
+        compiler.subject.collation = collation
         try compiler.compile(condition: condition, path)
-        return CompiledFilter(compiler.program, keyRange: KeyRange())
+        return CompiledFilter(compiler.program, keyRange: KeyRange(), collation: collation)
     }
 
     /// Whether a MessagePack value matches a filter that was compiled for elements. It counts as the value of a field: an array

@@ -49,10 +49,11 @@ package struct FieldPath: Sendable, Equatable {
     }
 
     /// What `document` sorts by at this path: its smallest value there, or for a descending sort its largest.
-    package func sortValue(in document: UnsafeRawBufferPointer, descending: Bool) -> SortValue {
+    package func sortValue(in document: UnsafeRawBufferPointer, descending: Bool, collation: Collation = .binary) -> SortValue {
         var value = nexa_bytes()
         let kind = withSegments {
-            nexa_path_sort_value(document.baseAddress, document.count, text, $0, segments.count, descending, &value)
+            nexa_path_collated_sort_value(
+                document.baseAddress, document.count, text, $0, segments.count, descending, collation.code, &value)
         }
         switch kind {
         case NEXA_SORT_EMPTY_ARRAY: return .emptyArray

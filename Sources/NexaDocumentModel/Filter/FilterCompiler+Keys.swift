@@ -7,6 +7,7 @@ import NexaWire
 extension FilterCompiler {
     /// Narrows the keys of the matches by a comparison that each of them meets.
     mutating func bindKey(_ op: nexa_filter_op, _ path: FilterPath, _ operands: some Sequence<UnsafeRawBufferPointer>) {
+        guard operands.allSatisfy(comparesAsKey) else { return }
         func narrow(_ range: inout KeyRange) {
             guard op != NEXA_FILTER_EQ else { return range.require(oneOf: operands.compactMap { DocumentKey(id: $0)?.bytes }) }
             for operand in operands { range.require(op, ofTypeOf: operand) }
@@ -47,8 +48,13 @@ extension FilterCompiler {
             end(node)
             end(alternatives)
         }
-        if bindsKey { keyRange.require(op, key.bytes) }
+        if bindsKey, comparesAsKey(id) { keyRange.require(op, key.bytes) }
         return true
+    }
+
+    /// Keys are in the order of their bytes, which strings under a collation are not.
+    private func comparesAsKey(_ operand: UnsafeRawBufferPointer) -> Bool {
+        subject.collation.isBinary || operand.kind != .string
     }
 
     private static func keyComparison(_ operand: UnsafeRawBufferPointer) -> (op: nexa_filter_op, id: UnsafeRawBufferPointer)? {

@@ -231,7 +231,7 @@ package struct FilterCompiler {
         let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)
         defer { withExtendedLifetime(times) {} }
-        members.sort { nexa_mp_compare($0.baseAddress, $0.count, $1.baseAddress, $1.count) < 0 }
+        members.sort { subject.collation.compare($0, $1) < 0 }
         program.nodes[node].operand = UInt32(program.members.count)
         program.nodes[node].operand_len = UInt32(members.count)
         for member in members {

@@ -6,6 +6,7 @@ package struct FilterSubject {
     package var computedFields: ComputedFields = []
     /// Which fields hold server times: strings in the format of `TimestampFormatter`.
     package var times = Times.none
+    package var collation: Collation = .binary
     /// What `$text` searches; nil: it is refused.
     package var text: (any TextSchemaSource)?
     /// Evaluates `$expr`; nil: `makeExpressions` is called if one is needed. Without both it is refused.

@@ -4,7 +4,7 @@ import NexaWire
 ///
 ///     "age"   "-age"   {"age": -1, "name": 1}   [["age", -1], ["name", "asc"]]
 ///
-/// Order of values: `nexa_mp_compare`. A missing field sorts as null, an array by its smallest (descending: largest) element.
+/// Order of values: `nexa_mp_collate`. A missing field sorts as null, an array by its smallest (descending: largest) element.
 package struct SortSpec: Sendable {
     package static let keyCountMax = 8
 
@@ -22,13 +22,15 @@ package struct SortSpec: Sendable {
     }
 
     package private(set) var keys: [Key] = []
+    package private(set) var collation: Collation = .binary
 
     /// No fields: the order of the documents' keys.
-    package init(keys: [Key]) { self.keys = keys }
+    package init(keys: [Key], collation: Collation = .binary) { (self.keys, self.collation) = (keys, collation) }
 
     /// Nil if `bytes` ask for no order.
-    package init?(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
+    package init?(_ bytes: UnsafeRawBufferPointer, collation: Collation = .binary) throws(DocumentError) {
         try self.init(fields: bytes)
+        self.collation = collation
         // Read as the name of a field, MongoDB's insertion order would silently sort nothing.
         guard !keys.contains(where: { $0.path.text.elementsEqual("$natural".utf8) }) else {
             throw DocumentError(
@@ -51,7 +53,7 @@ package struct SortSpec: Sendable {
     }
 
     /// The order that a scan has anyway: keys are unique, so nothing after an ascending `_id` matters.
-    package var isKeyOrder: Bool { keys.first?.isDocumentKey ?? true }
+    package var isKeyOrder: Bool { keys.first.map { $0.isDocumentKey && collation.isBinary } ?? true }
 
     /// The computed fields that the keys would name, were they all available.
     package var computedFields: ComputedFields { keys.reduce([]) { $0.union(ComputedFields(path: $1.path.text)) } }

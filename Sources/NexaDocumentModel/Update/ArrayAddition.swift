@@ -97,10 +97,10 @@ struct ElementOrder {
     }
 
     /// Sorts the elements; equal ones keep their order.
-    func sort(_ elements: inout [UnsafeRawBufferPointer], _ budget: WriteBudget) throws(DocumentError) {
+    func sort(_ elements: inout [UnsafeRawBufferPointer], _ collation: Collation, _ budget: WriteBudget) throws(DocumentError) {
         try budget.sort(&elements) { left, right in
             for key in keys {
-                let order = compareValues(Self.value(left, key.path), Self.value(right, key.path))
+                let order = collation.compare(Self.value(left, key.path), Self.value(right, key.path))
                 if order != 0 { return key.isDescending ? order > 0 : order < 0 }
             }
             return false

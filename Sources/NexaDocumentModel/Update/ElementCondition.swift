@@ -20,14 +20,17 @@ enum ElementCondition {
         return ValueSet.byteCount(ofValues: operation == .pullAll ? (try? reader.readArrayHeader()) ?? 0 : 1)
     }
 
-    init(_ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer, _ budget: WriteBudget)
+    init(
+        _ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer, _ collation: Collation,
+        _ budget: WriteBudget
+    )
         throws(DocumentError)
     {
         if operation == .pullAll {
             guard let values = ArrayAddition.elements(of: operand) else {
                 throw operation.refusal(path, "the operand must be an array")
             }
-            self = .equal(try ValueSet(values, budget))
+            self = .equal(try ValueSet(values, collation, budget))
             return
         }
         var isCondition: Bool = FilterCompiler.isRegex(operand)
@@ -35,14 +38,14 @@ enum ElementCondition {
             isCondition = walk.next() && walk.name.first == UInt8(ascii: "$")
             if isCondition, walk.isNamed("$and") || walk.isNamed("$or") || walk.isNamed("$nor") { isCondition = false }
         } else if !isCondition {
-            self = .equal(try ValueSet([operand], budget))
+            self = .equal(try ValueSet([operand], collation, budget))
             return
         }
         do throws(DocumentError) {
             if isCondition {
-                self = .value(try CompiledFilter.compile(condition: operand, path: path))
+                self = .value(try CompiledFilter.compile(condition: operand, path: path, collation: collation))
             } else {
-                self = .fields(try CompiledFilter.compile(operand))
+                self = .fields(try CompiledFilter.compile(operand, collation: collation))
             }
         } catch {
             throw operation.refusal(path, error.message)
@@ -96,18 +99,19 @@ struct ValueSet {
     let values: [UnsafeRawBufferPointer]
     /// The first place of each distinct value, in the order of the values.
     private(set) var places: [Int32]
+    private let collation: Collation
 
     /// The memory of a set while it is sorted, and of the marks of `$addToSet`.
     static func byteCount(ofValues count: Int) -> Int { 128 + 28 * count }
 
-    init(_ list: [UnsafeRawBufferPointer], _ budget: WriteBudget) throws(DocumentError) {
-        values = list
+    init(_ list: [UnsafeRawBufferPointer], _ collation: Collation, _ budget: WriteBudget) throws(DocumentError) {
+        (values, self.collation) = (list, collation)
         var places: [Int32] = Array(0..<Int32(list.count))
-        try budget.sort(&places) { compareValues(list[Int($0)], list[Int($1)]) < 0 }
+        try budget.sort(&places) { collation.compare(list[Int($0)], list[Int($1)]) < 0 }
         var count: Int = 0
         for index: Int in places.indices {
             try budget.spend()
-            if count > 0, valuesAreEqual(list[Int(places[count - 1])], list[Int(places[index])]) { continue }
+            if count > 0, collation.equates(list[Int(places[count - 1])], list[Int(places[index])]) { continue }
             places[count] = places[index]
             count += 1
         }
@@ -120,7 +124,7 @@ struct ValueSet {
         var range = 0..<places.count
         while !range.isEmpty {
             let middle = range.lowerBound + range.count / 2
-            let order = compareValues(value, values[Int(places[middle])])
+            let order = collation.compare(value, values[Int(places[middle])])
             if order == 0 { return middle }
             range = order < 0 ? range.lowerBound..<middle : middle + 1..<range.upperBound
         }

@@ -27,9 +27,13 @@ package struct PositionalCondition {
     /// Each is evaluated on the element itself. A filter looks one level into an array, so unlike in
     /// `$pull` an element that is an array does not stand for its own elements.
     private var conditions: [(filter: CompiledFilter, kinds: Kinds)] = []
+    private let collation: Collation
 
     /// Nil if the filter has no condition on elements of the array at `path`.
-    package init?(_ filter: UnsafeRawBufferPointer, onElementsAt path: UnsafeRawBufferPointer) throws(DocumentError) {
+    package init?(_ filter: UnsafeRawBufferPointer, onElementsAt path: UnsafeRawBufferPointer, _ collation: Collation)
+        throws(DocumentError)
+    {
+        self.collation = collation
         try collect(filter, path, depth: 0)
         if conditions.isEmpty { return nil }
     }
@@ -72,7 +76,7 @@ package struct PositionalCondition {
                 fields.writeMapHeader(1)
                 fields.writeString(bytes: rest)
                 fields.append(walk.value)
-                conditions.append((try CompiledFilter.compile(fields.bytes), .maps))
+                conditions.append((try CompiledFilter.compile(fields.bytes, collation: collation), .maps))
             }
         }
     }
@@ -82,14 +86,14 @@ package struct PositionalCondition {
         _ condition: UnsafeRawBufferPointer, _ path: UnsafeRawBufferPointer
     ) throws(DocumentError) {
         guard var walk = FieldWalk(condition), walk.next(), walk.name.first == UInt8(ascii: "$") else {
-            conditions.append((try CompiledFilter.compile(condition: condition, path: path), .any))
+            conditions.append((try CompiledFilter.compile(condition: condition, path: path, collation: collation), .any))
             return
         }
         let ofElement = OutputBytes(capacity: 64)
         var count = 0
         repeat {
             if walk.isNamed("$elemMatch") {
-                switch try ElementCondition(walk.value, .pull, path, WriteBudget()) {
+                switch try ElementCondition(walk.value, .pull, path, collation, WriteBudget()) {
                 case .fields(let filter): conditions.append((filter, .mapsAndArrays))
                 case .value(let filter): conditions.append((filter, .any))
                 case .equal: throw DocumentError(.badFilter, "Bad filter: '$elemMatch' of '\(path.text)' needs an object")
@@ -105,6 +109,6 @@ package struct PositionalCondition {
         let operators = OutputBytes(capacity: ofElement.byteCount + 5)
         operators.writeMapHeader(count)
         operators.append(ofElement.bytes)
-        conditions.append((try CompiledFilter.compile(condition: operators.bytes, path: path), .any))
+        conditions.append((try CompiledFilter.compile(condition: operators.bytes, path: path, collation: collation), .any))
     }
 }

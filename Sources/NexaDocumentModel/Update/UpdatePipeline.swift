@@ -12,6 +12,6 @@ package protocol UpdatePipelineCompiler {
     /// `now` is `$$NOW` in microseconds since 1970; nil: the current time. The pipeline holds
     /// reservations in `context` until it is released.
     func compile(
-        _ stages: UnsafeRawBufferPointer, shape: DocumentShape, now: Int64?, _ context: WorkContext
+        _ stages: UnsafeRawBufferPointer, shape: DocumentShape, now: Int64?, collation: Collation, _ context: WorkContext
     ) throws(DocumentError) -> any UpdatePipeline
 }

@@ -20,7 +20,8 @@ extension UpdateProgram {
                 throw Self.badArrayFilters("'\(name.text)' has two filters: write both as one")
             }
             do throws(DocumentError) {
-                elementFilters.append(ElementFilter(name: name, filter: try CompiledFilter.compile(filter, ofElement: name)))
+                elementFilters.append(
+                    ElementFilter(name: name, filter: try CompiledFilter.compile(filter, ofElement: name, collation: collation)))
             } catch {
                 throw Self.badArrayFilters(error.message)
             }

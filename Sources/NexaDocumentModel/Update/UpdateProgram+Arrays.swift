@@ -109,7 +109,7 @@ extension UpdateProgram {
         let position = addition.position ?? elements.count
         let place = position < 0 ? Swift.max(0, elements.count + position) : Swift.min(position, elements.count)
         elements.insert(contentsOf: addition.values, at: place)
-        try addition.sort?.sort(&elements, budget)
+        try addition.sort?.sort(&elements, collation, budget)
         var kept: ArraySlice<UnsafeRawBufferPointer> = elements[...]
         if let slice = addition.slice { kept = slice < 0 ? kept.suffix(slice == Int.min ? Int.max : -slice) : kept.prefix(slice) }
         output.writeArrayHeader(kept.count)

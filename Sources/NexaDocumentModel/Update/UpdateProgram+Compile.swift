@@ -109,13 +109,13 @@ extension UpdateProgram {
             }
             if operation == .addToSet {
                 try reserveProgram(adding: ValueSet.byteCount(ofValues: addition.count))
-                addition.distinct = try ValueSet(addition.values, budget)
+                addition.distinct = try ValueSet(addition.values, collation, budget)
             }
             additions.append(addition)
         case .pull, .pullAll:
             nodes[node].detail = conditions.count
             try reserveProgram(adding: ElementCondition.byteCount(of: operand, operation))
-            let condition: ElementCondition = try ElementCondition(operand, operation, path, budget)
+            let condition: ElementCondition = try ElementCondition(operand, operation, path, collation, budget)
             try budget.spend(operand.count >> 3 + condition.patternSize)
             // Patterns cache states while they match.
             try reserveProgram(adding: condition.patternByteCount)
@@ -239,7 +239,7 @@ extension UpdateProgram {
         if Self.hasPositionalSegment(front) {
             throw operation.refusal(path, "'$' may appear once in a path, and not after $[] or $[name]")
         }
-        guard let condition = try PositionalCondition(requestFilter, onElementsAt: front) else {
+        guard let condition = try PositionalCondition(requestFilter, onElementsAt: front, collation) else {
             throw operation.refusal(path, "'$' needs a condition on the elements of '\(front.text)' in the filter")
         }
         positions.append(condition)

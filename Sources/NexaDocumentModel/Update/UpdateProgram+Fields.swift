@@ -20,10 +20,10 @@ extension UpdateProgram {
         case .rename:
             return old.isEmpty ? .kept : .removed
         case .min:
-            if !old.isEmpty, compareValues(operand, old) >= 0 { return .kept }
+            if !old.isEmpty, collation.compare(operand, old) >= 0 { return .kept }
             output.append(operand)
         case .max:
-            if !old.isEmpty, compareValues(operand, old) <= 0 { return .kept }
+            if !old.isEmpty, collation.compare(operand, old) <= 0 { return .kept }
             output.append(operand)
         case .inc, .mul:
             try calculate(operation, node, old)

@@ -74,6 +74,8 @@ struct UpdateProgram {
     var insertsOtherID = false
     /// The filter that found the document, while the program is compiled; no bytes: the document was named by its key.
     var requestFilter = UnsafeRawBufferPointer.none
+    /// Of the operators that compare values.
+    var collation: Collation = .binary
 
     // MARK: While it is applied
 

@@ -32,7 +32,7 @@ package final class WorkContext: @unchecked Sendable {
     /// Nil: its scans use one thread.
     package var parallelism: Parallelism?
     /// Makes the evaluator for the `$expr` of a filter; nil: such a request moves to the work pool.
-    package var makeExpressions: (@Sendable (WorkContext, _ now: Int64?) -> any FilterExpressions)?
+    package var makeExpressions: (@Sendable (WorkContext, _ now: Int64?, Collation) -> any FilterExpressions)?
     private let allowanceByteCount: Int
     /// When `check` offers the core to other threads next; `.max`: never.
     private var yieldAt: UInt64 = .max

@@ -90,7 +90,7 @@ extension Catalog {
             guard isOther else { throw Self.noSuchIndex(name, collection) }
             throw DocumentError(.badRequest, "Index '\(name)' is a text or vector index, which has no TTL", details: details)
         }
-        try IndexDefinition.check(expireAfter: seconds, index.definition.keys)
+        try IndexDefinition.check(expireAfter: seconds, index.definition.keys, index.definition.collation)
         // After a restart, a build takes the LSN of the catalog entry for its start.
         guard index.state == .ready else {
             throw DocumentError(
@@ -242,7 +242,7 @@ extension CatalogRecord {
             .init("state", .string(state.name)),
         ]
         if case .failed(let reason) = state { entries.append(.init("error", .string(reason))) }
-        return MessagePackValue.map(entries + definition.entries).encoded()
+        return MessagePackValue.map(entries + definition.storedEntries).encoded()
     }
 
     /// The index of a catalog entry; nil if it cannot be read.

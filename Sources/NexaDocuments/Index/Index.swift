@@ -58,7 +58,9 @@ package final class Index: Sendable {
         self.createdAt = createdAt
         self.start = start
         filter = try definition.filter.map { filter throws(DocumentError) in
-            try filter.span.withUnsafeBytes { bytes throws(DocumentError) in try CompiledFilter.compile(bytes) }
+            try filter.span.withUnsafeBytes { bytes throws(DocumentError) in
+                try CompiledFilter.compile(bytes, collation: definition.collation)
+            }
         }
         filterBounds = filter?.bounds()
         current = state

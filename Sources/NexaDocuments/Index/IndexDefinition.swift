@@ -15,24 +15,28 @@ package struct IndexDefinition: Sendable {
     package let filter: [UInt8]?
     /// The seconds after the date in the field at which a document expires; nil: documents never expire.
     package let expireAfter: Int64?
+    /// Of the strings in the entries and in `filter`.
+    package let collation: Collation
 
     /// A definition from a request: `keys` as in `sort`. BAD_REQUEST and BAD_FILTER name what is wrong.
     package init(
         keys: UnsafeRawBufferPointer, name: String? = nil, isUnique: Bool = false, isSparse: Bool = false,
-        filter: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0), expireAfter: Int64? = nil
+        filter: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0), expireAfter: Int64? = nil,
+        collation: Collation = .binary
     ) throws(DocumentError) {
         let keys = try Self.keys(keys)
         let filter = try CompiledFilter.compile(filter).matchesEverything ? nil : Array(filter)
         if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
         if let name { try Self.check(name) }
-        if let expireAfter { try Self.check(expireAfter: expireAfter, keys) }
+        if let expireAfter { try Self.check(expireAfter: expireAfter, keys, collation) }
         self.init(
             name: name ?? Self.name(of: keys), keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
-            expireAfter: expireAfter)
+            expireAfter: expireAfter, collation: collation)
     }
 
     private init(
-        name: String, keys: [SortSpec.Key], isUnique: Bool, isSparse: Bool, filter: [UInt8]?, expireAfter: Int64?
+        name: String, keys: [SortSpec.Key], isUnique: Bool, isSparse: Bool, filter: [UInt8]?, expireAfter: Int64?,
+        collation: Collation
     ) {
         self.name = name
         self.keys = keys
@@ -40,6 +44,7 @@ package struct IndexDefinition: Sendable {
         self.isSparse = isSparse
         self.filter = filter
         self.expireAfter = expireAfter
+        self.collation = collation
     }
 
     /// The filter of a partial index is stored and compares bytes, in every version that maintains the
@@ -70,10 +75,14 @@ package struct IndexDefinition: Sendable {
     }
 
     func with(expireAfter: Int64?) -> IndexDefinition {
-        IndexDefinition(name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter)
+        IndexDefinition(
+            name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter,
+            collation: collation)
     }
 
-    static func check(expireAfter: Int64, _ keys: [SortSpec.Key]) throws(DocumentError) {
+    static func check(expireAfter: Int64, _ keys: [SortSpec.Key], _ collation: Collation) throws(DocumentError) {
+        // `TTLSweep` finds dates that are strings by their bytes.
+        guard collation.isBinary else { throw Collation.refusal("is not supported in a TTL index ('expire_after')") }
         guard keys.count == 1 else { throw refusal("expire_after", "A TTL index ('expire_after') must have one field, a date") }
         guard (0...expireAfterMax).contains(expireAfter) else {
             throw refusal("expire_after", "'expire_after' must be 0 to \(expireAfterMax) seconds")
@@ -124,7 +133,7 @@ package struct IndexDefinition: Sendable {
 
     // MARK: As MessagePack
 
-    /// The definition as requests give it, and as the catalog stores it.
+    /// The definition as requests give it.
     package var entries: [MessagePackValue.Entry] {
         let keys = keys.map { key in
             MessagePackValue.array([.string(String(decoding: key.path.text, as: UTF8.self)), .int(key.isDescending ? -1 : 1)])
@@ -136,17 +145,23 @@ package struct IndexDefinition: Sendable {
             entries.append(.init("filters", value))
         }
         if let expireAfter { entries.append(.init("expire_after", .int(expireAfter))) }
-        return entries
+        return entries + collation.entries
+    }
+
+    /// In the catalog, the keys of an index with a collation have another name. A release without
+    /// collations then refuses the store, instead of adding entries in another order.
+    var storedEntries: [MessagePackValue.Entry] {
+        entries.map { $0.key == "keys" && !collation.isBinary ? .init("collated_keys", $0.value) : $0 }
     }
 
     /// The definition in a catalog entry; nil if it is none.
     package init?(stored map: MessagePackValue) {
-        guard let name = map["name"]?.stringValue, let keys = map["keys"]?.encoded() else { return nil }
+        guard let name = map["name"]?.stringValue, let keys = (map["keys"] ?? map["collated_keys"])?.encoded() else { return nil }
         let spec = keys.withUnsafeBytes { try? SortSpec(fields: $0) }
-        guard let spec else { return nil }
+        guard let spec, let collation = try? Collation(map["collation"] ?? ["locale": "simple"]) else { return nil }
         self.init(
             name: name, keys: spec.keys, isUnique: map["unique"]?.boolValue ?? false, isSparse: map["sparse"]?.boolValue ?? false,
-            filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue)
+            filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue, collation: collation)
     }
 }
 

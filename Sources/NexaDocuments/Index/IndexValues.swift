@@ -22,6 +22,7 @@ package final class IndexValues {
     /// Of the field that is read now.
     private var parts: ContiguousArray<Range<Int>> = []
     private var isDescending = false
+    private var collation: Collation = .binary
     private var isPresent = false
     private let encoding: UnsafeMutablePointer<UInt8> = .allocate(capacity: Int(NEXA_ORDER_BYTES_MAX))
 
@@ -86,7 +87,7 @@ package final class IndexValues {
         if let filter = index.filter, !filter.matches(document) { return }
         var fields: ContiguousArray<ContiguousArray<Range<Int>>> = []
         let keys = index.definition.keys
-        isPresent = false
+        (isPresent, collation) = (false, index.definition.collation)
         for place in keys.indices {
             readField(keys[place], document)
             if let error: DocumentError = failure.take() { throw error }
@@ -123,7 +124,7 @@ package final class IndexValues {
             do throws(DocumentError) { try reserve(count: parts.count) } catch { failure = error }
         }
         var isCut = false
-        let count = nexa_order_encode(value, byteCount, isDescending, encoding, &isCut)
+        let count = nexa_order_collate(value, byteCount, isDescending, collation.code, encoding, &isCut)
         if isCut { hasCutValues = true }
         let start = arena.append(UnsafeRawBufferPointer(start: encoding, count: count))
         parts.append(start..<start + count)

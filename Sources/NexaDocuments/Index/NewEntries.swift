@@ -28,7 +28,7 @@ struct NewEntries: ~Copyable {
         var fields: [nexa_index_field] = []
         for index: Index in indexes {
             let start: Int = fields.count
-            fields += index.definition.keys.map(Self.copy)
+            fields += index.definition.keys.map { Self.copy($0, index.definition.collation) }
             shapes.append(
                 Shape(
                     id: index.id, isSparse: index.definition.isSparse, isPartial: index.filter != nil,
@@ -52,13 +52,14 @@ struct NewEntries: ~Copyable {
         keys.deallocate()
     }
 
-    private static func copy(_ key: SortSpec.Key) -> nexa_index_field {
+    private static func copy(_ key: SortSpec.Key, _ collation: Collation) -> nexa_index_field {
         let text: UnsafeMutablePointer<UInt8> = .allocate(capacity: key.path.text.count)
         text.initialize(from: key.path.text, count: key.path.text.count)
         let segments: UnsafeMutablePointer<nexa_segment> = .allocate(capacity: key.path.segmentCount)
         key.path.withSegments { segments.initialize(from: $0, count: key.path.segmentCount) }
         return nexa_index_field(
-            path: text, segments: segments, segment_count: key.path.segmentCount, descending: key.isDescending)
+            path: text, segments: segments, segment_count: key.path.segmentCount, descending: key.isDescending,
+            collation: collation.code)
     }
 
     /// The indexes that need `IndexNote.hasArrays` because of the documents so far.

@@ -66,6 +66,8 @@ struct BatchOperation {
                     throw Self.bad("created_at", "'created_at' must have the form of a document's _created_at")
                 }
                 createdAt = text
+            } else if walk.isNamed("collation"), !reader.readNilIfPresent(), try !Collation(request: walk.value).isBinary {
+                throw Collation.refusal("is not supported in an operation of a batch")
             }
         }
         guard operation != nil else { throw Self.bad("op", "An operation must be an object with 'op'") }

@@ -8,6 +8,7 @@ struct QueryDescription {
     var filter: [UInt8]?
     var sort: [UInt8]?
     var projection: [UInt8]?
+    var collation: [UInt8]?
     var limit: Int?
     var skip = 0
     var cursor: PageCursor?
@@ -23,7 +24,7 @@ struct QueryDescription {
     static let filterFields: [StaticString] = ["filter", "filters", "query"]
     /// The fields of a body.
     static let fields: [StaticString] =
-        filterFields + ["sort", "fields", "projection", "limit", "skip", "offset", "hint", "cursor"]
+        filterFields + ["sort", "fields", "projection", "limit", "skip", "offset", "hint", "cursor", "collation"]
 
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
     init(_ parameters: QueryParameters) throws(Problem) {
@@ -41,6 +42,7 @@ struct QueryDescription {
                 text.text.first == "{" || text.text.first == "["
                 ? try Exchange.parse(parameter: text) : Self.list(text.text)
         }
+        if let text = parameters.first("collation") { collation = try Exchange.parse(parameter: text) }
         limit = try parameters.count("limit")
         skip = try parameters.count(parameters.text("skip") == nil ? "offset" : "skip") ?? 0
         try take(cursor: parameters.text("cursor"))
@@ -64,6 +66,7 @@ struct QueryDescription {
         filter = conditions.first ?? filters.last
         sort = Self.value(map.value("sort"), short: Self.sort) ?? sort
         projection = Self.value(map.value("projection", "fields"), short: Self.list) ?? projection
+        collation = map.value("collation") ?? collation
         limit = try map.count("limit") ?? limit
         skip = try map.count("skip", "offset") ?? skip
         hint = try map.text("hint") ?? hint
@@ -73,7 +76,8 @@ struct QueryDescription {
 
     /// Checks that the cursor fits the sort: one with a key needs the order of keys, one with a token any other order.
     private mutating func settle() throws(Problem) {
-        order = PageOrder(sort)
+        // With a collation, a condition on `_id` does not follow the order of keys.
+        order = collation == nil ? PageOrder(sort) : .other
         switch cursor {
         case .behind where order == .other, .page where order != .other: throw Self.strangeCursor
         default: break
@@ -118,6 +122,11 @@ struct QueryDescription {
         request.add("include_vector", includesVector)
         if showsRevision { request.add("rev", true) }
         request.add("hint", optional: hint)
+        addCollation(to: &request)
+    }
+
+    func addCollation(to request: inout NodeRequest) {
+        if let collation { collation.withUnsafeBytes { request.add("collation", raw: $0) } }
     }
 
     func add(to request: inout NodeRequest, limit: Int?) { add(to: &request, limit: limit, projection: projection) }

@@ -11,7 +11,7 @@ extension Exchange {
         try map.check(
             onlyHas: "filter", "filters", "query", "update", "updates", "document", "data", "replacement", "many", "sort",
             "upsert",
-            "return", "fields", "projection", "start_after", "hint")
+            "return", "fields", "projection", "start_after", "hint", "collation")
         try map.check(hasOneOf: "filter", "filters", "query")
         try map.check(hasOneOf: "update", "updates")
         try map.check(hasOneOf: "document", "data", "replacement")
@@ -27,6 +27,7 @@ extension Exchange {
         change.add("projection", from: map, "fields", "projection")
         change.add("start_after", from: map, "start_after")
         change.add("hint", from: map, "hint")
+        change.add("collation", from: map, "collation")
         change.add("include_vector", try parameters.flag("include_vector") ?? true)
         try change.addWriteOptions(self)
         try change.addTimeout(self)

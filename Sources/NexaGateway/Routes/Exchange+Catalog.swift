@@ -51,6 +51,8 @@ extension Exchange {
         var create = NodeRequest(.createCollection)
         create.add(target, self)
         create.add("dimensions", from: map, "dimensions", "vector_dimensions")
+        // The node refuses it.
+        create.add("collation", from: map, "collation")
         create.add("validator", from: map, "validator")
         create.add("validation_level", from: map, "validation_level")
         try create.addWriteOptions(self)

@@ -18,7 +18,7 @@ extension Exchange {
         let map = try await map()
         try map.check(
             onlyHas: "keys", "key", "fields", "name", "unique", "sparse", "filter", "filters", "expire_after", "vector", "text",
-            "wait")
+            "wait", "collation")
         try map.check(hasOneOf: "filter", "filters")
         var create = NodeRequest(.createIndex)
         create.add(target, self)
@@ -30,6 +30,7 @@ extension Exchange {
         create.add("expire_after", from: map, "expire_after")
         create.add("vector", from: map, "vector")
         create.add("text", from: map, "text")
+        create.add("collation", from: map, "collation")
         create.add("wait", from: map, "wait")
         try create.addWriteOptions(self)
         try create.addTimeout(self)

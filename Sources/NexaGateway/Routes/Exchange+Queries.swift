@@ -23,7 +23,9 @@ extension Exchange {
                 details: [.init("field", .string("\(name)"))])
         }
         if map.value("text") != nil { return try await textSearch(target, map, .explain, isHybrid: Self.isVectorSearch(map)) }
-        try map.check(spellingOf: QueryDescription.fields + Self.vectorSearchFields + ["text", "check", "pipeline"])
+        try map.check(
+            spellingOf: QueryDescription.fields + Self.vectorSearchFields + ["text", "check", "pipeline"],
+            ignoring: ["collection"])
         if Self.isVectorSearch(map) { return try await explainVectorSearch(target, map) }
         let query = try QueryDescription(map, parameters)
         var explain = NodeRequest(.explain)
@@ -35,7 +37,8 @@ extension Exchange {
 
     private func description() async throws(Problem) -> QueryDescription {
         let map = try await optionalMap() ?? RequestMap()
-        try map.check(spellingOf: QueryDescription.fields)
+        // Some clients repeat the collection in the body, which is no misspelled `collation`.
+        try map.check(spellingOf: QueryDescription.fields, ignoring: ["collection"])
         return try QueryDescription(map, parameters)
     }
 
@@ -204,19 +207,23 @@ extension Exchange {
         count.add(target, self)
         if let filter = query.filter { filter.withUnsafeBytes { count.add("filters", raw: $0) } }
         count.add("hint", optional: query.hint)
+        query.addCollation(to: &count)
         try count.addReadOptions(self)
         return try await success(try await ask(count.frame()))
     }
 
     func distinct(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
-        try map.check(spellingOf: QueryDescription.filterFields + ["field", "key", "limit", "hint"], ignoring: ["fields"])
+        try map.check(
+            spellingOf: QueryDescription.filterFields + ["field", "key", "limit", "hint", "collation"],
+            ignoring: ["fields", "collection"])
         var distinct = NodeRequest(.distinct)
         distinct.add(target, self)
         distinct.add("field", from: map, "field", "key")
         distinct.add("filters", from: map, "filters", "filter", "query")
         distinct.add("limit", from: map, "limit")
         distinct.add("hint", from: map, "hint")
+        distinct.add("collation", from: map, "collation")
         try distinct.addReadOptions(self)
         return try await success(try await ask(distinct.frame()))
     }
@@ -224,7 +231,8 @@ extension Exchange {
     /// POST /collections/{c}/aggregate `{pipeline}`: all results in one answer, or as lines.
     func aggregate(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
-        try map.check(spellingOf: QueryDescription.filterFields + ["pipeline", "stages", "hint"])
+        try map.check(
+            spellingOf: QueryDescription.filterFields + ["pipeline", "stages", "hint", "collation"], ignoring: ["collection"])
         let givesLines = Acceptance(request.headers[.accept]).prefersLines
         var aggregate = NodeRequest(.aggregate)
         aggregate.add(target, self)
@@ -232,6 +240,7 @@ extension Exchange {
         // The node refuses a filter beside the pipeline.
         aggregate.add("filters", from: map, "filters", "filter", "query")
         aggregate.add("hint", from: map, "hint")
+        aggregate.add("collation", from: map, "collation")
         aggregate.add("stream", givesLines)
         try aggregate.addReadOptions(self)
         if givesLines { return try await lines(aggregate) }
@@ -242,11 +251,12 @@ extension Exchange {
     func materialize(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
-        try map.check(onlyHas: "pipeline", "hint")
+        try map.check(onlyHas: "pipeline", "hint", "collation")
         var request: NodeRequest = NodeRequest(.materialize)
         request.add(target, self)
         request.add("pipeline", from: map, "pipeline")
         request.add("hint", from: map, "hint")
+        request.add("collation", from: map, "collation")
         try request.addWriteOptions(self)
         try request.addTimeout(self)
         return try await success(try await ask(request.frame(), isWrite: true))

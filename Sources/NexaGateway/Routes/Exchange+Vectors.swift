@@ -46,5 +46,7 @@ extension Exchange {
         request.add("effort", from: map, "effort")
         request.add("exact", from: map, "exact")
         request.add("min_score", from: map, "min_score")
+        // The node refuses it.
+        request.add("collation", from: map, "collation")
     }
 }

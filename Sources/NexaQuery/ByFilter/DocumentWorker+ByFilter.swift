@@ -27,7 +27,8 @@ extension DocumentWorker {
             let key =
                 DocumentKey.key(of: id, scratch: idScratch)
                 ?? UnsafeRawBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount)
-            try updateFields.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
+            try updateFields.load(
+                spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
         case .replace:
             _ = try IncomingDocument(spec.body, usesIDField: false)
             if FilterCompiler.beginsWithOperator(spec.body) {

@@ -113,7 +113,8 @@ extension DocumentWorker {
                 engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: []), at: now)
         }
         let base = try document(of: seed, Self.documentKey(engineKey))
-        try updateFields.load(spec.body, key: base.key, usesIDField: spec.options.usesIDField, filter: spec.filter)
+        try updateFields.load(
+            spec.body, key: base.key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
         try updateFields.merge(into: base, isNew: true, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(
             engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: base.flags), at: now)
@@ -127,7 +128,7 @@ extension DocumentWorker {
         return try key.span.withUnsafeBytes { key throws(DocumentError) -> [UInt8]? in
             try IncomingDocument.checkKey(key)
             let base: DocumentView = try document(of: seed, key)
-            try updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField)
+            try updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField, collation: spec.collation)
             let result: UnsafeRawBufferPointer = try updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
             if let named { return named }
             return try IncomingDocument(result, usesIDField: spec.options.usesIDField).copyOfGivenKey()

@@ -61,8 +61,10 @@ package final class FilterChange {
         self.isResumable = isResumable && given.isMany
         self.collection = collection
         var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
-        filter = try CompiledFilter.compile(given.filter, shape: given.shape, text: collection, reserving: &filterMemory)
-        projection = try Projection.compile(given.projection, shape: given.shape, filter: given.filter)
+        filter = try CompiledFilter.compile(
+            given.filter, shape: given.shape, text: collection, collation: given.collation, reserving: &filterMemory)
+        projection = try Projection.compile(
+            given.projection, shape: given.shape, filter: given.filter, collation: given.collation)
         if let projection {
             guard !projection.hasPositional || given.answer != .after else {
                 throw DocumentError(
@@ -74,7 +76,7 @@ package final class FilterChange {
         }
         self.filterMemory = filterMemory
         startTime = given.isPipeline ? WallClock.system.microseconds() : nil
-        sort = try SortSpec(given.sort)
+        sort = try SortSpec(given.sort, collation: given.collation)
         var spec = given
         let filterCopy = RequestCopy(given.filter)
         let bodyCopy = RequestCopy(given.body)
@@ -228,7 +230,8 @@ package final class FilterChange {
             }
         }
         if !isRead {
-            try updates!.load(spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter)
+            try updates!.load(
+                spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
         }
         isRead = isSameForAll && updates!.usesOperators
         return try body(&updates!)

@@ -27,6 +27,7 @@ package struct FilterChangeSpec {
     package var sort = UnsafeRawBufferPointer.none
     /// The projection of the document in the answer.
     package var projection = UnsafeRawBufferPointer.none
+    package var collation: Collation = .binary
     package var shape: DocumentShape = []
     /// As in `QuerySpec`.
     package var hint: String?
@@ -47,7 +48,7 @@ package struct FilterChangeSpec {
 
     /// A hash of what distinguishes this request from another one with the same `op_id`, besides filter and body.
     func seed(names: UInt64) -> UInt64 {
-        var hash = names
+        var hash = names &+ UInt64(collation.code)
         for bytes in [sort, startAfter] { hash = nexa_xxh3(bytes.baseAddress, bytes.count, hash) }
         let flags = [action.rawValue, answer.rawValue, isMany ? 1 : 0, options.upserts ? 1 : 0]
         return flags.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, hash) }

@@ -30,7 +30,7 @@ struct UpsertSeed {
     init(_ spec: FilterChangeSpec, takesImplied: Bool) throws(DocumentError) {
         var all: [Equality] = []
         Self.collect(spec.filter, isImplied: false, into: &all)
-        hash = Set(all.map { Self.hash($0.value, at: Self.hash(path: $0.path)) }).reduce(0, &+)
+        hash = Set(all.map { Self.hash($0.value, at: Self.hash(path: $0.path), spec.collation) }).reduce(0, &+)
         if !takesImplied { all.removeAll(where: \.isImplied) }
         if spec.action == .replace {
             // A replacement takes only its key from the filter.
@@ -71,16 +71,16 @@ struct UpsertSeed {
     }
 
     /// A map counts as the sum of its fields, so `{"a": {"b": 1}}` and `{"a.b": 1}` have the same hash.
-    private static func hash(_ value: UnsafeRawBufferPointer, at path: UInt64) -> UInt64 {
+    private static func hash(_ value: UnsafeRawBufferPointer, at path: UInt64, _ collation: Collation) -> UInt64 {
         if var walk = FieldWalk(value), walk.fieldCount > 0 {
             var sum: UInt64 = 0
-            while walk.next() { sum &+= hash(walk.value, at: hash(walk.name, seed: path)) }
+            while walk.next() { sum &+= hash(walk.value, at: hash(walk.name, seed: path), collation) }
             return sum
         }
         // Equal values have the same encoding as keys of an index.
         return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Int(NEXA_ORDER_BYTES_MAX)) { key in
             var isTruncated = false
-            let count = nexa_order_encode(value.baseAddress, value.count, false, key.baseAddress, &isTruncated)
+            let count = nexa_order_collate(value.baseAddress, value.count, false, collation.code, key.baseAddress, &isTruncated)
             return nexa_xxh3(key.baseAddress, count, path)
         }
     }

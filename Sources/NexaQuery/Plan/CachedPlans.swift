@@ -85,7 +85,7 @@ extension QueryShape {
         }
         mix(
             (requirements.order == nil ? 0 : 1) | (requirements.count == nil ? 0 : 2) | (requirements.countsOnly ? 4 : 0)
-                | (filter.isWhole ? 8 : 0))
+                | (filter.isWhole ? 8 : 0) | UInt64(filter.collation.code) << 4)
         for key in requirements.order ?? [] {
             mix(key.path.text)
             mix(key.isDescending ? 1 : 2)

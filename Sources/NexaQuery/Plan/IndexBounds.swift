@@ -14,6 +14,7 @@ struct PlannedIndex: Sendable {
     var isMultikey = false
     /// Long values were cut, so the order of their entries may differ from that of the values.
     var hasCutValues = false
+    var collation: Collation = .binary
 }
 
 /// Where in an index the matches of a filter have entries.
@@ -37,10 +38,16 @@ struct IndexBounds: Equatable, Sendable {
     private(set) var pointCount = 0
     /// Every document with an entry in the intervals matches the filter.
     private(set) var isExact: Bool
+    /// That of the index.
+    let collation: Collation
+    /// The query has the same collation, so strings are in its order.
+    let sharesCollation: Bool
 
     /// Nil: documents that may match have no entry in the index. `readsMissing` false: documents that have none of the fields are
     /// not needed.
     init?(_ index: PlannedIndex, _ filter: FilterBounds, readsMissing: Bool = true) {
+        (collation, sharesCollation) = (index.collation, filter.collation.agrees(with: index.collation))
+        let filter: FilterBounds = filter.inIndex(with: index.collation)
         if let needed = index.filter, !filter.implies(needed) { return nil }
         isExact = filter.isWhole && filter.unions.isEmpty
         var usedCount = 0
@@ -91,11 +98,11 @@ struct IndexBounds: Equatable, Sendable {
     func direction(of order: [SortSpec.Key], in index: PlannedIndex) -> Direction? {
         // All fields have single values, so each document has one entry, and these are in the order of the documents' keys.
         if order.isEmpty { return fixedCount == index.keys.count ? .forward : nil }
-        if index.isMultikey || index.hasCutValues { return nil }
+        if index.isMultikey || index.hasCutValues || !sharesCollation { return nil }
         let fixed = index.keys[..<fixedCount].map(\.path)
         let open = index.keys[fixedCount...]
         var wanted = order.filter { !fixed.contains($0.path) }
-        if wanted.count > open.count, wanted.last?.isDocumentKey ?? false { wanted.removeLast() }
+        if wanted.count > open.count, collation.isBinary, wanted.last?.isDocumentKey ?? false { wanted.removeLast() }
         guard wanted.count == open.count else { return nil }
         var reversedCount = 0
         for place in wanted.indices {
@@ -125,7 +132,7 @@ extension PagePosition {
         var entry = bounds.fixedValues
         for key in index.keys[bounds.fixedCount...] {
             guard let place = order.firstIndex(where: { $0.path == key.path }), let value = values[place] else { return nil }
-            entry += bytes[value].withUnsafeBytes { EncodedValue($0, isDescending: key.isDescending).bytes }
+            entry += bytes[value].withUnsafeBytes { EncodedValue($0, isDescending: key.isDescending, index.collation).bytes }
         }
         return entry
     }

@@ -217,7 +217,7 @@ private struct PlanChoice {
             for (place, index) in indexes.enumerated()
             where index.keys[0].path == path && (index.keys.count == 1 || filter.matchesEverything) {
                 guard !index.isMultikey, !index.hasCutValues, let found = IndexBounds(index, bounds, readsMissing: false),
-                    found.isExact, facts[place].contains(.isThere)
+                    found.isExact, found.sharesCollation, facts[place].contains(.isThere)
                 else { continue }
                 plan.access = .indexes([.init(name: index.name, keys: index.keys, bounds: found)])
                 runs = [IndexRun(usable[place], found, mayRepeat: false)]
@@ -412,6 +412,7 @@ extension PlannedIndex {
         let definition = index.definition
         self.init(
             name: definition.name, keys: definition.keys, isUnique: definition.isUnique, isSparse: definition.isSparse,
-            filter: index.filterBounds, isMultikey: facts.contains(.isMultikey), hasCutValues: facts.contains(.hasCutValues))
+            filter: index.filterBounds, isMultikey: facts.contains(.isMultikey), hasCutValues: facts.contains(.hasCutValues),
+            collation: definition.collation)
     }
 }

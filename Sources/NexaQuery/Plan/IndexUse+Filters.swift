@@ -4,6 +4,8 @@ import NexaDocuments
 import NexaWire
 
 extension QueryPlan.IndexUse {
+    private var isCollated: Bool { !bounds.collation.isBinary }
+
     /// The intervals as filters on the fields of the index, for people: at most `countMax` of them.
     package func filters(countMax: Int) -> [MessagePackValue] {
         bounds.intervals.prefix(countMax).map { interval in
@@ -11,9 +13,10 @@ extension QueryPlan.IndexUse {
             var position = 0
             for key in keys[..<bounds.boundCount] {
                 let path = String(decoding: key.path.text, as: UTF8.self)
-                var reader = EncodedValueReader(interval.lower.bytes, from: position, isDescending: key.isDescending)
+                var reader = EncodedValueReader(
+                    interval.lower.bytes, from: position, isDescending: key.isDescending, isCollated: isCollated)
                 guard let value = reader.next(), interval.isGiven(through: reader.position) else {
-                    entries.append(.init(path, .map(Self.range(interval, key, from: position))))
+                    entries.append(.init(path, .map(range(interval, key, from: position))))
                     break
                 }
                 entries.append(.init(path, value))
@@ -24,18 +27,20 @@ extension QueryPlan.IndexUse {
     }
 
     /// The operators that stand for a range of values of one field.
-    private static func range(_ interval: ValueRange, _ key: SortSpec.Key, from position: Int) -> [MessagePackValue.Entry] {
+    private func range(_ interval: ValueRange, _ key: SortSpec.Key, from position: Int) -> [MessagePackValue.Entry] {
         let ascending = key.isDescending ? interval.inverted : interval
         let (lower, upper) = (ascending.lower, ascending.upper)
         var entries: [MessagePackValue.Entry] = []
-        if lower.bytes == upper.bytes, let text = EncodedValueReader(lower.bytes, from: position).textBeginning, !text.isEmpty {
+        if !isCollated, lower.bytes == upper.bytes, let text = EncodedValueReader(lower.bytes, from: position).textBeginning,
+            !text.isEmpty
+        {
             return [.init("$regex", .string("^" + String(decoding: text, as: UTF8.self)))]
         }
-        var reader = EncodedValueReader(lower.bytes, from: position)
+        var reader = EncodedValueReader(lower.bytes, from: position, isCollated: isCollated)
         if lower.bytes.count > position + 1, let value = reader.next() {
             entries.append(.init(lower.isBehind ? "$gt" : "$gte", value))
         }
-        reader = EncodedValueReader(upper.bytes, from: position)
+        reader = EncodedValueReader(upper.bytes, from: position, isCollated: isCollated)
         if upper.bytes.count > position + 1, let value = reader.next() {
             entries.append(.init(upper.isBehind ? "$lte" : "$lt", value))
         }

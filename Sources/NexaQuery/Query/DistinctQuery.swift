@@ -13,6 +13,7 @@ package struct DistinctSpec {
     package var limit: Int?
     /// As in `QuerySpec`.
     package var hint: String?
+    package var collation: Collation = .binary
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
@@ -49,9 +50,10 @@ package final class DistinctQuery {
         self.context = context
         path = try FieldPath(request: spec.field, field: "field")
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
+        let filter = try CompiledFilter.compile(
+            spec.filter, shape: spec.shape, text: collection, collation: spec.collation, reserving: &memory)
         computed = ComputedFields(path: path.text).intersection(filter.availableFields)
-        values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, context)
+        values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, spec.collation, context)
         deadline = spec.deadline
         engine = store.engine
         var request = MatchRequest()

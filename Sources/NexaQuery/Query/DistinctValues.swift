@@ -28,6 +28,7 @@ final class DistinctValues {
     private static let freshCountMax: Int = 16 << 10
     private static let freshByteCountMax: Int = 1 << 20
 
+    private let collation: Collation
     private let limit: Int
     private let byteCountMax: Int
     private var memory: MemoryReservation
@@ -40,7 +41,8 @@ final class DistinctValues {
     /// Carries an error out of the C function that walks a document.
     private var failure: DocumentError?
 
-    init(limit: Int, byteCountMax: Int, _ context: WorkContext) {
+    init(limit: Int, byteCountMax: Int, _ collation: Collation, _ context: WorkContext) {
+        self.collation = collation
         self.limit = limit
         self.byteCountMax = byteCountMax
         memory = MemoryReservation(context, for: "The set of distinct values")
@@ -101,7 +103,7 @@ final class DistinctValues {
         var (low, high) = (0, sorted.count)
         while low < high {
             let middle = (low + high) / 2
-            let order = compareValues(value, bytes(sorted[middle]))
+            let order = collation.compare(value, bytes(sorted[middle]))
             if order == 0 { return (middle, true) }
             if order < 0 { high = middle } else { low = middle + 1 }
         }
@@ -143,14 +145,14 @@ final class DistinctValues {
         freshByteCount = 0
         all.sort { left, right in
             if left.index != right.index { return left.index < right.index }
-            let order = compareValues(bytes(left.place), bytes(right.place))
+            let order = collation.compare(bytes(left.place), bytes(right.place))
             return order != 0 ? order < 0 : left.place.offset < right.place.offset
         }
         var count = 0
         for place in all.indices {
             let isRepeated =
                 count > 0 && all[count - 1].index == all[place].index
-                && compareValues(bytes(all[count - 1].place), bytes(all[place].place)) == 0
+                && collation.compare(bytes(all[count - 1].place), bytes(all[place].place)) == 0
             if isRepeated { continue }
             all[count] = all[place]
             count += 1

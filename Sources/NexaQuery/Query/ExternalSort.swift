@@ -126,7 +126,8 @@ package final class ExternalSort {
 
     private func findValues(_ document: DocumentView, _ indexes: Range<Int>) {
         for index in indexes {
-            values[index] = keys[index].path.sortValue(in: document.bytes, descending: keys[index].isDescending)
+            values[index] = keys[index].path.sortValue(
+                in: document.bytes, descending: keys[index].isDescending, collation: order.collation)
             guard !computed.isEmpty, case .missing = values[index] else { continue }
             let field = ComputedFields(path: keys[index].path.text).intersection(computed)
             if field == .revision {

@@ -9,7 +9,7 @@ import NexaWire
 ///     token = MessagePack [fingerprint, id, value, ...]
 ///     value = one for each field of `sort`: [v], or [] for an empty array, which sorts below every value
 ///
-/// The fingerprint is that of collection, filter and sort, so a token is valid only for its own query.
+/// The fingerprint is that of collection, filter, sort and collation, so a token is valid only for its own query.
 package struct PagePosition {
     let key: [UInt8]
     /// The token.
@@ -70,13 +70,17 @@ package struct PagePosition {
     }
 
     /// The token of a page that ended with `document`.
-    static func token(_ fingerprint: UInt64, behind document: DocumentView, _ sortKeys: [SortSpec.Key]) -> [UInt8] {
+    static func token(_ fingerprint: UInt64, behind document: DocumentView, _ sortKeys: [SortSpec.Key], _ collation: Collation)
+        -> [UInt8]
+    {
         token(fingerprint, key: document.key, valueCount: sortKeys.count) {
-            sortKeys[$0].path.sortValue(in: document.bytes, descending: sortKeys[$0].isDescending)
+            sortKeys[$0].path.sortValue(in: document.bytes, descending: sortKeys[$0].isDescending, collation: collation)
         }
     }
 
-    static func fingerprint(_ collection: Collection, _ filter: UnsafeRawBufferPointer, _ sort: SortSpec?) -> UInt64 {
+    static func fingerprint(_ collection: Collection, _ filter: UnsafeRawBufferPointer, _ sort: SortSpec?, _ collation: Collation)
+        -> UInt64
+    {
         let text = OutputBytes(capacity: 128 + filter.count)
         text.writeString(collection.database)
         text.writeString(collection.name)
@@ -86,7 +90,7 @@ package struct PagePosition {
         }
         // No filter, nil and an empty map are the same.
         if filter.count > 1 { text.append(filter) }
-        return withExtendedLifetime(text) { nexa_xxh3(text.bytes.baseAddress, text.bytes.count, 0) }
+        return withExtendedLifetime(text) { nexa_xxh3(text.bytes.baseAddress, text.bytes.count, UInt64(collation.code)) }
     }
 }
 

@@ -33,32 +33,32 @@ package final class Projection {
     /// Nil if `bytes` ask for no projection. If `shape` leaves out `vector`, an excluding projection does so, too.
     /// `filter` is the request's, already checked, which the positional `$` needs. No bytes are kept.
     package static func compile(
-        _ bytes: UnsafeRawBufferPointer, shape: DocumentShape, filter: UnsafeRawBufferPointer
+        _ bytes: UnsafeRawBufferPointer, shape: DocumentShape, filter: UnsafeRawBufferPointer, collation: Collation = .binary
     ) throws(DocumentError) -> Projection? {
         var reader = MessagePackReader(bytes)
         switch reader.nextKind {
         case nil, .null:
             return nil
         case .array:
-            var entries: Entries = Entries(filter: filter)
+            var entries: Entries = Entries(filter: filter, collation: collation)
             try readList(&reader, into: &entries)
             try entries.operators?.seal()
             let paths: [FieldPath] = entries.flags.map(\.path) + (entries.operators?.paths ?? [])
             return paths.isEmpty ? nil : try Projection(including: paths, keepsID: true, entries.operators)
         case .map:
-            return try compileMap(&reader, shape, filter)
+            return try compileMap(&reader, shape, filter, collation)
         default:
             throw malformed()
         }
     }
 
     private static func compileMap(
-        _ reader: inout MessagePackReader, _ shape: DocumentShape, _ filter: UnsafeRawBufferPointer
+        _ reader: inout MessagePackReader, _ shape: DocumentShape, _ filter: UnsafeRawBufferPointer, _ collation: Collation
     ) throws(DocumentError) -> Projection? {
         var included: [FieldPath] = []
         var excluded: [FieldPath] = []
         var keepsID: Bool?
-        var entries: Entries = Entries(filter: filter)
+        var entries: Entries = Entries(filter: filter, collation: collation)
         try readEntries(&reader, below: nil, into: &entries)
         for (path, isWanted) in entries.flags {
             if path.text.elementsEqual("_id".utf8) {
@@ -225,12 +225,13 @@ package final class Projection {
     /// The paths of a request, with nested maps flattened.
     private struct Entries {
         let filter: UnsafeRawBufferPointer
+        let collation: Collation
         var flags: [(path: FieldPath, isWanted: Bool)] = []
         var operators: ProjectionOperators?
         var count: Int = 0
 
         mutating func makeOperators() -> ProjectionOperators {
-            if operators == nil { operators = ProjectionOperators() }
+            if operators == nil { operators = ProjectionOperators(collation) }
             return operators!
         }
 

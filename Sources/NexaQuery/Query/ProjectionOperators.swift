@@ -19,6 +19,7 @@ final class ProjectionOperators {
     /// A larger copy is freed after its document.
     private static let keptByteCountMax: Int = 256 << 10
 
+    private let collation: Collation
     private(set) var paths: [FieldPath] = []
     private var operators: [Operator] = []
     /// A leaf's `number` is its place in `operators`.
@@ -41,6 +42,8 @@ final class ProjectionOperators {
     private(set) var weight: Int = 0
 
     // MARK: Compiling
+
+    init(_ collation: Collation) { self.collation = collation }
 
     func addSlice(_ operand: UnsafeRawBufferPointer, at path: FieldPath) throws(DocumentError) {
         func integer(_ reader: inout MessagePackReader) -> Int? {
@@ -69,7 +72,7 @@ final class ProjectionOperators {
         guard positional == nil else { throw Projection.refusal("takes only one positional '$'", at: path) }
         var conditions: [PositionalCondition?] = []
         for segment in 0..<path.segmentCount {
-            conditions.append(try Self.condition(in: filter, on: Array(path.text[..<path.segmentRange(segment).upperBound])))
+            conditions.append(try self.condition(in: filter, on: Array(path.text[..<path.segmentRange(segment).upperBound])))
         }
         guard conditions.contains(where: { $0 != nil }) else {
             throw Projection.refusal("needs a condition on the elements of the array in the filter for '$'", at: path)
@@ -90,7 +93,7 @@ final class ProjectionOperators {
         for (index, (path, _)) in elemMatches.enumerated() {
             let filter: OutputBytes = Self.filter(of: elemMatches[index...index])
             defer { withExtendedLifetime(filter) {} }
-            guard let condition = try Self.condition(in: filter.bytes, on: path.text) else {
+            guard let condition = try self.condition(in: filter.bytes, on: path.text) else {
                 throw Projection.refusal("takes $elemMatch only for a field", at: path)
             }
             count(condition)
@@ -119,10 +122,12 @@ final class ProjectionOperators {
         weight += condition.weight
     }
 
-    private static func condition(in filter: UnsafeRawBufferPointer, on path: [UInt8]) throws(DocumentError)
+    private func condition(in filter: UnsafeRawBufferPointer, on path: [UInt8]) throws(DocumentError)
         -> PositionalCondition?
     {
-        try path.span.withUnsafeBytes { path throws(DocumentError) in try PositionalCondition(filter, onElementsAt: path) }
+        try path.span.withUnsafeBytes { path throws(DocumentError) in
+            try PositionalCondition(filter, onElementsAt: path, collation)
+        }
     }
 
     private static func filter(of entries: ArraySlice<(path: FieldPath, condition: UnsafeRawBufferPointer)>) -> OutputBytes {

@@ -38,6 +38,7 @@ package final class QueryCursor {
     }
     /// The position that the query reads: an answer made from it may be sent when this is acknowledged.
     package var lsn: LSN { matches.lsn }
+    package let collation: Collation
 
     private let engine: Engine
     private static let shortCountMax = 256
@@ -76,20 +77,21 @@ package final class QueryCursor {
         guard spec.skip >= 0 else { throw Self.negative("skip") }
         guard (spec.limit ?? 0) >= 0 else { throw Self.negative("limit") }
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
-        projection = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
+        let filter = try CompiledFilter.compile(
+            spec.filter, shape: spec.shape, text: collection, collation: spec.collation, reserving: &memory)
+        projection = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter, collation: spec.collation)
         if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
-        shape = spec.shape
+        (shape, collation) = (spec.shape, spec.collation)
         deadline = spec.deadline
         limit = spec.limit ?? .max
         skip = spec.skip
-        let sort = try SortSpec(spec.sort)
+        let sort = try SortSpec(spec.sort, collation: spec.collation)
         isSorted = sort != nil
         isPage = spec.page != nil
         // Pages need an order: without a sort, that of the keys.
         let order = sort.map { $0.isKeyOrder ? [] : $0.keys } ?? (isPage ? [] : nil)
         sortKeys = order ?? []
-        fingerprint = isPage ? PagePosition.fingerprint(collection, spec.filter, sort) : 0
+        fingerprint = isPage ? PagePosition.fingerprint(collection, spec.filter, sort, spec.collation) : 0
         let start = try Self.start(spec, fingerprint, valueCount: sortKeys.count)
         var request = MatchRequest()
         request.order = limit == 0 ? nil : order
@@ -130,7 +132,8 @@ package final class QueryCursor {
         // Of a page, one more: it tells whether there is another page.
         let capacity = saturatingSum(saturatingSum(limit, skip), isPage ? 1 : 0)
         sorter = ExternalSort(
-            SortSpec(keys: sortKeys), computing: matches.filter.availableFields, behind: start, capacity: capacity,
+            SortSpec(keys: sortKeys, collation: collation), computing: matches.filter.availableFields, behind: start,
+            capacity: capacity,
             byteCountMax: sortByteCountMax, context)
         mode = .collecting
     }
@@ -188,18 +191,20 @@ package final class QueryCursor {
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
         let now: Int64? = matches.filter.expressions?.evaluator.now
         matches.divide(engine, context, cutoff: cutoff) {
-            [mode, shape, sortKeys, text = matches.textSchema, make = now == nil ? nil : context.makeExpressions]
+            [mode, shape, sortKeys, collation, text = matches.textSchema, make = now == nil ? nil : context.makeExpressions]
             (context: WorkContext) throws(DocumentError) -> (
                 CompiledFilter, (any MorselEncoder)?
             ) in
             let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, shape: shape, text: text, expressions: make?(context, now))
+                try CompiledFilter.compile(
+                    bytes, shape: shape, text: text, expressions: make?(context, now, collation), collation: collation)
             }
             guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
             let keys: [SortSpec.Key] = sortKeys.map { key in
                 SortSpec.Key(path: key.path.text.withUnsafeBytes { FieldPath($0) } ?? key.path, isDescending: key.isDescending)
             }
-            let sorter: ExternalSort = ExternalSort(SortSpec(keys: keys), computing: filter.availableFields, capacity: 0, context)
+            let sorter: ExternalSort = ExternalSort(
+                SortSpec(keys: keys, collation: collation), computing: filter.availableFields, capacity: 0, context)
             return (filter, DocumentEncoder(sorter))
         }
     }
@@ -233,7 +238,7 @@ package final class QueryCursor {
             try emit(view, to: output)
             if returnedCount == limit {
                 guard isPage else { return .done }
-                endToken = PagePosition.token(fingerprint, behind: view, sortKeys)
+                endToken = PagePosition.token(fingerprint, behind: view, sortKeys, collation)
                 return nil
             }
             return room.isUsedUp(output, returnedCount) ? .full : nil

@@ -18,6 +18,7 @@ package struct QuerySpec {
     package var projection = UnsafeRawBufferPointer(start: nil, count: 0)
     /// `{field: 1 | -1, ...}`, `[[field, 1 | -1], ...]`, `"field"` or `"-field"`.
     package var sort = UnsafeRawBufferPointer(start: nil, count: 0)
+    package var collation: Collation = .binary
     /// The most documents; nil: all. 0: none, but `matchedCount` counts all matches.
     package var limit: Int?
     package var skip = 0

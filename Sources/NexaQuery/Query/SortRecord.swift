@@ -78,11 +78,12 @@ package struct SortRecord {
 /// The order of a sort: by its values, then by the documents' keys, so it is total. Results are below 0 if `left` comes first.
 struct SortOrder {
     let valueCount: Int
+    let collation: Collation
     /// One bit for each value.
     private let descending: Int
 
     init(_ spec: SortSpec) {
-        valueCount = spec.keys.count
+        (valueCount, collation) = (spec.keys.count, spec.collation)
         descending = spec.keys.reversed().reduce(0) { $0 << 1 | ($1.isDescending ? 1 : 0) }
     }
 
@@ -115,7 +116,7 @@ struct SortOrder {
     func compare(_ left: SortValue, _ right: SortValue, at index: Int) -> Int32 {
         let order: Int32 =
             switch (left, right) {
-            case (.value(let left), .value(let right)): compareValues(left, right)
+            case (.value(let left), .value(let right)): collation.compare(left, right)
             case (.emptyArray, .emptyArray), (.missing, .missing): 0
             case (.emptyArray, _): -1
             case (_, .emptyArray): 1

@@ -55,8 +55,8 @@ package final class ValueFinder {
         guard snapshot.lsn <= engine.appliedLSN else { return false }
         defer { if self.snapshot == nil { release() } }
         do throws(DocumentError) {
-            guard let index = try index(of: field, in: collection, at: snapshot.lsn),
-                try isStored(field, value, spec.shape, in: collection, at: snapshot.lsn),
+            guard let index = try index(of: field, spec.collation, in: collection, at: snapshot.lsn),
+                try isStored(field, value, spec, in: collection, at: snapshot.lsn),
                 try readEntries(of: value, in: index, at: snapshot.lsn), entries.count <= min(countMax, Self.countMax)
             else { return false }
             index.noteUse(at: WallClock.system.microseconds())
@@ -124,12 +124,13 @@ package final class ValueFinder {
 
     /// Whether the matches are exactly the documents that store this value in the field.
     private func isStored(
-        _ field: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ shape: DocumentShape, in collection: Collection,
+        _ field: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ spec: QuerySpec, in collection: Collection,
         at lsn: LSN
     ) throws(DocumentError) -> Bool {
-        let subject = FilterSubject(documents: shape)
+        let subject = FilterSubject(documents: spec.shape)
         let computed = ComputedFields(path: field).intersection(subject.computedFields)
         if computed.isEmpty { return !subject.holdsTime(at: field) }
+        guard spec.collation.isBinary else { return false }
         guard computed == .id else { return value.kind == .string }
         return try DocumentKey.withKey(of: value) { key throws(DocumentError) in
             guard let key, NameRules.isValidKey(key) else { return true }
@@ -138,10 +139,12 @@ package final class ValueFinder {
     }
 
     /// An index over this field alone that has an entry for every value that is not null.
-    private func index(of field: UnsafeRawBufferPointer, in collection: Collection, at lsn: LSN) throws(DocumentError) -> Index? {
+    private func index(of field: UnsafeRawBufferPointer, _ collation: Collation, in collection: Collection, at lsn: LSN)
+        throws(DocumentError) -> Index?
+    {
         for index in collection.indexes where index.usableFrom <= lsn {
             let definition = index.definition
-            if definition.keys.count == 1, definition.filter == nil,
+            if definition.keys.count == 1, definition.filter == nil, definition.collation.agrees(with: collation),
                 definition.keys[0].path.text.withUnsafeBytes({ areEqual($0, field) }),
                 try index.facts(engine, reader, at: lsn).contains(.isThere)
             {
@@ -160,8 +163,8 @@ package final class ValueFinder {
                 let upper = lower + Self.keyByteCountMax
                 lower.storeBytes(of: index.id.bigEndian, as: UInt32.self)
                 var isCut = false
-                var count = nexa_order_encode(
-                    value.baseAddress, value.count, index.definition.keys[0].isDescending,
+                var count = nexa_order_collate(
+                    value.baseAddress, value.count, index.definition.keys[0].isDescending, index.definition.collation.code,
                     (lower + IndexEntry.prefixByteCount).assumingMemoryBound(to: UInt8.self), &isCut)
                 if isCut { return false }
                 count += IndexEntry.prefixByteCount

@@ -49,7 +49,7 @@ package enum ShellCommand: Equatable {
     case byFilter(MessageType, MessagePackValue)
     case bulkWrite(BulkWrite)
     case count(Find)
-    case distinct(collection: String, field: String, filters: MessagePackValue? = nil)
+    case distinct(collection: String, field: String, filters: MessagePackValue? = nil, options: MessagePackValue? = nil)
     case createIndex(collection: String, keys: MessagePackValue, options: MessagePackValue? = nil)
     case dropIndex(collection: String, name: String)
     case showIndexes(collection: String)
@@ -66,7 +66,7 @@ package enum ShellCommand: Equatable {
     package var queriedCollection: String? {
         switch self {
         case .find(let find), .findOne(let find), .count(let find), .explain(let find): find.collection
-        case .distinct(let collection, _, _), .aggregate(let collection, _, _), .vectorSearch(let collection, _, _): collection
+        case .distinct(let collection, _, _, _), .aggregate(let collection, _, _), .vectorSearch(let collection, _, _): collection
         default: nil
         }
     }
@@ -77,6 +77,7 @@ package enum ShellCommand: Equatable {
         package var filters: MessagePackValue?
         package var projection: MessagePackValue?
         package var sort: MessagePackValue?
+        package var collation: MessagePackValue?
         package var limit: Int64?
         package var skip: Int64?
         /// The name of an index, or `none`.
@@ -95,6 +96,7 @@ package enum ShellCommand: Equatable {
             if let filters { entries.append(.init("filters", filters)) }
             if let projection { entries.append(.init("projection", projection)) }
             if let sort { entries.append(.init("sort", sort)) }
+            if let collation { entries.append(.init("collation", collation)) }
             if let limit { entries.append(.init("limit", .int(limit))) }
             if let skip { entries.append(.init("skip", .int(skip))) }
             if let hint { entries.append(.init("hint", .string(hint))) }
@@ -106,7 +108,7 @@ package enum ShellCommand: Equatable {
         /// skips `shown` documents.
         package func following(_ last: MessagePackValue, shown: Int64) -> Find {
             var next = self
-            if sort == nil, skip == nil, let key = last["_id"].flatMap({ DocumentKey($0) }) {
+            if sort == nil, skip == nil, collation == nil, let key = last["_id"].flatMap({ DocumentKey($0) }) {
                 let rest: MessagePackValue = key.filter("$gt")
                 next.filters = filters.map { ["$and": [$0, rest]] } ?? rest
             } else {

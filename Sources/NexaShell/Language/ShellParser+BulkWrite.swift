@@ -18,11 +18,11 @@ extension ShellParser {
     /// The fields of each operation: the required ones, then the optional ones.
     private static let bulkFields: [String: (required: [String], optional: [String])] = [
         "insertOne": (["document"], []),
-        "updateOne": (["filter", "update"], ["arrayFilters", "hint", "sort", "upsert"]),
-        "updateMany": (["filter", "update"], ["arrayFilters", "hint", "upsert"]),
-        "replaceOne": (["filter", "replacement"], ["hint", "sort", "upsert"]),
-        "deleteOne": (["filter"], ["hint"]),
-        "deleteMany": (["filter"], ["hint"]),
+        "updateOne": (["filter", "update"], ["arrayFilters", "collation", "hint", "sort", "upsert"]),
+        "updateMany": (["filter", "update"], ["arrayFilters", "collation", "hint", "upsert"]),
+        "replaceOne": (["filter", "replacement"], ["collation", "hint", "sort", "upsert"]),
+        "deleteOne": (["filter"], ["collation", "hint"]),
+        "deleteMany": (["filter"], ["collation", "hint"]),
     ]
     private static let bulkInsertCountMax: Int = 1000
 

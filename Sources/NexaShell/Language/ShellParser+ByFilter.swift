@@ -19,7 +19,7 @@ extension ShellParser {
             throw scanner.problem("argument 1 is a filter, as in {age: 30}; {} matches every document", at: arguments.offset)
         }
         if method == "updateOne" || method == "deleteOne", filters.mapValue?.count == 1,
-            filters["_id"].flatMap({ DocumentKey($0) }) != nil
+            filters["_id"].flatMap({ DocumentKey($0) }) != nil, arguments.value(isDelete ? 1 : 2)?["collation"] == nil
         {
             return nil
         }
@@ -39,7 +39,7 @@ extension ShellParser {
     }
 
     private static func changeOptions(_ method: String, _ isDelete: Bool, _ replaces: Bool) -> [String] {
-        var known: [String] = writeOptions + ["hint", "include_vector", "projection", "rev", "sort", "start_after"]
+        var known: [String] = writeOptions + ["collation", "hint", "include_vector", "projection", "rev", "sort", "start_after"]
         if !isDelete { known += replaces ? ["upsert"] : ["arrayFilters", "upsert"] }
         if method.hasPrefix("findOne") { return known + ["returnDocument", "returnNewDocument"] }
         return known + (method.hasSuffix("Many") ? ["return"] : ["many", "return"])

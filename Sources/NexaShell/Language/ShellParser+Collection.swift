@@ -59,19 +59,20 @@ extension ShellParser {
             try expectAtMost(1, arguments, of: "\(method) with a key")
             return .get(collection: collection, key: try key(arguments.value(0), "the key", arguments))
         case "find", "findOne":
-            try expectAtMost(2, arguments, of: method)
             var find = ShellCommand.Find(collection: collection, filters: arguments.value(0))
             find.projection = arguments.value(1)
+            find.collation = try options(arguments, 2, of: method, ["collation"])?["collation"]
             if method == "find" { return try chain(find) }
             find.limit = 1
             return .findOne(find)
         case "count", "countDocuments":
-            try expectAtMost(1, arguments, of: method)
-            return .count(ShellCommand.Find(collection: collection, filters: arguments.value(0)))
+            var find = ShellCommand.Find(collection: collection, filters: arguments.value(0))
+            find.collation = try options(arguments, 1, of: method, ["collation"])?["collation"]
+            return .count(find)
         case "distinct":
-            try expectAtMost(2, arguments, of: method)
             return .distinct(
-                collection: collection, field: try text(arguments, 0, "the path of a field"), filters: arguments.value(1))
+                collection: collection, field: try text(arguments, 0, "the path of a field"), filters: arguments.value(1),
+                options: try options(arguments, 2, of: method, ["collation"]))
         case "stats":
             try expectAtMost(0, arguments, of: method)
             return .stats(collection: collection)
@@ -89,7 +90,7 @@ extension ShellParser {
     }
 
     /// Parses the methods after `find`: `.sort({})`, `.limit(n)`, `.skip(n)`, `.project({})`, `.hint("name")`, `.pretty()`,
-    /// `.toArray()`, and at the end `.count()` or `.explain()`.
+    /// `.collation({})`, `.toArray()`, and at the end `.count()` or `.explain()`.
     private mutating func chain(_ first: ShellCommand.Find) throws(TextProblem) -> ShellCommand {
         var find = first
         while let (method, start) = try link() {
@@ -98,6 +99,7 @@ extension ShellParser {
             switch method {
             case "sort": find.sort = try value(arguments, 0, "fields with 1 or -1")
             case "project": find.projection = try value(arguments, 0, "fields with 1 or 0")
+            case "collation": find.collation = try value(arguments, 0, "a collation, as in {locale: \"en\", strength: 2}")
             case "limit": find.limit = try number(arguments)
             case "skip": find.skip = try number(arguments)
             case "hint": find.hint = try index(arguments)

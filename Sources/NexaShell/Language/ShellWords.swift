@@ -23,7 +23,9 @@ package enum ShellWords {
     ]
     /// The options of `put` that belong to its operation, not to the request.
     package static let putConditions = ["filters", "if_match", "upsert"]
-    package static let chainMethods = ["count", "explain", "hint", "limit", "pretty", "project", "skip", "sort", "toArray"]
+    package static let chainMethods = [
+        "collation", "count", "explain", "hint", "limit", "pretty", "project", "skip", "sort", "toArray",
+    ]
     package static let conditions = [
         "$all", "$elemMatch", "$eq", "$exists", "$gt", "$gte", "$in", "$lt", "$lte", "$mod", "$ne", "$nin", "$not", "$options",
         "$regex", "$size", "$type",
@@ -32,7 +34,7 @@ package enum ShellWords {
         "$addToSet", "$currentDate", "$inc", "$max", "$min", "$mul", "$pop", "$pull", "$pullAll", "$push", "$rename", "$set",
         "$setOnInsert", "$unset",
     ]
-    static let indexOptions = ["expire_after", "filters", "name", "sparse", "text", "unique", "vector", "wait"]
+    static let indexOptions = ["collation", "expire_after", "filters", "name", "sparse", "text", "unique", "vector", "wait"]
     /// Options of an index on `{field: "vector"}`, beside those above.
     static let vectorIndexOptions = ["dimensions", "metric", "precision"]
     static let searchOptions = [

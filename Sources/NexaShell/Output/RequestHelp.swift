@@ -108,6 +108,8 @@ enum RequestHelp {
         db.c.find({age: {$gte: 25}}, {name: 1}).sort({age: -1}).limit(5)
             Takes a filter and a projection; also .skip(n), .project({}) and
             .hint("email_1"). Large results are streamed.
+        db.c.find({name: "ann"}).collation({locale: "en", strength: 2})
+            Ignores case; an option of other methods.
         db.c.findOne({name: "Ann"})
             Returns the first match.
         db.c.count({age: 31})
@@ -305,6 +307,8 @@ enum RequestHelp {
                 Adds the revision _rev to returned documents.
             include_vector?: bool
                 Whether returned documents include the field vector.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -335,6 +339,8 @@ enum RequestHelp {
                 Adds the revision _rev to returned documents.
             include_vector?: bool
                 Whether returned documents include the field vector.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -371,6 +377,8 @@ enum RequestHelp {
                 Adds the revision _rev to returned documents.
             include_vector?: bool
                 Whether returned documents include the field vector.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
@@ -385,6 +393,8 @@ enum RequestHelp {
                 A filter.
             hint?: string
                 The name of the index to use, or none for a collection scan.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
@@ -405,6 +415,8 @@ enum RequestHelp {
                 Returns only this many of the lowest values.
             hint?: string
                 The name of the index to use, or none for a collection scan.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
@@ -424,6 +436,8 @@ enum RequestHelp {
                 Returns the results as a stream.
             batch_size?: uint
                 The number of documents per chunk of a stream.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
@@ -438,6 +452,8 @@ enum RequestHelp {
                 The stages.
             hint?: string
                 The name of the index to use, or none for a collection scan.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: write.
             """#
@@ -606,6 +622,8 @@ enum RequestHelp {
                 The constant added to each rank. Default: 60.
             check?: bool
                 Also runs the exact vector search, to measure recall.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
@@ -823,6 +841,8 @@ enum RequestHelp {
                 Makes it a text index.
             wait?: bool
                 false returns at once.
+            collation?: Collation
+                How strings are compared. Needs the feature collation.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -1001,7 +1021,7 @@ enum RequestHelp {
                 Default: envelope.
             features?: array<string>
                 Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard,
-                traceparent and transactions.
+                traceparent, transactions and collation.
             database?: string
                 The default database of the connection.
             username?: string

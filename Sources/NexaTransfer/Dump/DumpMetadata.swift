@@ -131,6 +131,14 @@ package struct DumpMetadata {
             // A hidden index still enforces `unique` and expires documents.
             case "hidden": break
             case "collation" where option.value["locale"] == "simple": break
+            // A TTL index takes none here. Unless it is unique or partial, that changes no result.
+            case "collation"
+            where specification["expireAfterSeconds"] != nil && (specification["unique"] ?? false) == false
+                && specification["partialFilterExpression"] == nil:
+                break
+            // `version` is that of MongoDB's ICU.
+            case "collation":
+                options.append(.init("collation", .map((option.value.mapValue ?? []).filter { $0.key != "version" })))
             default: if isSet { throw RecordProblem("the option '\(shown(option.key))' is not supported") }
             }
         }

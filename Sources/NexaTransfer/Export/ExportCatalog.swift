@@ -4,7 +4,7 @@ import NexaWire
 /// What an export asks the node about its collection, apart from the documents.
 struct ExportCatalog {
     private static let indexOptions: Set<String?> = [
-        "name", "keys", "unique", "sparse", "filters", "expire_after", "vector", "text",
+        "name", "keys", "unique", "sparse", "filters", "expire_after", "vector", "text", "collation",
     ]
 
     let plan: ExportPlan

@@ -8,6 +8,7 @@ extension RequestFields {
     /// finds. False: the payload may be good or bad, and no field may be used.
     package func scan(_ payload: UnsafeRawBufferPointer, type: MessageType, acceptsCompact: Bool) -> Bool {
         present = 0
+        rawCollation = nil
         guard let start = payload.baseAddress, !payload.isEmpty else { return true }
         base = start
         let head = payload[0]

@@ -30,6 +30,9 @@ public final class RequestFields {
     package private(set) var hasTwoFilters = false
     /// For `DocumentKey.key`.
     package let keyScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
+    /// The value of `collation`, unless it is absent or nil. It is not a `RequestField`, but no
+    /// request may ignore it.
+    package internal(set) var rawCollation: UnsafeRawBufferPointer?
     let messages = MessageTable()
     /// Spreads the keys of large maps, so that no client can choose keys that collide.
     let seed = UInt64.random(in: .min ... .max)
@@ -50,6 +53,7 @@ public final class RequestFields {
     package func parse(_ payload: UnsafeRawBufferPointer, type: MessageType, acceptsCompact: Bool) throws(WireError) {
         present = 0
         hasTwoFilters = false
+        rawCollation = nil
         guard let start = payload.baseAddress, !payload.isEmpty else { return }
         base = start
         var reader = MessagePackReader(payload)
@@ -81,7 +85,12 @@ public final class RequestFields {
             let name = try reader.readStringBytes()
             let start = reader.position
             try reader.skipValue()
-            guard let (field, isSynonym) = RequestField.lookup(name) else { continue }
+            guard let (field, isSynonym) = RequestField.lookup(name) else {
+                if name.elementsEqual("collation".utf8), reader.bytes[start] != 0xC0 {
+                    rawCollation = UnsafeRawBufferPointer(rebasing: reader.bytes[start..<reader.position])
+                }
+                continue
+            }
             if field == .filters, let other = raw(.filters), !other.elementsEqual(reader.bytes[start..<reader.position]),
                 reader.bytes[start] != 0xC0
             {

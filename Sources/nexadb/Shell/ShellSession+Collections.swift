@@ -43,10 +43,10 @@ extension ShellSession {
         case .count(let find):
             let answer = try send(.count, find.fields + readFields)
             return try show(answer["count"] ?? answer)
-        case .distinct(let collection, let field, let filters):
+        case .distinct(let collection, let field, let filters, let options):
             var fields = Self.name(collection) + [.init("field", .string(field))]
             if let filters { fields.append(.init("filters", filters)) }
-            let answer = try send(.distinct, fields + readFields)
+            let answer = try send(.distinct, fields + (options?.mapValue ?? []) + readFields)
             return try show(answer["values"] ?? answer)
         case .explain(let find): return try showPlans(try send(.explain, find.fields + readFields))
         case .get(let collection, let key): return try show(try send(.read, Self.name(collection, key) + readFields))

@@ -61,6 +61,7 @@ extension ShellSession {
         var options = ["unique", "sparse"].filter { index[$0] == true }
         if let seconds = index["expire_after"]?.intValue { options.append("expire after \(seconds) s") }
         if let filter = index["filters"] { options.append(JSONText.write(filter)) }
+        if let collation = index["collation"] { options.append("collation \(JSONText.write(collation))") }
         if let vector = index["vector"] {
             let names = ["metric", "dimensions", "precision"]
             options.append("vector (\(names.compactMap { vector[$0].map { JSONText.write($0) } }.joined(separator: ", ")))")

@@ -61,7 +61,8 @@ struct ImportIndex: ExpressibleByArgument {
             } else if fields["vector"] == nil {
                 _ = try IndexDefinition(
                     keys: keys.bytes, name: fields["name"]?.stringValue, filter: more.bytes,
-                    expireAfter: fields["expire_after"]?.intValue)
+                    expireAfter: fields["expire_after"]?.intValue,
+                    collation: try Collation(fields["collation"] ?? ["locale": "simple"]))
             } else {
                 let request = try VectorIndexRequest(keys: keys.bytes, options: more.bytes)
                 // The documents declare the dimensions of the field `vector`.

@@ -13,11 +13,11 @@ const { withKey } = require('./batch');
 
 const FIELDS = new Map([
   ['insertOne', ['document']],
-  ['updateOne', ['filter', 'update', 'upsert', 'hint', 'sort']],
-  ['updateMany', ['filter', 'update', 'upsert', 'hint']],
-  ['replaceOne', ['filter', 'replacement', 'upsert', 'hint', 'sort']],
-  ['deleteOne', ['filter', 'hint']],
-  ['deleteMany', ['filter', 'hint']],
+  ['updateOne', ['filter', 'update', 'upsert', 'hint', 'collation', 'sort']],
+  ['updateMany', ['filter', 'update', 'upsert', 'hint', 'collation']],
+  ['replaceOne', ['filter', 'replacement', 'upsert', 'hint', 'collation', 'sort']],
+  ['deleteOne', ['filter', 'hint', 'collation']],
+  ['deleteMany', ['filter', 'hint', 'collation']],
 ]);
 /** Errors that concern one operation, after which an unordered list continues. */
 const OPERATION_ERRORS = new Set([
@@ -50,7 +50,8 @@ function toWrite(operation, options) {
 }
 
 function isByKey({ name, filter, own }) {
-  return name === 'insertOne' || (name.endsWith('One') && isKey(filter._id) && own.hint === undefined);
+  if (name === 'insertOne') return true;
+  return name.endsWith('One') && isKey(filter._id) && own.hint === undefined && own.collation === undefined;
 }
 
 /** The operation of a batch for a write by key. The other conditions of its filter are a guard. */

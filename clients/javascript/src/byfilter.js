@@ -76,19 +76,19 @@ class ByFilter {
   }
 
   /** The distinct values at a path, sorted. */
-  distinct(collection, field, filter, { limit, hint, ...options }) {
-    return this.#read('distinct', Type.DISTINCT, collection, options, ['limit', 'hint'], (writer) => {
+  distinct(collection, field, filter, { limit, hint, collation, ...options }) {
+    return this.#read('distinct', Type.DISTINCT, collection, options, ['limit', 'hint', 'collation'], (writer) => {
       writer.field(checkText(field, 'field')).filters(filter).limit(limit);
-      writer.hint(hint);
+      writer.hint(hint).collation(collation);
     }, (answer) => answer.values);
   }
 
   /** @returns {Promise<{documents: object[], next: Buffer | null}>} */
-  async page(collection, filter, { size = 100, sort, projection, token, hint, ...options }) {
-    const known = ['size', 'sort', 'projection', 'token', 'hint'];
+  async page(collection, filter, { size = 100, sort, projection, token, hint, collation, ...options }) {
+    const known = ['size', 'sort', 'projection', 'token', 'hint', 'collation'];
     const answer = await this.#read('page', Type.QUERY, collection, options, known, (writer) => {
       writer.filters(filter).page(token ?? true).limit(size);
-      writer.sort(sort).projection(projection).hint(hint);
+      writer.sort(sort).projection(projection).hint(hint).collation(collation);
     });
     // An older node ignores the field `page` and returns an ordinary result.
     if (Array.isArray(answer)) throw tooOld('pages of a query');
@@ -107,9 +107,14 @@ class ByFilter {
     }
   }
 
-  #change(name, collection, filter, change, { returnDocument, sort, projection, upsert, hint, ...options }, part) {
+  #change(name, collection, filter, change, { returnDocument, sort, projection, upsert, hint, collation, ...options }, part) {
     const type = change === null ? Type.DELETE_BY_FILTER : Type.UPDATE_BY_FILTER;
-    const known = ['upsert', 'hint', ...(part === undefined ? ['returnDocument', 'sort', 'projection'] : ['startAfter'])];
+    const known = [
+      'upsert',
+      'hint',
+      'collation',
+      ...(part === undefined ? ['returnDocument', 'sort', 'projection'] : ['startAfter']),
+    ];
     return this.#write(name, type, collection, options, known, (writer, operation) => {
       if (change?.updates !== undefined) checkUpdate(change.updates, options.ignoreUndefined === true);
       writer.filters(filter);
@@ -117,7 +122,7 @@ class ByFilter {
       writer.return(returnDocument).sort(sort).projection(projection);
       // A delete has no such field, and the node rejects it: it must not be dropped here.
       writer.writer.value('upsert', upsert);
-      writer.hint(hint);
+      writer.hint(hint).collation(collation);
       if (part === undefined) return;
       writer.many(true).startAfter(part.startAfter);
       operation.partMS = part.partMS;

@@ -221,7 +221,7 @@ class NexaClient extends EventEmitter {
       Type.QUERY,
       collection,
       options,
-      ['limit', 'skip', 'sort', 'projection', 'hint'],
+      ['limit', 'skip', 'sort', 'projection', 'hint', 'collation'],
       (writer) => writeQuery(writer, filters, options),
       asList,
     );
@@ -234,8 +234,8 @@ class NexaClient extends EventEmitter {
       Type.COUNT,
       collection,
       options,
-      ['hint'],
-      (writer) => writer.filters(filters).hint(options.hint),
+      ['hint', 'collation'],
+      (writer) => writer.filters(filters).hint(options.hint).collation(options.collation),
       (answer) => (typeof answer === 'number' ? answer : answer.count),
     );
   }
@@ -528,7 +528,7 @@ class NexaClient extends EventEmitter {
   /** A cursor over all matching documents. */
   find(collection, filters = none, options = none) {
     checkName(collection);
-    checkOptions(options, readOptions, ['limit', 'skip', 'sort', 'projection', 'batchSize', 'hint']);
+    checkOptions(options, readOptions, ['limit', 'skip', 'sort', 'projection', 'batchSize', 'hint', 'collation']);
     return this.#cursor('find', Type.QUERY, collection, options, (writer, all) => writeQuery(writer, filters, all));
   }
 
@@ -536,20 +536,22 @@ class NexaClient extends EventEmitter {
   aggregate(collection, pipeline, options = none) {
     checkName(collection);
     checkPipeline(pipeline);
-    checkOptions(options, readOptions, ['batchSize', 'hint']);
+    checkOptions(options, readOptions, ['batchSize', 'hint', 'collation']);
     return this.#cursor('aggregate', Type.AGGREGATE, collection, options, (writer, all) => {
       for (const name of ['sort', 'limit', 'skip', 'projection']) {
         if (all[name] !== undefined) throw new ValidationError(`${name} is a stage of the pipeline here`);
       }
-      writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(all.hint);
+      writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(all.hint).collation(all.collation);
     });
   }
 
   /** Runs a pipeline that ends in `$out` or `$merge`, and resolves to the number of documents written. It is not retried. */
   materialize(collection, pipeline, options = none) {
-    return this.#write('materialize', Type.MATERIALIZE, collection, options, ['hint'], (writer) => {
+    return this.#write('materialize', Type.MATERIALIZE, collection, options, ['hint', 'collation'], (writer) => {
       checkPipeline(pipeline);
-      writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(options.hint);
+      writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(options.hint).collation(
+        options.collation,
+      );
     }, (answer) => answer.count);
   }
 
@@ -673,6 +675,7 @@ class NexaClient extends EventEmitter {
   }
 
   #finish(operation, options) {
+    operation.hasCollation = this.#writer.hasCollation;
     const { signal, timeoutMS } = options;
     if (signal !== undefined && signal !== null) operation.signal = checkSignal(signal);
     operation.timeoutMS = timeoutMS === undefined || timeoutMS === null ? this.options.timeoutMS : checkTimeout(timeoutMS);
@@ -707,7 +710,7 @@ function writeQuery(writer, filters, options) {
     }
     writer[name](value);
   }
-  writer.sort(options.sort).projection(options.projection).hint(options.hint);
+  writer.sort(options.sort).projection(options.projection).hint(options.hint).collation(options.collation);
 }
 
 function toDocument(document) {

@@ -40,14 +40,15 @@ class Collection {
   async findOne(filter = {}, options = {}) {
     // Otherwise the undefined condition would be omitted, and the result would be any document.
     if (filter !== null && Object.hasOwn(filter, '_id') && filter._id === undefined) checkKey(undefined, '_id');
-    checkOptions(options, readOptions, ['sort', 'projection', 'hint', 'skip', 'limit', 'withRevision']);
-    const { sort, projection, hint, ...common } = options;
+    checkOptions(options, readOptions, ['sort', 'projection', 'hint', 'collation', 'skip', 'limit', 'withRevision']);
+    const { sort, projection, hint, collation, ...common } = options;
     const key = keyOf(filter);
-    if (key !== undefined && projection === undefined) {
+    if (key !== undefined && projection === undefined && collation === undefined) {
       checkFilter(filter);
       return this.#client.get(this.name, key, this.#with(common));
     }
-    const [document] = await this.#client.query(this.name, filter, this.#with({ ...common, sort, projection, hint, limit: 1 }));
+    const all = this.#with({ ...common, sort, projection, hint, collation, limit: 1 });
+    const [document] = await this.#client.query(this.name, filter, all);
     return document ?? null;
   }
 
@@ -132,9 +133,9 @@ class Collection {
     filter = checkTarget(filter, 'updateOne', options);
     const updates = updatesOf(update);
     const key = keyOf(filter);
-    if (key !== undefined && !options.upsert) {
+    if (key !== undefined && !options.upsert && options.collation === undefined) {
       // The fastest request for one document. It writes even if nothing changes.
-      const { sort, upsert, hint, ...common } = checkObject(options);
+      const { sort, upsert, hint, collation, ...common } = checkObject(options);
       const count = await this.#client.update(this.name, key, updates, this.#with(common)) === null ? 0 : 1;
       return withModified({ matchedCount: count, upsertedId: null }, count);
     }
@@ -172,8 +173,8 @@ class Collection {
   async deleteOne(filter, options = {}) {
     filter = checkTarget(filter, 'deleteOne', options);
     const key = keyOf(filter);
-    if (key !== undefined) {
-      const { sort, hint, ...common } = checkObject(options);
+    if (key !== undefined && options.collation === undefined) {
+      const { sort, hint, collation, ...common } = checkObject(options);
       return { deletedCount: await this.#client.delete(this.name, key, this.#with(common)) ? 1 : 0 };
     }
     return this.#byFilter.orElse(async () => {
@@ -303,10 +304,13 @@ class Collection {
       } catch (error) {
         if (error.code !== 'BAD_UPDATE' || this.#byFilter.isTransaction) throw error;
         if (error.details.id === undefined) throw refusedByAll(error);
+        // An operation by key has no collation.
+        if (options.collation !== undefined) throw error;
         return this.#older.changeEach(filter, all, toOperation, error);
       }
     }, (error) => {
       if (options.upsert) throw tooOld(`${name} with upsert`);
+      if (options.collation !== undefined) throw tooOld('a collation');
       return this.#older.changeEach(filter, all, toOperation, error);
     });
   }

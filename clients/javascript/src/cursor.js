@@ -74,6 +74,10 @@ class Cursor {
     return this.#set('projection', projection);
   }
 
+  collation(collation) {
+    return this.#set('collation', collation);
+  }
+
   batchSize(batchSize) {
     return this.#set('batchSize', batchSize);
   }

@@ -115,8 +115,10 @@ class Dispatcher {
         ),
       );
     }
-    if (operation.hasGuards && !connection.features.has('guard')) {
-      const message = `The node ${connection.address} is too old for filters on an operation of a batch`;
+    const lacksGuards = operation.hasGuards && !connection.features.has('guard');
+    if (lacksGuards || (operation.hasCollation && !connection.features.has('collation'))) {
+      const what = lacksGuards ? 'filters on an operation of a batch' : 'a collation';
+      const message = `The node ${connection.address} is too old for ${what}`;
       const error = new errors.ServerError(message, { code: 'UNSUPPORTED' });
       const lost = `${operation.name} was sent, no answer came, and it cannot be repeated`;
       return this.fail(operation, operation.lossCount === 0 ? error : new errors.UnknownOutcomeError(lost, { cause: error }));

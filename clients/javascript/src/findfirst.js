@@ -45,13 +45,13 @@ class FindFirst {
       : { matchedCount: changed === null ? 0 : 1, upsertedId: null };
   }
 
-  async replaceOne(filter, document, { upsert = false, hint: _, ...options }) {
+  async replaceOne(filter, document, { upsert = false, hint: _, collation, ...options }) {
     const key = keyOf(filter);
-    if (key !== undefined && upsert) {
+    if (key !== undefined && upsert && collation === undefined) {
       await this.#put(withKey(document, key), options);
       return { matchedCount: 1, upsertedId: null };
     }
-    const replaced = await this.#changeFirst(filter, options, (found, more) => {
+    const replaced = await this.#changeFirst(filter, { ...options, collation }, (found, more) => {
       return this.#put(withKey(document, found._id), more, found._rev);
     });
     return replaced === null && upsert
@@ -107,16 +107,17 @@ class FindFirst {
   }
 
   /** Changes the first matching document if its revision is unchanged; null if no document matches. */
-  async #changeFirst(filter, { sort, ...options }, change) {
+  async #changeFirst(filter, { sort, collation, ...options }, change) {
     const { timeoutMS, signal, database, traceparent } = options;
     const common = { timeoutMS, signal, database, traceparent };
+    const search = { ...common, collation };
     let failure;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const [candidate] = await this.#client.query(this.#name, filter, { ...common, sort, limit: 1, projection: ['_id'] });
+      const [candidate] = await this.#client.query(this.#name, filter, { ...search, sort, limit: 1, projection: ['_id'] });
       if (candidate === undefined) return null;
       const found = await this.#client.get(this.#name, candidate._id, { ...common, withRevision: true });
       // The document may have changed after the search. So its revision is read first, and then whether it still matches.
-      if (found === null || await this.#client.count(this.#name, { $and: [{ _id: found._id }, filter] }, common) === 0) continue;
+      if (found === null || await this.#client.count(this.#name, { $and: [{ _id: found._id }, filter] }, search) === 0) continue;
       try {
         const changed = await change(found, options);
         if (changed !== null && changed !== false) return changed;

@@ -17,6 +17,7 @@ const INDEX_OPTIONS = [
   'expireAfterSeconds',
   'vector',
   'text',
+  'collation',
   'wait',
 ];
 
@@ -40,7 +41,19 @@ class Indexes {
   async create(
     collection,
     keys,
-    { name, unique, sparse, filters, partialFilterExpression, expireAfterSeconds, vector, text, wait = true, ...options },
+    {
+      name,
+      unique,
+      sparse,
+      filters,
+      partialFilterExpression,
+      expireAfterSeconds,
+      vector,
+      text,
+      collation,
+      wait = true,
+      ...options
+    },
   ) {
     filters ??= partialFilterExpression;
     if (typeof keys !== 'string' && !Array.isArray(keys)) checkMap(keys, 'The keys of an index');
@@ -50,7 +63,7 @@ class Indexes {
     if (text) keys = textKeys(keys);
     for (;;) {
       const index = await this.#write('createIndex', Type.CREATE_INDEX, collection, options, INDEX_OPTIONS, (writer, operation) => {
-        writer.keys(keys).name(name).unique(unique).sparse(sparse);
+        writer.keys(keys).name(name).unique(unique).sparse(sparse).collation(collation);
         if (filters !== undefined) writer.filters(filters);
         writer.expireAfter(expireAfterSeconds).wait(wait ? undefined : false);
         // An empty map is a vector index with the defaults of the node.
@@ -80,10 +93,11 @@ class Indexes {
   }
 
   /** Runs a query and returns its plan and cost instead of the documents. */
-  explain(collection, filter, { sort, projection, limit, skip, hint, ...options }) {
-    return this.#read('explain', Type.EXPLAIN, collection, options, ['sort', 'projection', 'limit', 'skip', 'hint'], (writer) => {
+  explain(collection, filter, { sort, projection, limit, skip, hint, collation, ...options }) {
+    const known = ['sort', 'projection', 'limit', 'skip', 'hint', 'collation'];
+    return this.#read('explain', Type.EXPLAIN, collection, options, known, (writer) => {
       writer.filters(filter).sort(sort).projection(projection);
-      writer.limit(limit).skip(skip).hint(hint);
+      writer.limit(limit).skip(skip).hint(hint).collation(collation);
     });
   }
 }

@@ -39,6 +39,8 @@ class Operation {
     this.partMS = 0;
     /** Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore. */
     this.hasGuards = false;
+    /** Likewise for `collation`. */
+    this.hasCollation = false;
     /** The caller's trace context, or null. It is sent only to a node with the feature `traceparent`. */
     this.traceparent = null;
     /** The attempt of the transaction that it belongs to, or null. Such an operation is never repeated. */

@@ -18,6 +18,7 @@ class RequestWriter {
   constructor() {
     this.encoder = new Encoder(1024);
     this.count = 0;
+    this.hasCollation = false;
     this.ignoreUndefined = false;
     this.slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
     this.slabUsed = 0;
@@ -33,6 +34,7 @@ class RequestWriter {
     this.ignoreUndefined = ignoreUndefined;
     this.encoder.reset();
     this.count = 0;
+    this.hasCollation = false;
     return this;
   }
 
@@ -56,6 +58,7 @@ class RequestWriter {
   /** Adds an entry, unless its value is undefined. */
   value(name, value) {
     if (value === undefined) return this;
+    if (name === 'collation' && value !== null) this.hasCollation = true;
     this.count++;
     this.encoder.writeString(name);
     this.encoder.writeValue(value, 1);

@@ -11,7 +11,7 @@ const { unknownOption } = require('./options');
 const { version } = require('../package.json');
 
 /** The features requested from every node; `lz4` is added if the options contain it. */
-const FEATURES = ['request_id', 'token', 'stream', 'duplicate', 'op_id', 'guard', 'traceparent', 'transactions'];
+const FEATURES = ['request_id', 'token', 'stream', 'duplicate', 'op_id', 'guard', 'traceparent', 'transactions', 'collation'];
 
 function targetsOf({ host, port, hosts }, parsed) {
   if (hosts !== undefined) return hosts.map((one) => (typeof one === 'string' ? readHost(one) : checkTarget(one)));

@@ -259,10 +259,21 @@ export interface WriteOptions extends CommonOptions {
   wtimeoutMS?: number;
 }
 
+/** How strings are compared. */
+export interface Collation {
+  /** `en` or another language with the same order; `simple` compares bytes. */
+  locale: string;
+  /** 1 ignores case and accents, 2 only case, and 3, the default, neither. */
+  strength?: 1 | 2 | 3;
+  /** Compares runs of digits as numbers. */
+  numericOrdering?: boolean;
+}
+
 /** Options of requests that search for documents. */
 export interface HintOption {
   /** The name of the index to use, or `none` to examine all documents. */
   hint?: string;
+  collation?: Collation;
 }
 
 export interface QueryOptions<T = AnyDocument> extends ReadOptions, HintOption {
@@ -325,6 +336,8 @@ export interface IndexOptions<T = AnyDocument> extends WriteOptions {
   partialFilterExpression?: Filter<T>;
   /** Documents are deleted this many seconds after the time in the field. */
   expireAfterSeconds?: number;
+  /** The index serves queries with the same collation. */
+  collation?: Collation;
   /** An approximate index for `vectorSearch`, over one field. True: with the dimensions that the collection has declared. */
   vector?: VectorIndexOptions | boolean;
   /** A full-text index for `textSearch`. True: with the default options. */
@@ -360,6 +373,7 @@ export interface IndexDescription {
   sparse?: boolean;
   filters?: AnyDocument;
   expire_after?: number;
+  collation?: { locale: string; strength: number; numeric_ordering?: boolean };
   vector?: Required<VectorIndexOptions>;
   text?: Required<TextIndexOptions>;
   state: 'building' | 'ready' | 'failed';
@@ -787,7 +801,7 @@ export interface UpdateManyResult<K = string> {
 type DistinctValue<T, P extends string> = string extends keyof T ? any
   : PathValue<WithId<T>, P> extends readonly (infer Element)[] ? Element : PathValue<WithId<T>, P>;
 
-type Target<T> = { filter: Filter<T>; hint?: string };
+type Target<T> = { filter: Filter<T>; hint?: string; collation?: Collation };
 
 /** The counts are absent if the operations were sent as one batch by key. Otherwise `ids` are those of the inserts. */
 export interface BulkWriteResult<K = string> extends BatchResult<K> {
@@ -812,6 +826,7 @@ export type BulkWriteOperation<T = AnyDocument> =
 export class Cursor<D = AnyDocument> implements AsyncIterable<D> {
   private constructor();
   sort(sort: Sort): this;
+  collation(collation: Collation): this;
   limit(limit: number): this;
   skip(skip: number): this;
   project(projection: Projection): this;

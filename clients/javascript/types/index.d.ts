@@ -40,6 +40,7 @@ declare namespace NexaClient {
   export import TextSearchOptions = api.TextSearchOptions;
   export import HybridSearchOptions = api.HybridSearchOptions;
   export import TextIndexOptions = api.TextIndexOptions;
+  export import Collation = api.Collation;
   export import TextHit = api.TextHit;
   export import HybridHit = api.HybridHit;
   export import Highlight = api.Highlight;

@@ -111,6 +111,19 @@ pub enum IndexState {
     Failed,
 }
 
+/// A collation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Collation {
+    /// `en` or another language with the same order; `simple` compares bytes.
+    pub locale: String,
+    /// 1 ignores case and accents, 2 only case, and 3, the default, neither.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub strength: Option<u64>,
+    /// Compares runs of digits as numbers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub numeric_ordering: Option<bool>,
+}
+
 /// The weights of a hybrid search.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FusionWeights {
@@ -298,6 +311,8 @@ pub struct Index {
     pub filters: Option<Document>,
     /// The TTL in seconds.
     pub expire_after: Option<u64>,
+    /// Absent if it compares bytes.
+    pub collation: Option<Collation>,
     /// Present for a vector index.
     pub vector: Option<VectorIndex>,
     /// Present for a text index.

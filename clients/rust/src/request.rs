@@ -79,6 +79,8 @@ builder! {
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.
     include_vector(bool) = "include_vector";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -96,6 +98,8 @@ builder! {
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.
     include_vector(bool) = "include_vector";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -119,6 +123,8 @@ builder! {
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.
     include_vector(bool) = "include_vector";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -128,6 +134,8 @@ builder! {
     filter(Document) = "filters";
     /// The name of the index to use, or `none` for a collection scan.
     hint(&str) = "hint";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -139,6 +147,8 @@ builder! {
     limit(u64) = "limit";
     /// The name of the index to use, or `none` for a collection scan.
     hint(&str) = "hint";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -148,6 +158,8 @@ builder! {
     hint(&str) = "hint";
     /// The number of documents per chunk of a stream.
     batch_size(u64) = "batch_size";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -156,6 +168,8 @@ builder! {
     Materialize, write;
     /// The name of the index to use, or `none` for a collection scan.
     hint(&str) = "hint";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {
@@ -325,6 +339,8 @@ builder! {
     vector(VectorIndex) = "vector";
     /// Makes it a text index.
     text(TextIndex) = "text";
+    /// How strings are compared. Needs the feature `collation`.
+    collation(Collation) = "collation";
 }
 
 builder! {

@@ -1,5 +1,6 @@
 /// CREATE_INDEX, DROP_INDEX, LIST_INDEXES. A request that waits for the build of an index holds no thread.
 
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings
@@ -48,6 +49,7 @@ extension Executor {
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let text: TextIndexDefinition? = try textIndexDefinition(payload)
+        if fields.raw(.vector) != nil { try fields.refuseCollation(in: "a vector index") }
         if text == nil, let options = fields.raw(.vector) { return try createVectorIndex(options, &call, session, output) }
         let definition: Definition = if let text { .text(text) } else { .values(try indexDefinition()) }
         let name: String = definition.name
@@ -95,10 +97,12 @@ extension Executor {
     private func indexDefinition() throws(DocumentError) -> IndexDefinition {
         guard let keys = fields.raw(.keys) else { throw Self.missingKeys }
         let expireAfter = try RequestFields.reading { () throws(WireError) in try fields.int(.expireAfter) }
+        let collation: Collation = try fields.collation()
+        if !collation.isBinary { try replicationState.requireCurrentFormats(for: "An index with a collation") }
         return try IndexDefinition(
             keys: keys, name: try fields.text(.name).map { String(decoding: $0, as: UTF8.self) },
             isUnique: try fields.flag(.unique) ?? false, isSparse: try fields.flag(.sparse) ?? false,
-            filter: try fields.mapBytes(.filters) ?? Bytes(start: nil, count: 0), expireAfter: expireAfter)
+            filter: try fields.mapBytes(.filters) ?? Bytes(start: nil, count: 0), expireAfter: expireAfter, collation: collation)
     }
 
     static var missingKeys: DocumentError {

@@ -16,7 +16,7 @@ extension Executor {
         fields.eachOther(in: payload) { name, value in
             if name.isEqual(to: "text") {
                 options = value[0] == 0xC0 ? nil : value
-            } else if !name.isEqual(to: "comment") {
+            } else if !name.isEqual(to: "comment"), !name.isEqual(to: "collation") {
                 unknown = String(decoding: name.prefix(64), as: UTF8.self)
             }
         }
@@ -35,6 +35,7 @@ extension Executor {
             guard let value: Bytes = fields.raw(field), value[0] != 0xC2 else { continue }
             throw DocumentError.badField(field, "A text index has no '\(field.name)'")
         }
+        try fields.refuseCollation(in: "a text index")
         if let unknown {
             throw DocumentError(
                 .badRequest, "Unknown field '\(unknown)': the options of a text index are in 'text', as {language, weights}",

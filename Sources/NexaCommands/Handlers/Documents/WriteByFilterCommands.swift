@@ -57,6 +57,7 @@ extension Executor {
                 details: [.init("field", "filters")])
         }
         spec.filter = filter
+        spec.collation = try fields.collation()
         spec.isMany = try fields.flag(.many) ?? false
         spec.answer = try returnOption(call.type)
         spec.options = try writeOptions(call, session)

@@ -12,6 +12,7 @@ extension Executor {
                 .badRequest, "Missing 'collection' or 'pipeline' field", details: [.init("field", "pipeline")])
         }
         var spec = AggregateSpec(pipeline: pipeline)
+        spec.collation = try fields.collation()
         spec.shape = session.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.deadline = try fields.deadline(of: call, node)

@@ -12,6 +12,7 @@ extension Executor {
         }
         var spec = DistinctSpec(field: field)
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
+        spec.collation = try fields.collation()
         spec.limit = try fields.count(.limit)
         spec.shape = session.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }

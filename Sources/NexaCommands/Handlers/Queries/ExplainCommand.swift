@@ -11,7 +11,10 @@ extension Executor {
     func explain(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         if SearchFields.hasText(fields, payload) { return try explainTextSearch(&call, payload, session) }
         let vectorOptions = try VectorOptions(fields, payload)
-        if fields.has(.vector) || vectorOptions.hasTarget { return try explainSearch(&call, vectorOptions, session) }
+        if fields.has(.vector) || vectorOptions.hasTarget {
+            try fields.refuseCollation(in: "a vector search")
+            return try explainSearch(&call, vectorOptions, session)
+        }
         var spec = try querySpec(&call, session)
         spec.page = try fields.page()
         spec.isExplained = true
@@ -31,7 +34,7 @@ extension Executor {
         var entries: [MessagePackValue.Entry] = [
             .init("database", .string(collection.database)),
             .init("collection", .string(collection.name)),
-            .init("plan", .map(plan.entries)),
+            .init("plan", .map(plan.entries + cursor.collation.entries)),
             .init("documents_examined", .int(Int64(cursor.scannedCount))),
             .init("documents_matched", .int(Int64(cursor.matchedCount))),
             .init("documents_returned", .int(Int64(cursor.returnedCount))),

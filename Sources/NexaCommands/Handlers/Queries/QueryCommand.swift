@@ -70,6 +70,7 @@ extension Executor {
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
         if let projection = fields.raw(.projection) { spec.projection = projection }
         if let sort = fields.raw(.sort) { spec.sort = sort }
+        spec.collation = try fields.collation()
         spec.limit = try fields.count(.limit)
         spec.skip = try fields.count(.skip) ?? 0
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }

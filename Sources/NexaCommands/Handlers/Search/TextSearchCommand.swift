@@ -59,6 +59,7 @@ extension Executor {
     func searchInput(for spec: AggregateSpec, _ session: Session) throws(DocumentError) -> (any PipelineInput)? {
         guard let (stage, payload) = try SearchStage.first(in: spec.pipeline) else { return nil }
         guard worker.transaction == nil else { throw Self.notTransactional("A pipeline that begins with a search") }
+        try fields.refuseCollation(in: "a pipeline that begins with a search")
         guard spec.hint == nil else {
             throw DocumentError.badField(.hint, "A pipeline that begins with a search takes no 'hint'")
         }

@@ -63,7 +63,7 @@ export default function indexes({ root, signal, database, collection }) {
 }
 
 /** @param {Index} index */
-function definition({ name, keys, unique, sparse, filters, expire_after, vector, text, error }) {
+function definition({ name, keys, unique, sparse, filters, expire_after, collation, vector, text, error }) {
   return [
     h("div.row", h("strong.name", name), [
       unique && "unique", sparse && "sparse", filters && "partial", vector && "vector",
@@ -73,6 +73,7 @@ function definition({ name, keys, unique, sparse, filters, expire_after, vector,
       vector || text ? keys.map(([path]) => path).join(", ") : formatKeys(keys),
       vector && `${vector.metric}, ${vector.dimensions} dimensions, ${vector.precision}`,
       text?.language,
+      collation && `collation ${inlineJson(collation)}`,
       expire_after !== undefined && `expires after ${formatDuration(expire_after * 1000)}`,
       filters && `where ${clip(inlineJson(filters), 200)}`,
     ].filter(Boolean).join(" · ")),

@@ -32,13 +32,13 @@ const members = (value) => value instanceof Map ? Object.fromEntries(value) : Ob
  * @param {AbortSignal} [signal]
  */
 export async function explain(database, collection, body, signal) {
-  const target = { database, collection }, { pipeline, hint } = members(body);
+  const target = { database, collection }, { pipeline, hint, collation } = members(body);
   const split = Array.isArray(pipeline) ? splitPipeline(pipeline.map(members)) : null;
   const element = h("div.plan.stack", { tabindex: -1 });
   async function run() {
     /** @type {Explanation} */
     const explanation = await fetchReport("POST", collectionPath(target, "explain"),
-      { body: split ? { ...split.query, hint } : body, signal });
+      { body: split ? { ...split.query, hint, collation } : body, signal });
     const keys = explanation.suggested_index, rejected = explanation.plan.rejected ?? [];
     fill(element,
       totals(explanation),

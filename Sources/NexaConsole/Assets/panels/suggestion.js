@@ -17,6 +17,7 @@ import { fetchReport } from "./live.js";
  * @property {boolean} [sparse]
  * @property {Json} [filters]
  * @property {number} [expire_after]
+ * @property {Json} [collation]
  * @property {{metric: string, dimensions: number, precision: string}} [vector]
  * @property {{language: string}} [text]
  * @property {number} [documents_done]

@@ -1,4 +1,5 @@
 import CSupport
+import NexaDocumentModel
 import NexaWire
 
 /// A value as an index stores it (`nexa_order_encode`).
@@ -7,10 +8,10 @@ package struct EncodedValue {
     let isCut: Bool
 
     /// Encodes a value, which has to be whole and valid MessagePack.
-    package init(_ value: UnsafeRawBufferPointer, isDescending: Bool = false) {
+    package init(_ value: UnsafeRawBufferPointer, isDescending: Bool = false, _ collation: Collation) {
         var isCut = false
         bytes = withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Int(NEXA_ORDER_BYTES_MAX)) { room in
-            let count = nexa_order_encode(value.baseAddress, value.count, isDescending, room.baseAddress, &isCut)
+            let count = nexa_order_collate(value.baseAddress, value.count, isDescending, collation.code, room.baseAddress, &isCut)
             return Array(room[..<count])
         }
         self.isCut = isCut
@@ -20,7 +21,7 @@ package struct EncodedValue {
     static func texts(beginningWith prefix: [UInt8]) -> ValueRange {
         let text = OutputBytes(capacity: prefix.count + 8)
         prefix.withUnsafeBytes { text.writeString(bytes: $0) }
-        let value = withExtendedLifetime(text) { EncodedValue(text.bytes) }
+        let value = withExtendedLifetime(text) { EncodedValue(text.bytes, .binary) }
         return ValueRange(beginningWith: value.isCut ? value.kept : value.bytes.dropLast())
     }
 

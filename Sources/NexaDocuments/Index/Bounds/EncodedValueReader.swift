@@ -6,9 +6,12 @@ import NexaWire
 package struct EncodedValueReader {
     private let bytes: [UInt8]
     package private(set) var position = 0
+    /// Strings are sort keys, which do not tell their text.
+    private let isCollated: Bool
 
     /// Reads from `position` on; `isDescending`: the bytes are those of a descending field.
-    package init(_ bytes: [UInt8], from position: Int = 0, isDescending: Bool = false) {
+    package init(_ bytes: [UInt8], from position: Int = 0, isDescending: Bool = false, isCollated: Bool = false) {
+        self.isCollated = isCollated
         self.bytes = isDescending ? bytes.map { ~$0 } : bytes
         self.position = position
     }
@@ -22,6 +25,10 @@ package struct EncodedValueReader {
         case NEXA_ORDER_ZERO: return 0
         case NEXA_ORDER_NEGATIVE: return number(flip: 0xFF)
         case NEXA_ORDER_POSITIVE: return number(flip: 0)
+        case NEXA_ORDER_STRING where isCollated:
+            return text().map {
+                ["$sortKey": .string($0.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined())]
+            }
         case NEXA_ORDER_STRING: return text().map { .string(String(decoding: $0, as: UTF8.self)) }
         case NEXA_ORDER_BIN: return text().map { .binary($0) }
         case NEXA_ORDER_FALSE: return false

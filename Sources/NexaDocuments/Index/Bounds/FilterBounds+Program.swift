@@ -5,7 +5,9 @@ import NexaWire
 extension CompiledFilter {
     /// What the filter says about the values of its matches.
     package func bounds() -> FilterBounds {
-        withExtendedLifetime(self) { FilterBoundsReader(program: program, patternPrefixes: regexes.map(\.prefix)).read() }
+        withExtendedLifetime(self) {
+            FilterBoundsReader(program: program, collation: collation, patternPrefixes: regexes.map(\.prefix)).read()
+        }
     }
 }
 
@@ -13,11 +15,12 @@ extension CompiledFilter {
 /// false.
 private struct FilterBoundsReader {
     let program: nexa_filter
+    let collation: Collation
     /// The texts with which the matches of the regular expressions begin, by their place in the program.
     let patternPrefixes: [[UInt8]?]
 
     func read() -> FilterBounds {
-        var bounds = FilterBounds()
+        var bounds = FilterBounds(collation: collation)
         readNode(0, into: &bounds)
         return bounds
     }
@@ -39,7 +42,7 @@ private struct FilterBoundsReader {
         case NEXA_FILTER_OR:
             bounds.unions.append(
                 children(of: index).map { child in
-                    var branch = FilterBounds()
+                    var branch = FilterBounds(collation: collation)
                     readNode(child, into: &branch)
                     return branch
                 })
@@ -119,16 +122,16 @@ private struct FilterBoundsReader {
     private func values(of node: nexa_filter_node) -> (ValueRanges, FilterBounds.Condition.Certainty)? {
         switch nexa_filter_op(node.op) {
         case NEXA_FILTER_EQ, NEXA_FILTER_GT, NEXA_FILTER_GTE, NEXA_FILTER_LT, NEXA_FILTER_LTE:
-            let value = EncodedValue(operand(node.operand, node.operand_len))
+            let value = EncodedValue(operand(node.operand, node.operand_len), collation)
             return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut ? .perhaps : .always)
         case NEXA_FILTER_IN:
             let members = UnsafeBufferPointer(start: program.members + Int(node.operand), count: Int(node.operand_len))
-            let values = members.map { EncodedValue(operand($0.offset, $0.len)) }
+            let values = members.map { EncodedValue(operand($0.offset, $0.len), collation) }
             let set = ValueRanges(union: values.map { $0.range(NEXA_FILTER_EQ) })
             return (set, values.contains { $0.isCut } ? .perhaps : .always)
         case NEXA_FILTER_EXISTS: return (ValueRanges(ValueRange(NEXA_ORDER_NULL, through: NEXA_ORDER_EXT)), .unlessNull)
         case NEXA_FILTER_REGEX:
-            guard let prefix = patternPrefixes[Int(node.operand)] else {
+            guard collation.isBinary, let prefix = patternPrefixes[Int(node.operand)] else {
                 return (ValueRanges(ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING)), .perhaps)
             }
             return (ValueRanges(EncodedValue.texts(beginningWith: prefix)), .perhaps)

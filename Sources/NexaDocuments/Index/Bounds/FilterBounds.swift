@@ -1,4 +1,5 @@
 import CSupport
+import NexaDocumentModel
 
 /// What a filter says about the values that its matches have, so that they can be looked up in an index.
 ///
@@ -32,6 +33,8 @@ package struct FilterBounds: Sendable {
         }
     }
 
+    /// The filter's, with which the values are encoded.
+    package var collation: Collation = .binary
     /// All of them hold for a match.
     package var conditions: [Condition] = []
     /// For a match, at least one element of each list holds.

@@ -124,7 +124,7 @@ class MongoDB:
             self.close()
             raise SystemExit(f"mongod did not start (exit code {self.process.returncode})")
         self.input = self.socket.makefile("rb")
-        self.database, self.loaded, self.databases = "admin", None, {}
+        self.database, self.loaded, self.databases, self.collation = "admin", None, {}, {}
         self.version = self.command({"buildInfo": 1})["version"]
 
     def close(self):
@@ -179,6 +179,7 @@ class MongoDB:
 
     def run(self, case: Case) -> dict:
         operation = case.operation
+        self.collation = self.options(operation, "collation")
         try:
             if operation["op"] in ("insert", "validate"):
                 self.load([], operation.get("indexes", []))
@@ -205,16 +206,16 @@ class MongoDB:
         return options
 
     def find(self, operation, _):
-        return self.rows({"find": "c", **self.options(operation, "filter", "sort", "projection", "skip", "limit")})
+        return self.rows({"find": "c", **self.options(operation, "filter", "sort", "projection", "skip", "limit", "collation")})
 
     def count(self, operation, _):
-        return self.command({"count": "c", "query": operation["filter"]})["n"]
+        return self.command({"count": "c", "query": operation["filter"], **self.collation})["n"]
 
     def distinct(self, operation, _):
-        return self.command({"distinct": "c", "key": operation["field"], "query": operation["filter"]})["values"]
+        return self.command({"distinct": "c", "key": operation["field"], "query": operation["filter"], **self.collation})["values"]
 
     def aggregate(self, operation, _):
-        return self.rows({"aggregate": "c", "pipeline": operation["pipeline"], "cursor": {"batchSize": 100000}})
+        return self.rows({"aggregate": "c", "pipeline": operation["pipeline"], "cursor": {"batchSize": 100000}, **self.collation})
 
     materialize = aggregate
 
@@ -240,21 +241,22 @@ class MongoDB:
     def find_and_modify(self, operation: dict, change: dict):
         fields = {"fields": operation["projection"]} if "projection" in operation else {}
         return self.command({"findAndModify": "c", "query": operation["filter"], **change, **fields,
-                             **self.options(operation, "sort", "upsert", "arrayFilters")})["value"]
+                             **self.options(operation, "sort", "upsert", "arrayFilters", "collation")})["value"]
 
     def update(self, operation, _):
         change = operation["update"] if "update" in operation else operation["replacement"]
         if "return" in operation:
             return self.find_and_modify(operation, {"update": change, "new": operation["return"] == "after"})
         response = self.command({"update": "c", "updates": [{"q": operation["filter"], "u": change, "multi": operation.get("many", False),
-                                                             **self.options(operation, "sort", "upsert", "arrayFilters")}]})
+                                                             **self.options(operation, "sort", "upsert", "arrayFilters", "collation")}]})
         upserted = "upserted" in response
         return [response["n"] - upserted, response["nModified"], upserted]
 
     def delete(self, operation, _):
         if "return" in operation:
             return self.find_and_modify(operation, {"remove": True})
-        return self.command({"delete": "c", "deletes": [{"q": operation["filter"], "limit": 0 if operation.get("many") else 1}]})["n"]
+        return self.command({"delete": "c", "deletes": [{"q": operation["filter"], "limit": 0 if operation.get("many") else 1,
+                                                         **self.collation}]})["n"]
 
     def insert(self, _, documents):
         self.loaded = None

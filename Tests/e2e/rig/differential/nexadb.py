@@ -137,6 +137,8 @@ class NexaDB:
             fields["updates"] = operation["update"]
         elif "pipeline" in operation:
             fields = {"pipeline": operation["pipeline"]}
+        if "collation" in operation:
+            fields["collation"] = operation["collation"]
         kind = {"update": wire.UPDATE_BY_FILTER, "delete": wire.DELETE_BY_FILTER, "materialize": wire.MATERIALIZE}[operation["op"]]
         response = self.ask(kind, database, **fields, **hint)
         upserted = response.value.get("upserted_id")

@@ -37,6 +37,7 @@ OPTIONS = (
     ("Highlight", "TEXT_SEARCH", "highlight", "HighlightOptions"), ("Weights", "HYBRID_SEARCH", "weights", "FusionWeights"),
     ("Candidates", "HYBRID_SEARCH", "candidates", "int"), ("RankConstant", "HYBRID_SEARCH", "rank_constant", "int"),
     ("Name", "CREATE_INDEX", "name", "string"), ("Unique", "CREATE_INDEX", "unique", "true"), ("Sparse", "CREATE_INDEX", "sparse", "true"),
+    ("Collation", "QUERY", "collation", "Collation"),
     ("VectorIndex", "CREATE_INDEX", "vector", "VectorIndex"), ("TextIndex", "CREATE_INDEX", "text", "TextIndex"),
     ("Wait", "CREATE_INDEX", "wait", "bool"), ("Dimensions", "CREATE_COLLECTION", "dimensions", "int"), ("Scan", "COLLECTION_STATS", "scan", "bool"),
     ("Validator", "ALTER_COLLECTION", "validator", "M"), ("ValidationLevel", "ALTER_COLLECTION", "validation_level", "string"),
@@ -45,7 +46,7 @@ OPTIONS = (
     ("ResumeAfter", "SUBSCRIBE_CHANGES", "resume_after", "[]byte"), ("Operations", "SUBSCRIBE_CHANGES", "operations", "...ChangeType"),
 )
 TYPES = ("Durability", "ReadConcern", "Metric", "Effort", "Precision", "TextMatch", "Role", "DatabaseRole", "ChangeType", "IndexState",
-         "BatchError", "Ranking", "FusionWeights", "HighlightOptions", "Highlight", "Plan", "VectorIndex", "TextIndex", "Index",
+         "BatchError", "Ranking", "FusionWeights", "HighlightOptions", "Highlight", "Collation", "Plan", "VectorIndex", "TextIndex", "Index",
          "CollectionSize", "User")
 #: Enumerations whose values the client checks in a `Config`.
 CHECKED = ("Durability", "ReadConcern")

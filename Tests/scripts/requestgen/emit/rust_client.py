@@ -25,7 +25,7 @@ RESERVED = {
 ONLY = {"EXPLAIN": {"check"}}
 SETTER_NAMES = {"filters": "filter", "match": "match_mode"}
 ENUMERATIONS = ("Durability", "ReadConcern", "Metric", "Effort", "Precision", "TextMatch", "ChangeType", "IndexState")
-OPTIONS = ("FusionWeights", "HighlightOptions", "TextIndex", "VectorIndex")
+OPTIONS = ("Collation", "FusionWeights", "HighlightOptions", "TextIndex", "VectorIndex")
 RESULTS = ("BatchError", "Page", "Neighbor", "TextResult", "HybridResult", "Ranking", "Highlight", "Index")
 SCALARS = {
     "bool": "bool", "int": "i64", "uint": "u64", "float": "f64", "string": "String", "key": "String", "bytes": "Binary",

@@ -73,6 +73,7 @@ class UpdateByFilterBuilder extends Builder {
   startAfter(value) { this.writer.key('start_after', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Deletes the first or all documents that match a filter. */
@@ -86,6 +87,7 @@ class DeleteByFilterBuilder extends Builder {
   startAfter(value) { this.writer.key('start_after', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Returns the documents that match a filter. */
@@ -101,12 +103,14 @@ class QueryBuilder extends Builder {
   batchSize(value) { this.writer.value('batch_size', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Counts the documents that match a filter. */
 class CountBuilder extends Builder {
   filters(value) { this.writer.filter(value); return this; }
   hint(value) { this.writer.value('hint', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Returns the distinct values of a field, in sort order. */
@@ -115,6 +119,7 @@ class DistinctBuilder extends Builder {
   filters(value) { this.writer.filter(value); return this; }
   limit(value) { this.writer.value('limit', value); return this; }
   hint(value) { this.writer.value('hint', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Runs an aggregation pipeline. */
@@ -123,12 +128,14 @@ class AggregateBuilder extends Builder {
   hint(value) { this.writer.value('hint', value); return this; }
   stream(value) { this.writer.value('stream', value); return this; }
   batchSize(value) { this.writer.value('batch_size', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection. */
 class MaterializeBuilder extends Builder {
   pipeline(value) { this.writer.value('pipeline', value); return this; }
   hint(value) { this.writer.value('hint', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Returns the nearest neighbors of a vector. */
@@ -205,6 +212,7 @@ class ExplainBuilder extends Builder {
   candidates(value) { this.writer.value('candidates', value); return this; }
   rankConstant(value) { this.writer.value('rank_constant', value); return this; }
   check(value) { this.writer.value('check', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Begins a transaction on this connection, which needs the feature `transactions`. */
@@ -275,6 +283,7 @@ class CreateIndexBuilder extends Builder {
   vector(value) { this.writer.value('vector', value); return this; }
   text(value) { this.writer.value('text', value); return this; }
   wait(value) { this.writer.value('wait', value); return this; }
+  collation(value) { this.writer.value('collation', value); return this; }
 }
 
 /** Sets the TTL of an index on one field, without rebuilding it. */

@@ -16,6 +16,8 @@ Document = dict[str, Any]
 Key = Union[str, int, UUID, ObjectId]
 Filter = Mapping[str, Any]
 Sort = Union[str, Mapping[str, int], Sequence[tuple[str, int]]]
+#: How strings are compared: `{"locale": "en", "strength": 2}` ignores case.
+Collation = Mapping[str, Any]
 Projection = Union[Mapping[str, Any], Sequence[str]]
 #: Fields to set, operators, or the stages of a pipeline.
 Update = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]

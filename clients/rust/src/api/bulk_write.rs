@@ -100,6 +100,11 @@ impl WriteModel {
     pub fn hint(self, index: &str) -> Self {
         self.with("hint", index)
     }
+
+    /// How strings are compared.
+    pub fn collation(self, collation: crate::model::Collation) -> Self {
+        self.with("collation", &collation)
+    }
 }
 
 /// The result of a bulk write. Operations are numbered from 0.

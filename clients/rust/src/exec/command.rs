@@ -100,7 +100,8 @@ impl Command {
         connection: &std::sync::Arc<Connection>,
         envelope: Envelope,
     ) -> Result<Submitted> {
-        if let Some(feature) = self.feature.filter(|feature| !connection.greeting.grants(feature)) {
+        let needed = self.feature.or_else(|| self.fields.has("collation").then_some("collation"));
+        if let Some(feature) = needed.filter(|feature| !connection.greeting.grants(feature)) {
             let message = format_args!("the node is too old: it lacks the feature {feature}");
             return Err(Error::with_code("UNSUPPORTED", message));
         }

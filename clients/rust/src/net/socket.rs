@@ -16,7 +16,8 @@ use crate::{
 };
 
 const REQUIRED_FEATURES: [&str; 4] = ["request_id", "token", "stream", "compact"];
-const OPTIONAL_FEATURES: [&str; 5] = ["duplicate", "op_id", "guard", "traceparent", "transactions"];
+const OPTIONAL_FEATURES: [&str; 6] =
+    ["duplicate", "op_id", "guard", "traceparent", "transactions", "collation"];
 const READ_BYTES: usize = 64 << 10;
 
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {}

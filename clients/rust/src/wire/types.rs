@@ -37,38 +37,39 @@ request_types! {
     /// Updates the first or all documents that match a filter.
     UpdateByFilter = 0x32, Write, [
         "collection" "filters" "sort" "upsert" "hint" "updates" "data" "return" "projection" "many"
-        "start_after" "rev" "include_vector" "op_id" "database" "durability" "w" "wtimeout_ms"
-        "timeout_ms"
+        "start_after" "rev" "include_vector" "collation" "op_id" "database" "durability" "w"
+        "wtimeout_ms" "timeout_ms"
     ];
     /// Deletes the first or all documents that match a filter.
     DeleteByFilter = 0x33, Write, [
         "collection" "filters" "sort" "hint" "return" "projection" "many" "start_after" "rev"
-        "include_vector" "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "include_vector" "collation" "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Returns the documents that match a filter.
     Query = 0x06, Read, [
         "collection" "filters" "sort" "limit" "skip" "projection" "hint" "page" "stream"
-        "batch_size" "rev" "include_vector" "database" "after" "wait_ms" "max_staleness_ms"
-        "read_concern" "timeout_ms"
+        "batch_size" "rev" "include_vector" "collation" "database" "after" "wait_ms"
+        "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Counts the documents that match a filter.
     Count = 0x27, Read, [
-        "collection" "filters" "hint" "database" "after" "wait_ms" "max_staleness_ms" "read_concern"
-        "timeout_ms"
+        "collection" "filters" "hint" "collation" "database" "after" "wait_ms" "max_staleness_ms"
+        "read_concern" "timeout_ms"
     ];
     /// Returns the distinct values of a field, in sort order.
     Distinct = 0x2F, Read, [
-        "collection" "field" "filters" "limit" "hint" "database" "after" "wait_ms"
+        "collection" "field" "filters" "limit" "hint" "collation" "database" "after" "wait_ms"
         "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Runs an aggregation pipeline.
     Aggregate = 0x28, Read, [
-        "collection" "pipeline" "hint" "stream" "batch_size" "database" "after" "wait_ms"
-        "max_staleness_ms" "read_concern" "timeout_ms"
+        "collection" "pipeline" "hint" "stream" "batch_size" "collation" "database" "after"
+        "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Runs a pipeline that ends in `$out` or `$merge`, which write its rows to a collection.
     Materialize = 0x4B, Write, [
-        "collection" "pipeline" "hint" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "collection" "pipeline" "hint" "collation" "database" "durability" "w" "wtimeout_ms"
+        "timeout_ms"
     ];
     /// Returns the nearest neighbors of a vector.
     VectorSearch = 0x07, Read, [
@@ -92,8 +93,8 @@ request_types! {
     Explain = 0x29, Read, [
         "collection" "filters" "sort" "limit" "skip" "projection" "hint" "page" "vector" "like"
         "field" "metric" "min_score" "effort" "exact" "text" "match" "weights" "candidates"
-        "rank_constant" "check" "database" "after" "wait_ms" "max_staleness_ms" "read_concern"
-        "timeout_ms"
+        "rank_constant" "check" "collation" "database" "after" "wait_ms" "max_staleness_ms"
+        "read_concern" "timeout_ms"
     ];
     /// Begins a transaction on this connection, which needs the feature `transactions`.
     Begin = 0x3B, Other, [
@@ -164,7 +165,7 @@ request_types! {
     /// Creates an index and waits for its build.
     CreateIndex = 0x24, Write, [
         "collection" "keys" "name" "unique" "sparse" "filters" "expire_after" "vector" "text" "wait"
-        "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "collation" "op_id" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Sets the TTL of an index on one field, without rebuilding it.
     AlterIndex = 0x48, Write, [

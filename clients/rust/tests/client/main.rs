@@ -5,6 +5,7 @@ mod access;
 mod bulk_write;
 mod cases;
 mod cluster;
+mod collation;
 mod documents;
 mod faults;
 mod hostile;

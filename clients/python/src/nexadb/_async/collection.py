@@ -21,7 +21,7 @@ from .._core.arguments import (
 )
 from .._core.messages import NOT_FOUND
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Key, Projection, Sort, Update
+from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import AsyncBulkWriter
 from .cursor import AsyncCursor
 from .text import AsyncText
@@ -147,6 +147,7 @@ class AsyncCollection(AsyncText[T]):
         projection: Projection | None = None,
         batch_size: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> AsyncCursor[T]:
         """A cursor over all matching documents. The node sends them only as they are read."""
         options: requests.QueryOptions = {
@@ -157,20 +158,29 @@ class AsyncCollection(AsyncText[T]):
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
         }
         return AsyncCursor(self._runner, self._call(requests.query(packed_filter(filters), options)), self._timeout_ms, self._shape)
 
     async def find_one(
-        self, filters: Filter | None = None, *, sort: Sort | None = None, projection: Projection | None = None, hint: str | None = None
+        self,
+        filters: Filter | None = None,
+        *,
+        sort: Sort | None = None,
+        projection: Projection | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> T | None:
         """The first matching document, or None."""
-        options: requests.QueryOptions = {"sort": sort, "limit": 1, "projection": projection, "hint": hint}
+        options: requests.QueryOptions = {"sort": sort, "limit": 1, "projection": projection, "hint": hint, "collation": collation}
         call = self._call(requests.query(packed_filter(filters), options))
         found = await self._runner.documents(call, self._timeout_ms)
         return self._shape.of(row_of(found[0])) if found else None
 
-    async def count(self, filters: Filter | None = None, *, hint: str | None = None) -> int:
-        call = self._call(requests.count(packed_filter(filters), {"hint": hint} if hint else None))
+    async def count(self, filters: Filter | None = None, *, hint: str | None = None, collation: Collation | None = None) -> int:
+        call = self._call(
+            requests.count(packed_filter(filters), {"hint": hint, "collation": collation} if hint or collation is not None else None)
+        )
         return int(document_of(await self._result(call))["count"])
 
     async def split_points(self, count: int) -> list[Any]:

@@ -21,7 +21,7 @@ from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Key, Projection, Sort, Update
+from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .collection import AsyncCollection
 from .cursor import AsyncCursor
 from .runner import Runner
@@ -150,6 +150,7 @@ class AsyncDocuments:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> list[Document]:
         """All matching documents as a list, without a limit unless one is given. For large results use `find`."""
         options: requests.QueryOptions = {
@@ -158,6 +159,7 @@ class AsyncDocuments:
             "skip": skip,
             "projection": projection,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
@@ -178,6 +180,7 @@ class AsyncDocuments:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> AsyncCursor[Document]:
         """A cursor over all matching documents, which are sent as they are read. The time limit applies to each step."""
         options: requests.QueryOptions = {
@@ -188,6 +191,7 @@ class AsyncDocuments:
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
@@ -203,9 +207,10 @@ class AsyncDocuments:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> int:
         call = self._runner.call(
-            requests.count(packed_filter(filters), {"hint": hint, "read_concern": read_concern}),
+            requests.count(packed_filter(filters), {"hint": hint, "collation": collation, "read_concern": read_concern}),
             collection,
             database=database,
             preference=read_preference,
@@ -219,6 +224,7 @@ class AsyncDocuments:
         *,
         batch_size: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
         read_concern: ReadConcern | None = None,
@@ -230,6 +236,7 @@ class AsyncDocuments:
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.aggregate(options), collection, database=database, preference=read_preference)

@@ -9,7 +9,7 @@ from .._core import requests
 from .._core.arguments import document_of, named
 from .._core.indexes import index_fields, is_whole
 from .._core.typed import Shape
-from ..types import Document, Filter, Projection, Sort
+from ..types import Collation, Document, Filter, Projection, Sort
 from .by_filter import AsyncByFilter
 from .cursor import AsyncCursor
 
@@ -28,6 +28,7 @@ class AsyncIndexes(AsyncByFilter[T]):
         expire_after: int | None = None,
         vector: Mapping[str, Any] | bool | None = None,
         text: Mapping[str, Any] | bool | None = None,
+        collation: Collation | None = None,
         wait: bool = True,
     ) -> Document:
         """Creates an index, or returns it if the same index exists. The result is as in `list_indexes`.
@@ -35,6 +36,7 @@ class AsyncIndexes(AsyncByFilter[T]):
         `keys` is a field, `{"email": 1}` or `[("a", 1), ("b", -1)]`. `unique`: two documents cannot have the same values.
         `sparse`: the index does not contain documents without the fields. `filters`: it contains only documents that match.
         `expire_after`: documents are deleted this many seconds after the time in the field.
+        `collation`: `{"locale": "en", "strength": 2}` ignores case; it serves queries with the same collation.
         `vector`: an approximate index for `vector_search`, over one field: `{"metric": "cosine", "dimensions": 768}`, or True if
         the collection has declared its dimensions.
         `text`: a full-text index for `text_search`, over the fields `["title", "body"]`: True, or options such as
@@ -45,6 +47,7 @@ class AsyncIndexes(AsyncByFilter[T]):
         """
         engine = self._runner.engine
         fields = index_fields(keys, name, unique, sparse, filters, expire_after, vector, text, wait)
+        fields["collation"] = collation
         budget_ms = engine.options.timeout_ms if self._timeout_ms is None else self._timeout_ms
         while True:
             call = self._call(requests.create_index(fields))
@@ -74,6 +77,7 @@ class AsyncIndexes(AsyncByFilter[T]):
         skip: int | None = None,
         projection: Projection | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> Document:
         """Runs a query and returns its cost instead of the documents: `plan`, `documents_examined` and more."""
         options: requests.ExplainOptions = {
@@ -83,17 +87,29 @@ class AsyncIndexes(AsyncByFilter[T]):
             "skip": skip,
             "projection": projection,
             "hint": hint,
+            "collation": collation,
         }
         return document_of(await self._result(self._call(requests.explain(options))))
 
     def aggregate(
-        self, pipeline: Sequence[Mapping[str, Any]], *, batch_size: int | None = None, hint: str | None = None
+        self,
+        pipeline: Sequence[Mapping[str, Any]],
+        *,
+        batch_size: int | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> AsyncCursor[Document]:
         """A cursor over the results of an aggregation pipeline: `[{"$match": {...}}, {"$group": {...}}]`."""
-        options: requests.AggregateOptions = {"pipeline": list(pipeline), "batch_size": batch_size, "stream": True, "hint": hint}
+        options: requests.AggregateOptions = {
+            "pipeline": list(pipeline),
+            "batch_size": batch_size,
+            "stream": True,
+            "hint": hint,
+            "collation": collation,
+        }
         return AsyncCursor(self._runner, self._call(requests.aggregate(options)), self._timeout_ms, Shape[Document](None))
 
-    async def materialize(self, pipeline: Sequence[Mapping[str, Any]], *, hint: str | None = None) -> int:
+    async def materialize(self, pipeline: Sequence[Mapping[str, Any]], *, hint: str | None = None, collation: Collation | None = None) -> int:
         """Runs a pipeline that ends in `$out` or `$merge`, and returns the number of documents written. It is not retried."""
-        call = self._call(requests.materialize({"pipeline": list(pipeline), "hint": hint}))
+        call = self._call(requests.materialize({"pipeline": list(pipeline), "hint": hint, "collation": collation}))
         return int(document_of(await self._result(call))["count"])

@@ -72,6 +72,8 @@ class Call:
     is_counted = False
     #: Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore.
     has_guards = False
+    #: Likewise for `collation`.
+    has_collation = False
     #: Set for a statement of a transaction.
     begin: Begin | None = None
     preference = "primary"
@@ -89,6 +91,8 @@ class Call:
     def set_options(self, options: Mapping[str, Any]) -> None:
         packed = encode(options)
         check_options(options)
+        if "collation" in options:
+            self.has_collation = True
         if packed[0] > 0x8F:
             raise invalid("there are more options than any request has")
         self.option_count, self.options = packed[0] & 0x0F, packed[1:]

@@ -32,7 +32,7 @@ from .frames import (
     Framer,
 )
 from .messages import CHANGE_EVENT, DUPLICATE, ERROR, NOT_FOUND, STREAM_CHUNK, STREAM_START, SUCCESS, Request
-from .retry import no_guards, too_large
+from .retry import too_large, too_old_for
 
 Reply = tuple[int, int, bytes | memoryview, Position | None]
 """Message type, flags, payload (still encoded), and the position that a write reached."""
@@ -150,7 +150,7 @@ class Link(Generic[W]):
 
     def greeting(self) -> bytes:
         options = self.options
-        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions"]
+        features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation"]
         if options.compress == "lz4" and lz4.IS_AVAILABLE:
             features.append("lz4")
         fields: dict[str, Any] = {
@@ -212,7 +212,9 @@ class Link(Generic[W]):
 
     def _submit(self, call: Call, waiter: W, remaining_ms: int, op_id: bytes | None, after: Position | None) -> tuple[bytes, int]:
         if call.has_guards and (self.info is None or "guard" not in self.info.features):
-            raise no_guards(call)
+            raise too_old_for("filters on an operation of a batch", call)
+        if call.has_collation and (self.info is None or "collation" not in self.info.features):
+            raise too_old_for("a collation", call)
         prefix: bytes | None = None
         unbound: Name | None = None
         collection = call.collection

@@ -146,9 +146,9 @@ def closed(call: Call) -> NexaError:
     return _still_unknown(error) if call.is_write and call.first_sent_at else error
 
 
-def no_guards(call: Call) -> NexaError:
-    """The error for a batch that is not sent, because the node would ignore its guards."""
-    error = ServerError("UNSUPPORTED", "the node is too old for filters on an operation of a batch")
+def too_old_for(what: str, call: Call) -> NexaError:
+    """The error for a request that is not sent, because the node would ignore a part of it."""
+    error = ServerError("UNSUPPORTED", f"the node is too old for {what}")
     return _still_unknown(error) if call.is_in_doubt else error
 
 

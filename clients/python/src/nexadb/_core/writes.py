@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Union
 
 from ..errors import BulkWriteError, IncompleteWriteError, NexaError, ServerError, invalid
-from ..types import Filter, Sort, Update, UpdateResult
+from ..types import Collation, Filter, Sort, Update, UpdateResult
 from . import requests
 from .arguments import packed_document, packed_update
 from .batching import BulkItemError, BulkResult
@@ -31,6 +31,7 @@ class UpdateOne:
     upsert: bool = False
     hint: str | None = None
     sort: Sort | None = None
+    collation: Collation | None = None
 
 
 @dataclass(frozen=True)
@@ -39,6 +40,7 @@ class UpdateMany:
     updates: Update
     upsert: bool = False
     hint: str | None = None
+    collation: Collation | None = None
 
 
 @dataclass(frozen=True)
@@ -48,18 +50,21 @@ class ReplaceOne:
     upsert: bool = False
     hint: str | None = None
     sort: Sort | None = None
+    collation: Collation | None = None
 
 
 @dataclass(frozen=True)
 class DeleteOne:
     filters: Filter
     hint: str | None = None
+    collation: Collation | None = None
 
 
 @dataclass(frozen=True)
 class DeleteMany:
     filters: Filter
     hint: str | None = None
+    collation: Collation | None = None
 
 
 Write = Union[InsertOne, UpdateOne, UpdateMany, ReplaceOne, DeleteOne, DeleteMany]
@@ -93,12 +98,12 @@ def steps_of(operations: Iterable[object]) -> list[Change | list[bytes]]:
 
 def _change_of(write: object) -> Change:
     if isinstance(write, (DeleteOne, DeleteMany)):
-        message = requests.delete_by_filter(packed_target(write.filters), {"hint": write.hint})
+        message = requests.delete_by_filter(packed_target(write.filters), {"hint": write.hint, "collation": write.collation})
         return Change(message, isinstance(write, DeleteMany), is_delete=True)
     if not isinstance(write, (UpdateOne, UpdateMany, ReplaceOne)):
         raise invalid(f"an operation is an InsertOne, UpdateOne, DeleteMany or the like, not a {type(write).__name__}", "operations")
     sort = None if isinstance(write, UpdateMany) else write.sort
-    options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint}
+    options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint, "collation": write.collation}
     if isinstance(write, ReplaceOne):
         return Change(requests.update_by_filter_data(packed_target(write.filters), packed_document(write.document), options))
     message = requests.update_by_filter(packed_target(write.filters), packed_update(write.updates), options)

@@ -15,7 +15,7 @@ from .._core.engine import clock
 from .._core.messages import SUCCESS
 from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, steps_of
 from ..errors import NexaError
-from ..types import Filter, Key, Page, Projection, Sort, Update, UpdateResult
+from ..types import Collation, Filter, Key, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import CollectionBase
 from .connection import Expired
 
@@ -28,25 +28,39 @@ class ByFilter(CollectionBase[T]):
     # One document: the first match in the order of `sort`
 
     def update_one(
-        self, filters: Filter, updates: Update, *, sort: Sort | None = None, upsert: bool = False, hint: str | None = None
+        self,
+        filters: Filter,
+        updates: Update,
+        *,
+        sort: Sort | None = None,
+        upsert: bool = False,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> UpdateResult:
         """Changes the first matching document: new values for fields, operators like `{"$inc": {"n": 1}}`, or a list of stages.
 
         With `upsert`, if no document matches, one is created from the equality conditions of the filter and the updates.
         """
-        options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint}
+        options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
         return self._change_one(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
 
     def replace_one(
-        self, filters: Filter, document: T, *, sort: Sort | None = None, upsert: bool = False, hint: str | None = None
+        self,
+        filters: Filter,
+        document: T,
+        *,
+        sort: Sort | None = None,
+        upsert: bool = False,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> UpdateResult:
         """Replaces the first matching document; its key stays the same."""
-        options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint}
+        options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
         return self._change_one(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
 
-    def delete_one(self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None) -> bool:
+    def delete_one(self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None, collation: Collation | None = None) -> bool:
         """Deletes the first matching document. Returns whether there was one."""
-        call = self._call(requests.delete_by_filter(packed_target(filters), {"sort": sort, "hint": hint}))
+        call = self._call(requests.delete_by_filter(packed_target(filters), {"sort": sort, "hint": hint, "collation": collation}))
         return int(document_of(self._result(call))["deleted"]) > 0
 
     def find_one_and_update(
@@ -59,9 +73,10 @@ class ByFilter(CollectionBase[T]):
         projection: Projection | None = None,
         upsert: bool = False,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> T | None:
         """Same as `update_one`, but returns the document before or after the change; None if there is none."""
-        options = _find_options(return_document, sort, projection, upsert, hint)
+        options = _find_options(return_document, sort, projection, upsert, hint, collation)
         return self._find_and_change(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
 
     def find_one_and_replace(
@@ -74,22 +89,42 @@ class ByFilter(CollectionBase[T]):
         projection: Projection | None = None,
         upsert: bool = False,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> T | None:
         """Same as `replace_one`, but returns the document before or after the change; None if there is none."""
-        options = _find_options(return_document, sort, projection, upsert, hint)
+        options = _find_options(return_document, sort, projection, upsert, hint, collation)
         return self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
 
     def find_one_and_delete(
-        self, filters: Filter, *, sort: Sort | None = None, projection: Projection | None = None, hint: str | None = None
+        self,
+        filters: Filter,
+        *,
+        sort: Sort | None = None,
+        projection: Projection | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> T | None:
         """Deletes the first matching document and returns it; None if there was none."""
-        options: requests.DeleteByFilterOptions = {"return": "before", "sort": sort, "projection": projection, "hint": hint}
+        options: requests.DeleteByFilterOptions = {
+            "return": "before",
+            "sort": sort,
+            "projection": projection,
+            "hint": hint,
+            "collation": collation,
+        }
         return self._find_and_change(requests.delete_by_filter(packed_target(filters), options))
 
     # All matching documents
 
     def update_many(
-        self, filters: Filter, updates: Update, *, upsert: bool = False, start_after: Key | None = None, hint: str | None = None
+        self,
+        filters: Filter,
+        updates: Update,
+        *,
+        upsert: bool = False,
+        start_after: Key | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> UpdateResult:
         """Changes all documents that match; `{}` matches all.
 
@@ -97,12 +132,18 @@ class ByFilter(CollectionBase[T]):
         time limit passes before the end, IncompleteWriteError contains the progress, and a call with `start_after` continues
         there.
         """
-        message = requests.update_by_filter(packed_target(filters), packed_update(updates), {"upsert": upsert or None, "hint": hint})
+        message = requests.update_by_filter(
+            packed_target(filters), packed_update(updates), {"upsert": upsert or None, "hint": hint, "collation": collation}
+        )
         return self._change_many(message, start_after)
 
-    def delete_many(self, filters: Filter, *, start_after: Key | None = None, hint: str | None = None) -> int:
+    def delete_many(
+        self, filters: Filter, *, start_after: Key | None = None, hint: str | None = None, collation: Collation | None = None
+    ) -> int:
         """Deletes all matching documents in batches, like `update_many`, and returns their number; `{}` matches all."""
-        return (self._change_many(requests.delete_by_filter(packed_target(filters), {"hint": hint}), start_after)).matched
+        return (
+            self._change_many(requests.delete_by_filter(packed_target(filters), {"hint": hint, "collation": collation}), start_after)
+        ).matched
 
     # Several writes
 
@@ -132,9 +173,17 @@ class ByFilter(CollectionBase[T]):
 
     # Reading
 
-    def distinct(self, field: str, filters: Filter | None = None, *, limit: int | None = None, hint: str | None = None) -> list[Any]:
+    def distinct(
+        self,
+        field: str,
+        filters: Filter | None = None,
+        *,
+        limit: int | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
+    ) -> list[Any]:
         """The distinct values of a field (or dotted path), sorted; for arrays, their elements."""
-        call = self._call(requests.distinct(encode(field), packed_filter(filters), {"limit": limit, "hint": hint}))
+        call = self._call(requests.distinct(encode(field), packed_filter(filters), {"limit": limit, "hint": hint, "collation": collation}))
         return list(document_of(self._result(call))["values"])
 
     def page(
@@ -146,6 +195,7 @@ class ByFilter(CollectionBase[T]):
         projection: Projection | None = None,
         token: bytes | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> Page[T]:
         """The first `size` matching documents, or those after `token`, the `next` of an earlier page with the same filter and
         sort.
@@ -158,6 +208,7 @@ class ByFilter(CollectionBase[T]):
             "sort": sort,
             "projection": projection,
             "hint": hint,
+            "collation": collation,
         }
         call = self._call(requests.query(packed_filter(filters), options))
         try:
@@ -179,10 +230,11 @@ class ByFilter(CollectionBase[T]):
         projection: Projection | None = None,
         token: bytes | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> Iterator[Page[T]]:
         """All pages in order, starting with the first or after `token`. Each page is requested when it is needed."""
         while True:
-            page = self.page(filters, size=size, sort=sort, projection=projection, token=token, hint=hint)
+            page = self.page(filters, size=size, sort=sort, projection=projection, token=token, hint=hint, collation=collation)
             if page.documents:
                 yield page
             if page.next is None:
@@ -218,6 +270,6 @@ class ByFilter(CollectionBase[T]):
 
 
 def _find_options(
-    which: str, sort: Sort | None, projection: Projection | None, upsert: bool, hint: str | None
+    which: str, sort: Sort | None, projection: Projection | None, upsert: bool, hint: str | None, collation: Collation | None
 ) -> requests.UpdateByFilterOptions:
-    return {"return": which, "sort": sort, "projection": projection, "upsert": upsert or None, "hint": hint}
+    return {"return": which, "sort": sort, "projection": projection, "upsert": upsert or None, "hint": hint, "collation": collation}

@@ -22,7 +22,7 @@ from .._core.arguments import (
 )
 from .._core.messages import NOT_FOUND
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Key, Projection, Sort, Update
+from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import BulkWriter
 from .cursor import Cursor
 from .text import Text
@@ -146,6 +146,7 @@ class Collection(Text[T]):
         projection: Projection | None = None,
         batch_size: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> Cursor[T]:
         """A cursor over all matching documents. The node sends them only as they are read."""
         options: requests.QueryOptions = {
@@ -156,20 +157,29 @@ class Collection(Text[T]):
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
         }
         return Cursor(self._runner, self._call(requests.query(packed_filter(filters), options)), self._timeout_ms, self._shape)
 
     def find_one(
-        self, filters: Filter | None = None, *, sort: Sort | None = None, projection: Projection | None = None, hint: str | None = None
+        self,
+        filters: Filter | None = None,
+        *,
+        sort: Sort | None = None,
+        projection: Projection | None = None,
+        hint: str | None = None,
+        collation: Collation | None = None,
     ) -> T | None:
         """The first matching document, or None."""
-        options: requests.QueryOptions = {"sort": sort, "limit": 1, "projection": projection, "hint": hint}
+        options: requests.QueryOptions = {"sort": sort, "limit": 1, "projection": projection, "hint": hint, "collation": collation}
         call = self._call(requests.query(packed_filter(filters), options))
         found = self._runner.documents(call, self._timeout_ms)
         return self._shape.of(row_of(found[0])) if found else None
 
-    def count(self, filters: Filter | None = None, *, hint: str | None = None) -> int:
-        call = self._call(requests.count(packed_filter(filters), {"hint": hint} if hint else None))
+    def count(self, filters: Filter | None = None, *, hint: str | None = None, collation: Collation | None = None) -> int:
+        call = self._call(
+            requests.count(packed_filter(filters), {"hint": hint, "collation": collation} if hint or collation is not None else None)
+        )
         return int(document_of(self._result(call))["count"])
 
     def split_points(self, count: int) -> list[Any]:

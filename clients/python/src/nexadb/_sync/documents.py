@@ -22,7 +22,7 @@ from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Key, Projection, Sort, Update
+from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .collection import Collection
 from .cursor import Cursor
 from .runner import Runner
@@ -151,6 +151,7 @@ class Documents:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> list[Document]:
         """All matching documents as a list, without a limit unless one is given. For large results use `find`."""
         options: requests.QueryOptions = {
@@ -159,6 +160,7 @@ class Documents:
             "skip": skip,
             "projection": projection,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
@@ -179,6 +181,7 @@ class Documents:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> Cursor[Document]:
         """A cursor over all matching documents, which are sent as they are read. The time limit applies to each step."""
         options: requests.QueryOptions = {
@@ -189,6 +192,7 @@ class Documents:
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
@@ -204,9 +208,10 @@ class Documents:
         read_concern: ReadConcern | None = None,
         timeout_ms: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
     ) -> int:
         call = self._runner.call(
-            requests.count(packed_filter(filters), {"hint": hint, "read_concern": read_concern}),
+            requests.count(packed_filter(filters), {"hint": hint, "collation": collation, "read_concern": read_concern}),
             collection,
             database=database,
             preference=read_preference,
@@ -220,6 +225,7 @@ class Documents:
         *,
         batch_size: int | None = None,
         hint: str | None = None,
+        collation: Collation | None = None,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
         read_concern: ReadConcern | None = None,
@@ -231,6 +237,7 @@ class Documents:
             "batch_size": batch_size,
             "stream": True,
             "hint": hint,
+            "collation": collation,
             "read_concern": read_concern,
         }
         call = self._runner.call(requests.aggregate(options), collection, database=database, preference=read_preference)

@@ -6,10 +6,13 @@ import io.nexadb.errors.TooLargeException;
 import io.nexadb.options.AggregateOptions;
 import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.CountOptions;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.DeleteOptions;
+import io.nexadb.options.DistinctOptions;
 import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.MaterializeOptions;
 import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.RenameCollectionOptions;
@@ -312,14 +315,23 @@ public final class AsyncCollection<T> {
 
     /** Counts the documents that match. */
     public CompletableFuture<Long> count(Map<String, ?> filter) {
-        return scope.run(RequestType.COUNT, () -> fields().append("filters", Arguments.present("filter", filter)),
+        return count(filter, new CountOptions());
+    }
+
+    /** Counts the documents that match, with options. */
+    public CompletableFuture<Long> count(Map<String, ?> filter, CountOptions options) {
+        return scope.run(RequestType.COUNT, () -> matching(filter, options),
                 frame -> Frame.expect(frame.document().get("count"), Long.class));
     }
 
     /** Returns the distinct values of a field in the documents that match, in sort order. */
     public CompletableFuture<List<Object>> distinct(String path, Map<String, ?> filter) {
-        return scope.run(RequestType.DISTINCT,
-                () -> fields().append("field", path).append("filters", Arguments.present("filter", filter)),
+        return distinct(path, filter, new DistinctOptions());
+    }
+
+    /** Returns the distinct values of a field in the documents that match, with options. */
+    public CompletableFuture<List<Object>> distinct(String path, Map<String, ?> filter, DistinctOptions options) {
+        return scope.run(RequestType.DISTINCT, () -> matching(filter, options).append("field", path),
                 frame -> Frame.list(frame.document().get("values"), value -> value));
     }
 
@@ -339,7 +351,12 @@ public final class AsyncCollection<T> {
 
     /** Runs a pipeline that ends in {@code $out} or {@code $merge}, and returns the number of documents written. */
     public CompletableFuture<Long> materialize(List<? extends Map<String, ?>> pipeline) {
-        return scope.run(RequestType.MATERIALIZE, () -> fields().append("pipeline", pipeline),
+        return materialize(pipeline, new MaterializeOptions());
+    }
+
+    /** Runs a pipeline that ends in {@code $out} or {@code $merge}, with options. */
+    public CompletableFuture<Long> materialize(List<? extends Map<String, ?>> pipeline, MaterializeOptions options) {
+        return scope.run(RequestType.MATERIALIZE, () -> fields(options).append("pipeline", pipeline),
                 frame -> Frame.expect(frame.document().get("count"), Long.class));
     }
 

@@ -124,7 +124,7 @@ final class Connection {
 
     /** Omits the feature {@code stream}, so that only a request that asks for a stream gets one. */
     private static byte[] greeting(ClientOptions options, boolean compresses) {
-        String features = "request_id token compact duplicate op_id guard traceparent transactions";
+        String features = "request_id token compact duplicate op_id guard traceparent transactions collation";
         Document fields = Document.of("client", Objects.toString(options.get(Setting.APP_NAME), "nexadb-java"))
                 .append("dialect", "plain").append("features", (features + (compresses ? " lz4" : "")).split(" "))
                 .append("database", options.database).append("api_key", options.apiKey)

@@ -5,10 +5,13 @@ import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.options.AggregateOptions;
 import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.CountOptions;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.DeleteOptions;
+import io.nexadb.options.DistinctOptions;
 import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.MaterializeOptions;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.RenameCollectionOptions;
 import io.nexadb.options.Sort;
@@ -266,9 +269,19 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.count(filter));
     }
 
+    /** Counts the documents that match, with options. */
+    public long count(Map<String, ?> filter, CountOptions options) {
+        return Futures.await(() -> async.count(filter, options));
+    }
+
     /** Returns the distinct values of a field in the documents that match, in sort order. */
     public List<Object> distinct(String path, Map<String, ?> filter) {
         return Futures.await(() -> async.distinct(path, filter));
+    }
+
+    /** Returns the distinct values of a field in the documents that match, with options. */
+    public List<Object> distinct(String path, Map<String, ?> filter, DistinctOptions options) {
+        return Futures.await(() -> async.distinct(path, filter, options));
     }
 
     /** Runs an aggregation pipeline. Build stages whose order of fields matters from documents. */
@@ -285,6 +298,11 @@ public final class NexaCollection<T> {
     /** Runs a pipeline that ends in {@code $out} or {@code $merge}, and returns the number of documents written. */
     public long materialize(List<? extends Map<String, ?>> pipeline) {
         return Futures.await(() -> async.materialize(pipeline));
+    }
+
+    /** Runs a pipeline that ends in {@code $out} or {@code $merge}, with options. */
+    public long materialize(List<? extends Map<String, ?>> pipeline, MaterializeOptions options) {
+        return Futures.await(() -> async.materialize(pipeline, options));
     }
 
     /** Runs a query, and returns its plan and statistics instead of its documents. */

@@ -17,6 +17,7 @@ final class Request {
     /** Whether the node returns its progress at the timeout, and so needs time to respond. */
     final boolean reportsProgress;
     private final boolean hasGuards;
+    private final boolean hasCollation;
     private final byte[] entries;
     private final int entryCount;
 
@@ -31,6 +32,7 @@ final class Request {
         this.reportsProgress = type == RequestType.CREATE_INDEX || fields.containsKey("many");
         this.hasGuards = fields.get("operations") instanceof Collection<?> operations
                 && operations.stream().anyMatch(each -> each instanceof Map<?, ?> map && map.containsKey("filters"));
+        this.hasCollation = fields.get("collation") != null;
         this.entries = Encoder.entries(fields);
         this.entryCount = fields.size();
     }
@@ -62,6 +64,9 @@ final class Request {
     byte[] frame(ServerInfo node, Map<String, ?> extra, int flags) {
         if (hasGuards) {
             node.require("guard");
+        }
+        if (hasCollation) {
+            node.require("collation");
         }
         if (type == RequestType.BEGIN) {
             node.require("transactions");

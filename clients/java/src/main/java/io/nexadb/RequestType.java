@@ -26,29 +26,29 @@ public enum RequestType {
     /** Updates the first or all documents that match a filter. */
     UPDATE_BY_FILTER(0x32, Access.RETRYABLE_WRITE, "collection filters",
             "sort upsert hint updates data return projection many start_after rev include_vector"
-                + " database"),
+                + " collation database"),
     /** Deletes the first or all documents that match a filter. */
     DELETE_BY_FILTER(0x33, Access.RETRYABLE_WRITE, "collection filters",
-            "sort hint return projection many start_after rev include_vector database"),
+            "sort hint return projection many start_after rev include_vector collation database"),
     /** Returns the documents that match a filter. */
     QUERY(0x06, Access.READ, "collection",
-            "filters sort limit skip projection hint page batch_size rev include_vector database"
-                + " wait_ms"),
+            "filters sort limit skip projection hint page batch_size rev include_vector collation"
+                + " database wait_ms"),
     /** Counts the documents that match a filter. */
     COUNT(0x27, Access.READ, "collection",
-            "filters hint database wait_ms"),
+            "filters hint collation database wait_ms"),
     /** Returns the distinct values of a field, in sort order. */
     DISTINCT(0x2F, Access.READ, "collection field",
-            "filters limit hint database wait_ms"),
+            "filters limit hint collation database wait_ms"),
     /** Runs an aggregation pipeline. */
     AGGREGATE(0x28, Access.READ, "collection pipeline",
-            "hint batch_size database wait_ms"),
+            "hint batch_size collation database wait_ms"),
     /**
      * Runs a pipeline that ends in {@code $out} or {@code $merge}, which write its rows to a
      * collection.
      */
     MATERIALIZE(0x4B, Access.WRITE, "collection pipeline",
-            "hint database"),
+            "hint collation database"),
     /** Returns the nearest neighbors of a vector. */
     VECTOR_SEARCH(0x07, Access.READ, "collection",
             "vector like vectors limit skip filters field metric min_score effort exact rev"
@@ -64,7 +64,7 @@ public enum RequestType {
     /** Runs a query and returns its plan and execution statistics. */
     EXPLAIN(0x29, Access.READ, "collection",
             "filters sort limit skip projection hint page vector like field metric min_score effort"
-                + " exact text match weights candidates rank_constant check database wait_ms"),
+                + " exact text match weights candidates rank_constant check collation database wait_ms"),
     /** Begins a transaction on this connection, which needs the feature {@code transactions}. */
     BEGIN(0x3B, Access.NONE, "",
             "read_only require_leader retry wait_ms"),
@@ -115,7 +115,7 @@ public enum RequestType {
             "database wait_ms"),
     /** Creates an index and waits for its build. */
     CREATE_INDEX(0x24, Access.RETRYABLE_WRITE, "collection keys",
-            "name unique sparse filters expire_after vector text wait database"),
+            "name unique sparse filters expire_after vector text wait collation database"),
     /** Sets the TTL of an index on one field, without rebuilding it. */
     ALTER_INDEX(0x48, Access.RETRYABLE_WRITE, "collection name expire_after",
             "database"),

@@ -18,4 +18,10 @@ public final class AggregateOptions extends Options {
         set("batch_size", value);
         return this;
     }
+
+    /** How strings are compared. Needs the feature {@code collation}. */
+    public AggregateOptions collation(Collation value) {
+        set("collation", value);
+        return this;
+    }
 }

@@ -56,4 +56,10 @@ public final class CreateIndexOptions extends Options {
         set("wait", value);
         return this;
     }
+
+    /** How strings are compared. Needs the feature {@code collation}. */
+    public CreateIndexOptions collation(Collation value) {
+        set("collation", value);
+        return this;
+    }
 }

@@ -45,4 +45,10 @@ public final class DeleteByFilterOptions extends Options {
         set("include_vector", value);
         return this;
     }
+
+    /** How strings are compared. Needs the feature {@code collation}. */
+    public DeleteByFilterOptions collation(Collation value) {
+        set("collation", value);
+        return this;
+    }
 }

@@ -57,4 +57,10 @@ public final class QueryOptions extends Options {
         set("include_vector", value);
         return this;
     }
+
+    /** How strings are compared. Needs the feature {@code collation}. */
+    public QueryOptions collation(Collation value) {
+        set("collation", value);
+        return this;
+    }
 }

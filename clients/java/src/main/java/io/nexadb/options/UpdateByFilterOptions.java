@@ -51,4 +51,10 @@ public final class UpdateByFilterOptions extends Options {
         set("include_vector", value);
         return this;
     }
+
+    /** How strings are compared. Needs the feature {@code collation}. */
+    public UpdateByFilterOptions collation(Collation value) {
+        set("collation", value);
+        return this;
+    }
 }
