@@ -52,7 +52,7 @@ bench-text: build ## Text searches on real documents, beside tantivy, PostgreSQL
 bench-transactions: build ## Transfers and order placement, beside MongoDB and PostgreSQL at SERIALIZABLE in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/transactions.py $(ARGS)
 
-bench-stages: build ## Joins, windows, automatic buckets, $$out and $$merge, beside MongoDB in one run
+bench-stages: build ## Joins, windows, automatic buckets, geospatial queries, $$out and $$merge, beside MongoDB in one run
 	@Tests/e2e/setup.sh >/dev/null && .venv-e2e/bin/python Tests/bench/stages.py $(ARGS)
 
 bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB

@@ -132,7 +132,8 @@ let engine: [Target] = [
 
 let documents: [Target] = [
     module("NexaText", ["CSupport", "CText"], inlined),
-    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaStorage", "NexaText", "NexaWire"], inlined),
+    module("NexaGeometry", []),
+    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaStorage", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel"], inlined),
     module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
     module("NexaQuery", ["NexaTextIndex"], inlined),

@@ -54,6 +54,7 @@ package final class Aggregation {
         var joined: PipelineSource = source
         joined.atLeast = max(source.atLeast, source.catalog.lsn)
         var compiler = PipelineCompiler(joined, work: work, byteCountMax: spec.stageByteCountMax)
+        compiler.indexes = collection?.indexes
         try compiler.compile(spec.pipeline)
         (computed, destination) = (compiler.fields.computed, compiler.destination)
         output = OutputStage(nesting: compiler.nesting, work)

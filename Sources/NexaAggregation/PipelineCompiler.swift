@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaDocuments
 import NexaText
 import NexaWire
 
@@ -33,6 +34,10 @@ struct PipelineCompiler {
     /// The number of `$lookup` stages around it, which run it for each of their rows.
     var repeatDepth: Int = 0
     var hasJoins: Bool = false
+    /// Those of the request's collection, which tell `$geoNear` its field; nil: it does not exist.
+    var indexes: [Index]?
+    /// Owns `filter` if a `$geoNear` has made it.
+    private var madeFilter: OutputBytes?
     /// The `$sample` stages so far.
     private(set) var sampleCount: Int = 0
     /// The `$unionWith` stages so far of the pipeline that is being compiled.
@@ -102,6 +107,13 @@ struct PipelineCompiler {
                     throw refuse(name, "must be the first stage, outside $facet, $lookup and $unionWith")
                 }
                 continue
+            } else if name == "$geoNear" {
+                guard index == 0, place == .request else {
+                    throw refuse(name, "must be the first stage, outside $facet, $lookup and $unionWith")
+                }
+                let (filter, stage): (OutputBytes, Stage) = try geoNear(value)
+                (madeFilter, leading) = (filter, filter.bytes)
+                stages.append(stage)
             } else if name == "$out" || name == "$merge" {
                 guard index == parts.count - 1, place == .request else {
                     throw refuse(name, "must be the last stage, outside $facet, $lookup and $unionWith")
@@ -215,11 +227,14 @@ struct PipelineCompiler {
 
     func refuse(_ name: String, _ what: String) -> DocumentError { PipelineError.refuse(stage: number, name, what) }
 
-    func filter(_ value: ValueBytes, on subject: FilterSubject) throws(DocumentError) -> CompiledFilter {
+    func filter(_ value: ValueBytes, on subject: FilterSubject, geo: FilterSubject.Geo = .regions) throws(DocumentError)
+        -> CompiledFilter
+    {
         guard value.isMap else { throw refuse("$match", "needs a filter object") }
         do throws(DocumentError) {
             var subject: FilterSubject = subject
             subject.collation = work.collation
+            subject.geo = geo
             subject.expressions = ExpressionFilter(expressions, now: source.now)
             let compiled: CompiledFilter = try CompiledFilter.compile(value, on: subject)
             try program.charge(compiled.byteCount)

@@ -31,6 +31,8 @@ struct PipelineSource {
         var request = MatchRequest()
         request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys }
         request.count = sort?.neededCount
+        // Only `$geoNear` makes such a filter, and its stage comes before any sort.
+        request.isNearestFirst = filter.near != nil
         request.hint = hint
         request.context = context
         (request.atLeast, request.snapshot) = (atLeast, snapshot)
@@ -45,7 +47,8 @@ struct PipelineSource {
             || collection.indexes.contains { index in
                 let definition = index.definition
                 return index.usableFrom != .max && definition.filter == nil && !definition.isSparse
-                    && definition.keys[0].path == field && definition.collation.agrees(with: collation)
+                    && definition.keys[0].path == field && !definition.isGeospatial
+                    && definition.collation.agrees(with: collation)
             }
     }
 

@@ -66,6 +66,7 @@ module NexaStorage Manifest/{VersionEdit,VersionEdit+Coding,FieldCoding,Manifest
     Snapshot/CheckpointManifest.swift Version/StoreLayout.swift Iterator/PrefixSuccessor.swift
 module NexaWire .
 module NexaText .
+module NexaGeometry .
 module NexaDocumentModel Filter Update/{UpdateNumber,Decimal128+Arithmetic}.swift Basics/{Bytes,DocumentError}.swift \
     Document/{ComputedFields,DocumentView,FieldWalk,Timestamp,Timestamp+Calendar}.swift
 module NexaDocuments Changes/{ChangePosition,ResumeToken}.swift

@@ -3,6 +3,16 @@ import Testing
 
 /// Indexes and pipelines through the client.
 struct IndexTests {
+    @Test func aGeospatialIndexFindsTheNearest() async throws {
+        try await ClientNode.run { client, _ in
+            let places = client.collection("places")
+            try await places.createMany([["_id": "far", "kind": 1, "loc": [9, 9]], ["_id": "near", "kind": 1, "loc": [1, 1]]])
+            #expect(try await places.createIndex(keys: ["kind": 1, "loc": "2dsphere"]).name == "kind_1_loc_2dsphere")
+            let found = try await places.query(["kind": 1, "loc": ["$nearSphere": [0, 0]]])
+            #expect(found.map { $0["_id"]?.stringValue } == ["near", "far"])
+        }
+    }
+
     @Test func indexesAreMadeUsedAndDropped() async throws {
         try await ClientNode.run { client, _ in
             let users = client.collection("users")

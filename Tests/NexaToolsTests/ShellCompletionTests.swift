@@ -61,7 +61,7 @@ import Testing
     }
 
     @Test func offersWhatGoesOnWithTheWord() {
-        #expect(candidates("db.users.find({age: {$g") == ["$gt", "$gte"])
+        #expect(candidates("db.users.find({age: {$g") == ["$geoIntersects", "$geoWithin", "$gt", "$gte"])
         #expect(candidates("show ") == ["collections", "databases", "load", "operations", "slow queries", "users"])
         #expect(candidates("db.").contains("users") && candidates("db.").contains("createCollection"))
         #expect(!candidates("db.").contains("odd-name"), "it needs quotes")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Joins, windows, automatic buckets and writing pipelines, beside MongoDB in one run.
+"""Joins, windows, automatic buckets, geospatial queries and writing pipelines, beside MongoDB in one run.
 
 Each pipeline ends in one row of totals, so the client plays no part, and both servers must return
 the same row. Figures are medians.
@@ -34,12 +34,13 @@ def arguments() -> argparse.Namespace:
 
 
 def collections(count: int) -> dict[str, list[dict]]:
-    """Customers form a tree by `referrer`. Orders have an index on `customer`."""
+    """Customers form a tree by `referrer`. Orders have an index on `customer`, and places one on `loc`."""
     rng: random.Random = random.Random(count)
     customers: list[dict] = [{"_id": f"c{n:07}", "referrer": f"c{(n - 1) // 4:07}", "city": f"city {n % 50}"} for n in range(max(1, count // 10))]
     return {"customers": customers, "orders": [
         {"_id": f"o{n:08}", "customer": rng.choice(customers)["_id"], "at": at, "cents": rng.randrange(10_000), "budget": 5_000, "note": "x" * 100}
-        for n, at in enumerate(rng.sample(range(count), count))]}
+        for n, at in enumerate(rng.sample(range(count), count))], "places": [
+        {"_id": f"p{n:08}", "n": n, "loc": {"type": "Point", "coordinates": [rng.uniform(10, 15), rng.uniform(40, 45)]}} for n in range(count)]}
 
 
 def total(expression: object) -> dict:
@@ -60,6 +61,10 @@ PIPELINES: dict[str, tuple[str, list[dict]]] = {
     "$bucketAuto: 20 buckets": ("orders", [{"$bucketAuto": {"groupBy": "$cents", "buckets": 20}}, total("$_id.min")]),
     "$setWindowFields: running sums": ("orders", window({"$sum": "$cents", "window": {"documents": ["unbounded", 0]}}, partitionBy="$customer")),
     "$setWindowFields: moving maximum": ("orders", window({"$max": "$cents", "window": {"range": [-100, 0]}})),
+    "$geoNear: the nearest 100": ("places", [
+        {"$geoNear": {"near": {"type": "Point", "coordinates": [12.5, 41.9]}, "distanceField": "metres"}}, {"$limit": 100}, total("$n")]),
+    "$geoWithin: a polygon with 2 % of the points": ("places", [{"$match": {"loc": {"$geoWithin": {"$geometry": {
+        "type": "Polygon", "coordinates": [[[12, 42], [13, 42], [12.5, 43], [12, 42]]]}}}}}, total("$n")]),
     "$out": ("orders", [{"$out": "copy"}]),
     "$merge: updates": ("orders", [{"$project": {"seen": {"$add": ["$at", "$$NOW"]}}}, {"$merge": "copy"}]),
 }
@@ -105,6 +110,8 @@ def main() -> None:
                 command(insert=name, documents=documents[start:start + 5_000])
         node.call(wire.CREATE_INDEX, collection="orders", keys="customer")
         command(createIndexes="orders", indexes=[{"key": {"customer": 1}, "name": "customer"}])
+        node.call(wire.CREATE_INDEX, collection="places", keys={"loc": "2dsphere"})
+        command(createIndexes="places", indexes=[{"key": {"loc": "2dsphere"}, "name": "loc"}])
         for name, (collection, stages) in PIPELINES.items():
             results: list[tuple[float, list]] = []
             for run in (on_nexadb, on_mongodb):
@@ -113,7 +120,7 @@ def main() -> None:
             (ours, rows), (theirs, expected) = results
             if rows != expected:
                 sys.exit(f"{name}: NexaDB returns {rows}, MongoDB {expected}")
-            print(f"{name:46} {ours * 1000:7,.0f} ms, MongoDB {theirs * 1000:7,.0f} ms: {theirs / ours:5.1f} times", flush=True)
+            print(f"{name:46} {ours * 1000:9,.1f} ms, MongoDB {theirs * 1000:9,.1f} ms: {theirs / ours:5.1f} times", flush=True)
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ def test_the_tutorial(node, tmp_path):
 
 
 @pytest.mark.parametrize("page", ["documents", "collections", "queries", "collation", "updates", "indexes", "aggregation",
-                                  "joins-and-windows", "vector-search", "text-search"])
+                                  "joins-and-windows", "vector-search", "text-search", "geospatial"])
 def test_shell_examples_on_the_data_of_the_tutorial(node, tmp_path, page):
     run(blocks(TUTORIAL)[0], node, tmp_path)
     check([block for block in blocks(f"docs/using/{page}.md") if block.language == "js"], node, tmp_path)

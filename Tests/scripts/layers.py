@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LINE_COUNT_MAX = 12_000
 #: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
 LAYERS: list[set[str]] = [
-    {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaConsole"},
+    {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaGeometry", "NexaConsole"},
     {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShell", "NexaObjectStore", "NexaResources"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer"},
     {"NexaDocumentModel", "NexaReplication"},

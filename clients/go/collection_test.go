@@ -151,6 +151,7 @@ func TestCatalog(t *testing.T) {
 	ok(t, c.DropIndex(ctx, "by_n"))
 	try(c.CreateIndex(ctx, Sort{"at"}, WithExpireAfter(time.Hour)))(t)
 	equal(t, *try(c.ListIndexes(ctx))(t)[0].ExpireAfter, 3600)
+	equal(t, try(c.CreateIndex(ctx, Sort{"-n", Geo2DSphere("loc")}))(t).Name, "n_-1_loc_2dsphere")
 
 	var operations struct {
 		Truncated *bool `nexadb:"truncated"`

@@ -17,17 +17,25 @@ type M = map[string]any
 // order, the keys of an index, and the operand of $sort.
 type Sort []string
 
-// MarshalMsgpack returns an object that maps each path to 1 or -1.
+const geoPrefix = "$2dsphere:"
+
+// Geo2DSphere returns the element of a Sort that makes a path the 2dsphere field of an index.
+func Geo2DSphere(path string) string { return geoPrefix + path }
+
+// MarshalMsgpack returns an object that maps each path to 1, -1 or "2dsphere".
 func (s Sort) MarshalMsgpack() ([]byte, error) {
 	b := codec.AppendObjectHeader(nil, len(s))
 	for i, path := range s {
-		name, direction := strings.TrimPrefix(path, "-"), byte(1)
-		if contains(s[:i], name) || contains(s[:i], "-"+name) {
-			return nil, errors.New("the path " + name + " is given twice")
-		} else if name != path {
-			direction = 0xff
+		name, direction := path, []byte{1}
+		if strings.HasPrefix(path, geoPrefix) {
+			name, direction = path[len(geoPrefix):], codec.AppendString(nil, "2dsphere")
+		} else if strings.HasPrefix(path, "-") {
+			name, direction = path[1:], []byte{0xff}
 		}
-		b = append(codec.AppendString(b, name), direction)
+		if contains(s[:i], name) || contains(s[:i], "-"+name) || contains(s[:i], geoPrefix+name) {
+			return nil, errors.New("the path " + name + " is given twice")
+		}
+		b = append(codec.AppendString(b, name), direction...)
 	}
 	return b, nil
 }

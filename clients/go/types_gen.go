@@ -244,7 +244,7 @@ type Index struct {
 	Collection string `nexadb:"collection,omitempty"`
 	// The name of the index.
 	Name string `nexadb:"name"`
-	// Pairs of a path and 1 or -1.
+	// Pairs of a path and 1, -1 or 2dsphere.
 	Keys [][]any `nexadb:"keys"`
 	// Whether it is unique.
 	Unique bool `nexadb:"unique,omitempty"`

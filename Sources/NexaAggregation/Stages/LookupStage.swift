@@ -60,7 +60,8 @@ final class LookupStage: JoinStage {
                 field.text == Array("_id".utf8) && work.collation.isBinary
                 ? nil
                 : collection.indexes.first {
-                    $0.definition.keys[0].path == field && $0.definition.collation.agrees(with: work.collation)
+                    $0.definition.keys[0].path == field && !$0.definition.isGeospatial
+                        && $0.definition.collation.agrees(with: work.collation)
                 }
             queue = LookupQueue(engine, collection, index: index, work.context)
         }

@@ -69,6 +69,7 @@ public struct IndexDescription: Sendable {
     }
 
     public let name: String
+    /// A `2dsphere` field counts as ascending here; `details` tells it apart.
     public let keys: [QueryOptions.Order]
     /// Queries use an index only if it is `ready`.
     public let state: State

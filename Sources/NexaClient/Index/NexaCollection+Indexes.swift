@@ -13,6 +13,20 @@ extension NexaCollection {
             let paths: [String] = (keys.arrayValue ?? []).compactMap { $0.arrayValue?.first?.stringValue }
             keys = .document(Document(paths.map { ($0, "text") }))
         }
+        return try await createIndex(value: keys, options, waits: waits)
+    }
+
+    /// The same for fields with 1, -1 or `"2dsphere"`, as in `["kind": 1, "loc": "2dsphere"]`.
+    @discardableResult
+    public func createIndex(
+        keys: Document, _ options: IndexOptions = IndexOptions(), waits: Bool = true
+    ) async throws(NexaError) -> IndexDescription {
+        try await createIndex(value: .document(keys), options, waits: waits)
+    }
+
+    private func createIndex(value keys: DocumentValue, _ options: IndexOptions, waits: Bool) async throws(NexaError)
+        -> IndexDescription
+    {
         var request = Request.createIndex(
             database: database, collection: name, keys: keys, name: options.name, unique: options.isUnique.trueOrNil,
             sparse: options.isSparse.trueOrNil, filters: options.filter, expireAfter: options.expireAfterSeconds,

@@ -24,7 +24,7 @@ extension CompiledFilter {
         subject.makeExpressions = { [context = memory.context] () throws(DocumentError) in
             try context.filterExpressions(collation)
         }
-        let compiled = try compile(filter, on: subject)
+        let compiled = try compile(filter, on: subject, limits: FilterLimits(mayBlock: memory.context.mode != .inline))
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
         memory.shrink(to: byteCount)
@@ -34,9 +34,9 @@ extension CompiledFilter {
     /// Checks the filter of a request for a collection that does not exist. Its result is empty,
     /// with `$text` too, as in MongoDB.
     package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
-        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder)
+        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder, geo: .all)
         subject.makeExpressions = { () throws(DocumentError) in try context.filterExpressions(.binary) }
-        _ = try compile(filter, on: subject)
+        _ = try compile(filter, on: subject, limits: FilterLimits(mayBlock: context.mode != .inline))
     }
 
     /// The memory of the filter, of its bounds, and of the DFA states that its patterns may cache.
@@ -46,7 +46,7 @@ extension CompiledFilter {
             return sum + min(512 * size * size, Self.patternByteCountMax)
         }
         return 2 * Int(program.pool_len) + Self.memberByteCount * Int(program.member_count + program.node_count) + patterns
-            + (text?.query.byteCount ?? 0)
+            + (text?.query.byteCount ?? 0) + (expressions?.byteCount ?? 0)
     }
 }
 

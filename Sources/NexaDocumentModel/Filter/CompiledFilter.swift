@@ -11,7 +11,7 @@ import NexaWire
 /// A compiled filter. Evaluation neither allocates nor locks.
 ///
 /// `@unchecked Sendable`: the memory is written in `init` and never again. The exception is a filter
-/// with `$expr`, which belongs to one request and is confined to one thread at a time.
+/// with `expressions`, which belongs to one request and is confined to one thread at a time.
 package final class CompiledFilter: @unchecked Sendable {
     /// Whether every document matches (the empty filter).
     package let matchesEverything: Bool
@@ -33,9 +33,11 @@ package final class CompiledFilter: @unchecked Sendable {
     package let regexes: [FilterRegex]
     /// The program points to its query too.
     package let text: TextCondition?
-    /// Its `$expr` conditions. They can fail: call `check` after each verdict, or use `evaluate`.
+    /// Its `$expr` and geospatial conditions. They can fail: call `check` after each verdict, or use
+    /// `evaluate`.
     package let expressions: ExpressionCondition?
     package let hasExpressions: Bool
+    package let near: NearCondition?
     /// The filter that owns the program's memory, if this one does not.
     private let owner: CompiledFilter?
 
@@ -50,6 +52,7 @@ package final class CompiledFilter: @unchecked Sendable {
         text = parts.text
         (expressions, hasExpressions) = (parts.expressions, parts.expressions != nil)
         owner = nil
+        near = parts.near
         patternSize = parts.regexes.reduce(0) { $0 + nexa_regex_size($1.expression) }
         program = nexa_filter(
             nodes: UnsafePointer(CompiledFilter.copy(parts.nodes)), segments: UnsafePointer(CompiledFilter.copy(parts.segments)),
@@ -82,6 +85,7 @@ package final class CompiledFilter: @unchecked Sendable {
         (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
         (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, nil, filter)
         (expressions, hasExpressions) = (filter.expressions, filter.hasExpressions)
+        near = filter.near
     }
 
     deinit {
@@ -166,7 +170,7 @@ package final class CompiledFilter: @unchecked Sendable {
         return matches(computedFields.added(to: document, in: &buffer))
     }
 
-    /// As `matches`, for a filter that may have `$expr`.
+    /// As `matches`, for a filter that may have `expressions`.
     package func evaluate(_ document: DocumentView) throws(DocumentError) -> Bool {
         let isMatch: Bool = matches(document)
         try expressions?.check()
@@ -224,6 +228,7 @@ struct FilterProgram {
     var regexes: [FilterRegex] = []
     var text: TextCondition?
     var expressions: ExpressionCondition?
+    var near: NearCondition?
     var computedFields: ComputedFields = []
     var computedIDRange = KeyRange()
 }

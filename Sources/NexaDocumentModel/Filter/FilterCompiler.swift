@@ -19,6 +19,7 @@ package struct FilterCompiler {
     var searches = (count: 0, indexCount: 0)
     /// The number of `$nor` around it.
     var norCount = 0
+    var geoBudget = GeoBudget()
 
     init(limits: FilterLimits, elementName: UnsafeRawBufferPointer? = nil) {
         self.limits = limits
@@ -133,6 +134,7 @@ package struct FilterCompiler {
         guard depth <= limits.depthMax else { throw tooComplex("nests deeper than \(limits.depthMax) operators") }
         var pattern: UnsafeRawBufferPointer?
         var options: UnsafeRawBufferPointer?
+        var near: [(name: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer)] = []
         for _ in 0..<(try mapHeader(&reader)) {
             try checkNodeCount()
             let name = try key(&reader)
@@ -173,11 +175,15 @@ package struct FilterCompiler {
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
+            case .geoWithin: try compileRegion(name, path, try value(&reader), intersects: false)
+            case .geoIntersects: try compileRegion(name, path, try value(&reader), intersects: true)
+            case .near, .distance: near.append((name, try value(&reader)))
             case .and, .or, .nor, .text, .expr:
                 throw refuse(name, at: path, "is a top-level operator and cannot be applied to a field")
             case nil: throw refuse(name, at: path, "is not known")
             }
         }
+        if !near.isEmpty { try compileNear(near, path, isRequired: bindsKey) }
         // `$regex` and `$options` make one condition, and may come in either order.
         if pattern != nil || options != nil { try compileRegex(pattern, options: options, path, bindsKey: bindsKey) }
     }

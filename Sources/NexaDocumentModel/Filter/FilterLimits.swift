@@ -22,8 +22,10 @@ package struct FilterLimits: Sendable {
     package var patternMemoryMax = 4 << 20
     /// The most instructions in a pattern's program: at worst, all are executed for each byte of a text. `\pL` takes 1,200.
     package var patternInstructionCountMax = 5_000
+    /// False on an event loop: large polygons throw `wouldBlock`.
+    let mayBlock: Bool
 
-    package init() {}
+    package init(mayBlock: Bool = true) { self.mayBlock = mayBlock }
 
     /// For a filter whose lists hold what is stored in a document.
     package static let storedValues: FilterLimits = {

@@ -5,6 +5,7 @@ enum FilterOperator {
     case eq, ne, gt, gte, lt, lte, `in`, nin, exists, not
     case type, mod, size, all, elemMatch
     case regex, options
+    case geoWithin, geoIntersects, near, distance
     case and, or, nor, text, expr
 
     init?(_ name: UnsafeRawBufferPointer) {
@@ -33,6 +34,10 @@ enum FilterOperator {
         case "$elemMatch": self = .elemMatch
         case "$regex": self = .regex
         case "$options": self = .options
+        case "$geoWithin": self = .geoWithin
+        case "$geoIntersects": self = .geoIntersects
+        case "$near", "$nearSphere": self = .near
+        case "$minDistance", "$maxDistance": self = .distance
         default: return nil
         }
     }

@@ -12,6 +12,14 @@ package struct FilterSubject {
     /// Evaluates `$expr`; nil: `makeExpressions` is called if one is needed. Without both it is refused.
     package var expressions: (any FilterExpressions)?
     package var makeExpressions: (() throws(DocumentError) -> any FilterExpressions)?
+    package var geo: Geo
+
+    /// Which geospatial conditions are allowed. They can fail, so the caller has to check for that.
+    package enum Geo {
+        case nothing, regions
+        /// Also `$near`.
+        case all
+    }
 
     package enum Times {
         case none
@@ -22,8 +30,10 @@ package struct FilterSubject {
         case named(Set<String>)
     }
 
-    package init(computedFields: ComputedFields = [], times: Times = .none, text: (any TextSchemaSource)? = nil) {
-        self.text = text
+    package init(
+        computedFields: ComputedFields = [], times: Times = .none, text: (any TextSchemaSource)? = nil, geo: Geo = .nothing
+    ) {
+        (self.text, self.geo) = (text, geo)
         self.computedFields = computedFields
         self.times = times
     }
@@ -34,7 +44,7 @@ package struct FilterSubject {
 extension FilterSubject {
     /// Stored documents, as a request sees them whose responses have this shape.
     package init(documents shape: DocumentShape, text: (any TextSchemaSource)? = nil) {
-        self.init(computedFields: ComputedFields(availableIn: shape), times: .stored, text: text)
+        self.init(computedFields: ComputedFields(availableIn: shape), times: .stored, text: text, geo: .all)
     }
 
     package func holdsTime(at path: UnsafeRawBufferPointer) -> Bool {

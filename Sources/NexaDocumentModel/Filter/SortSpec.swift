@@ -11,8 +11,11 @@ package struct SortSpec: Sendable {
     package struct Key: Sendable {
         package let path: FieldPath
         package let isDescending: Bool
+        /// Only in an index: the field is `2dsphere`, and its values are `GeoKey`s.
+        package let isSpherical: Bool
 
-        package init(path: FieldPath, isDescending: Bool) {
+        package init(path: FieldPath, isDescending: Bool, isSpherical: Bool = false) {
+            self.isSpherical = isSpherical
             self.path = path
             self.isDescending = isDescending
         }

@@ -27,6 +27,7 @@ package struct IndexDefinition: Sendable {
         let keys = try Self.keys(keys)
         let filter = try CompiledFilter.compile(filter).matchesEverything ? nil : Array(filter)
         if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
+        if isUnique, keys.contains(where: \.isSpherical) { throw Self.refusal("unique", "A 2dsphere index cannot be 'unique'") }
         if let name { try Self.check(name) }
         if let expireAfter { try Self.check(expireAfter: expireAfter, keys, collation) }
         self.init(
@@ -84,6 +85,7 @@ package struct IndexDefinition: Sendable {
         // `TTLSweep` finds dates that are strings by their bytes.
         guard collation.isBinary else { throw Collation.refusal("is not supported in a TTL index ('expire_after')") }
         guard keys.count == 1 else { throw refusal("expire_after", "A TTL index ('expire_after') must have one field, a date") }
+        guard !keys[0].isSpherical else { throw refusal("expire_after", "A 2dsphere index has no TTL ('expire_after')") }
         guard (0...expireAfterMax).contains(expireAfter) else {
             throw refusal("expire_after", "'expire_after' must be 0 to \(expireAfterMax) seconds")
         }
@@ -94,7 +96,8 @@ package struct IndexDefinition: Sendable {
 
     private static func keys(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) -> [SortSpec.Key] {
         let spec: SortSpec?
-        do throws(DocumentError) { spec = try SortSpec(fields: bytes) } catch {
+        do throws(DocumentError) { spec = try SortSpec(indexFields: bytes) } catch {
+            if error.details.contains(where: { $0.key == "kind" }) { throw error }
             throw refusal(
                 "keys",
                 "'keys' must be {field: 1 or -1}, [[field, 1 or -1], ...] or a field name, at most \(SortSpec.keyCountMax)"
@@ -115,12 +118,17 @@ package struct IndexDefinition: Sendable {
         }
     }
 
+    /// It has entries only for documents with a point, and serves only geospatial conditions.
+    package var isGeospatial: Bool { keys.contains(where: \.isSpherical) }
+
     /// The `hint` with which a request asks for a scan of the collection, without an index.
     package static let noIndexName = "none"
 
     private static func name(of keys: [SortSpec.Key]) -> String {
-        let name = keys.map { String(decoding: $0.path.text, as: UTF8.self) + ($0.isDescending ? "_-1" : "_1") }
-            .joined(separator: "_")
+        let name = keys.map {
+            String(decoding: $0.path.text, as: UTF8.self) + ($0.isSpherical ? "_2dsphere" : $0.isDescending ? "_-1" : "_1")
+        }
+        .joined(separator: "_")
         return cut(name)
     }
 
@@ -136,7 +144,7 @@ package struct IndexDefinition: Sendable {
     /// The definition as requests give it.
     package var entries: [MessagePackValue.Entry] {
         let keys = keys.map { key in
-            MessagePackValue.array([.string(String(decoding: key.path.text, as: UTF8.self)), .int(key.isDescending ? -1 : 1)])
+            MessagePackValue.array([.string(String(decoding: key.path.text, as: UTF8.self)), key.direction])
         }
         var entries: [MessagePackValue.Entry] = [.init("name", .string(name)), .init("keys", .array(keys))]
         if isUnique { entries.append(.init("unique", true)) }
@@ -157,7 +165,7 @@ package struct IndexDefinition: Sendable {
     /// The definition in a catalog entry; nil if it is none.
     package init?(stored map: MessagePackValue) {
         guard let name = map["name"]?.stringValue, let keys = (map["keys"] ?? map["collated_keys"])?.encoded() else { return nil }
-        let spec = keys.withUnsafeBytes { try? SortSpec(fields: $0) }
+        let spec = keys.withUnsafeBytes { try? SortSpec(indexFields: $0) }
         guard let spec, let collation = try? Collation(map["collation"] ?? ["locale": "simple"]) else { return nil }
         self.init(
             name: name, keys: spec.keys, isUnique: map["unique"]?.boolValue ?? false, isSparse: map["sparse"]?.boolValue ?? false,

@@ -1,5 +1,6 @@
 import CSupport
 import NexaDocumentModel
+import NexaGeometry
 import NexaWire
 
 /// The values that one document has in one index, encoded: one entry each, sorted, none twice.
@@ -58,6 +59,7 @@ package final class IndexValues {
     /// Throws what `load` would throw. It only counts the values unless they are near a limit.
     func check(_ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
         let keys = index.definition.keys
+        if index.definition.isGeospatial { return try load(document, index) }
         var product: Int = 1
         for key in keys {
             var count: Int = 0
@@ -89,8 +91,13 @@ package final class IndexValues {
         let keys = index.definition.keys
         (isPresent, collation) = (false, index.definition.collation)
         for place in keys.indices {
-            readField(keys[place], document)
+            if keys[place].isSpherical {
+                try readPoints(keys[place].path, document, index)
+            } else {
+                readField(keys[place], document)
+            }
             if let error: DocumentError = failure.take() { throw error }
+            if parts.isEmpty { return removeAll() }
             if parts.count == 1 && fields.isEmpty {
                 // Its encoding lies directly behind those of the fields before it.
                 let start = entries.first?.lowerBound ?? parts[0].lowerBound
@@ -114,6 +121,20 @@ package final class IndexValues {
             return false
         }
         if hasArrays { self.hasArrays = true }
+    }
+
+    private func readPoints(_ path: FieldPath, _ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
+        parts.removeAll(keepingCapacity: true)
+        try GeoKey.each(at: path, in: document, index: index.definition.name) { (position: Position) in
+            guard parts.count <= Self.countMax, failure == nil else { return }
+            if parts.count & 63 == 63 {
+                do throws(DocumentError) { try reserve(count: parts.count) } catch { failure = error }
+            }
+            let start: Int = arena.append(count: GeoKey.byteCount) { GeoKey.write(position, to: $0) }
+            parts.append(start..<start + GeoKey.byteCount)
+        }
+        isPresent = true
+        if parts.count > 1 { hasArrays = true }
     }
 
     private func add(_ value: UnsafeRawPointer?, _ byteCount: Int) {

@@ -14,6 +14,7 @@ package struct VectorIndexRequest {
     package init(keys: UnsafeRawBufferPointer, options: UnsafeRawBufferPointer) throws(DocumentError) {
         let keys = try IndexDefinition(keys: keys).keys
         guard keys.count == 1 else { throw Self.refusal("keys", "A vector index must have one field") }
+        guard !keys[0].isSpherical else { throw Self.refusal("keys", "A vector index cannot be 2dsphere") }
         path = keys[0].path
         guard let entries = (try? MessagePackValue(decoding: options))?.mapValue else {
             throw Self.refusal(

@@ -22,25 +22,26 @@ struct BatchGuard {
         _ source: UnsafeRawBufferPointer, on document: DocumentView?, key: UnsafeRawBufferPointer, in collection: Collection,
         _ options: WriteOptions
     ) throws(DocumentError) {
-        let filter = try compile(source, shape: options.usesIDField ? .plain : .envelope, in: collection)
+        let filter = try compile(source, shape: options.usesIDField ? .plain : .envelope, in: collection, options)
         guard let document else { throw Self.failure(key, "does not exist") }
         let work =
             (Int(filter.program.node_count) + filter.patternSize + (filter.text == nil ? 0 : Self.textWork))
             * document.bytes.count
-        if work > Self.inlineWorkMax, !options.mayBlock { throw .wouldBlock }
+        if work > Self.inlineWorkMax || filter.hasExpressions, !options.mayBlock { throw .wouldBlock }
         guard work <= Self.workMax else {
             throw DocumentError(.badFilter, "Bad filter: it is too complex for a document of \(document.bytes.count) bytes")
         }
-        guard filter.matches(document) else { throw Self.failure(key, "does not match the operation's 'filters'") }
+        guard try filter.evaluate(document) else { throw Self.failure(key, "does not match the operation's 'filters'") }
     }
 
-    private mutating func compile(_ source: UnsafeRawBufferPointer, shape: DocumentShape, in collection: Collection)
-        throws(DocumentError) -> CompiledFilter
-    {
+    private mutating func compile(
+        _ source: UnsafeRawBufferPointer, shape: DocumentShape, in collection: Collection, _ options: WriteOptions
+    ) throws(DocumentError) -> CompiledFilter {
         if let last, areEqual(last.source, source), last.filter.text == nil || last.collection === collection {
             return last.filter
         }
-        let filter = try CompiledFilter.compile(source, shape: shape, text: collection)
+        let filter = try CompiledFilter.compile(
+            source, shape: shape, text: collection, limits: FilterLimits(mayBlock: options.mayBlock))
         last = (source, collection, filter)
         return filter
     }

@@ -72,6 +72,7 @@ extension DocumentWorker {
         let indexes: [Index] = collection.keptIndexes
         // If a unique index was created meanwhile, the record is discarded under the latches.
         let entries: NewEntries = NewEntries(indexes)
+        let isGeospatial: Bool = indexes.contains(where: \.definition.isGeospatial)
         let (batch, budget): (WriteBatch, WriteBudget) = (changes.batch, budget)
         for number: Int in 0..<plan.items.count {
             let item: BatchItem = plan.items[number]
@@ -81,7 +82,7 @@ extension DocumentWorker {
             let place: Range<Int> = try changes.put(
                 engineKey, in: collection, replacing: nil, flags: item.kept.flags, at: now, addsEntries: false)
             let key: UnsafeRawBufferPointer = Self.documentKey(engineKey)
-            if !indexes.isEmpty, try !entries.put(place, key, to: batch, budget) {
+            if !indexes.isEmpty, try isGeospatial ? true : !entries.put(place, key, to: batch, budget) {
                 try changes.indexes.put(changes.value(at: place), key, replacing: nil, in: collection, to: batch)
             }
             writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))

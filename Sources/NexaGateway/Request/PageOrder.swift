@@ -22,6 +22,13 @@ package enum PageOrder: Equatable {
         }
     }
 
+    /// Without a sort, `$near` in the filter gives the order.
+    package init(_ sort: [UInt8]?, filter: [UInt8]?) {
+        // Nil, or an empty map or array.
+        let isUnsorted: Bool = sort.map { [[0xC0], [0x80], [0x90]].contains($0) } ?? true
+        self = isUnsorted && filter?.withUnsafeBytes { ordersByDistance($0) } == true ? .other : PageOrder(sort)
+    }
+
     private static func order(_ name: MessagePackValue, _ direction: MessagePackValue) -> PageOrder {
         guard name == "_id" else { return .other }
         if direction.intValue == 1 || direction == "asc" { return .ascending }

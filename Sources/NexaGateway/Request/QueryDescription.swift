@@ -77,7 +77,7 @@ struct QueryDescription {
     /// Checks that the cursor fits the sort: one with a key needs the order of keys, one with a token any other order.
     private mutating func settle() throws(Problem) {
         // With a collation, a condition on `_id` does not follow the order of keys.
-        order = collation == nil ? PageOrder(sort) : .other
+        order = collation == nil ? PageOrder(sort, filter: filter) : .other
         switch cursor {
         case .behind where order == .other, .page where order != .other: throw Self.strangeCursor
         default: break

@@ -138,7 +138,7 @@ private struct ShapeWalk {
         case (.stage, "$sort"), (.stage, "$unset"), (.stage, "$count"), (.names, _): .names
         case (.stage, "$facet"): .facets
         case (.stage, "$lookup"): .lookup
-        case (.stage, "$textSearch"), (.stage, "$vectorSearch"), (.stage, "$hybridSearch"): .value
+        case (.stage, "$geoNear"), (.stage, "$textSearch"), (.stage, "$vectorSearch"), (.stage, "$hybridSearch"): .value
         case (.facets, _), (.lookup, "pipeline"): .pipeline
         case (.lookup, "from"), (.lookup, "localField"), (.lookup, "foreignField"), (.lookup, "as"): .names
         case (.expression, "$literal"), (.expression, "$const"), (.lookup, _): .value

@@ -190,7 +190,7 @@ package final class FilterChange {
         if let search { return search }
         if collection.isDropped { throw DocumentWorker.dropped(collection) }
         let fresh = try MatchSearch(
-            worker.store, collection, filter, sort: sort, behind: progress.lastKey, hint: spec.hint,
+            worker.store, collection, filter, sort: sort, behind: progress.lastKey, isSingle: !spec.isMany, hint: spec.hint,
             atLeast: worker.engine.appliedLSN, snapshot: worker.transaction?.makeSnapshot(), context)
         lsn = max(lsn, fresh.lsn)
         search = fresh

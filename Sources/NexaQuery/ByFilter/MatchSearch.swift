@@ -27,9 +27,10 @@ final class MatchSearch {
     private var keys: SortedKeys?
 
     /// Searches the documents behind `lastKey`; empty: all documents. `hint`: as in `QuerySpec`.
+    /// `isSingle`: one document is wanted, so `$near` gives the order if `sort` does not.
     init(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, sort: SortSpec?, behind lastKey: [UInt8],
-        hint: String?, atLeast: LSN, snapshot: Snapshot?, _ context: WorkContext
+        isSingle: Bool = false, hint: String?, atLeast: LSN, snapshot: Snapshot?, _ context: WorkContext
     ) throws(DocumentError) {
         self.store = store
         self.collection = collection
@@ -40,6 +41,9 @@ final class MatchSearch {
         if let sort, !sort.isKeyOrder {
             request.order = sort.keys
             request.count = Self.sortedCountMax
+            request.behind = lastKey.isEmpty ? nil : lastKey
+        } else if isSingle, sort == nil, filter.near != nil {
+            request.isNearestFirst = true
             request.behind = lastKey.isEmpty ? nil : lastKey
         } else {
             request.order = []

@@ -97,7 +97,7 @@ package final class IndexBuild {
             guard isAtEnd else { return false }
             park()
             try store.catalog.finishIndex(index, .ready)
-        } catch  where error.code == .duplicate || error.code == .tooLarge {
+        } catch  where error.code == .duplicate || error.code == .tooLarge || error.code == .badRequest {
             // One of two documents with the same value may have expired. If so it is removed, and the build goes on.
             let keys = error.details.compactMap(\.value.stringValue).map { Array($0.utf8) }
             park()

@@ -21,7 +21,7 @@ struct CachedPlans {
         _ reader: Reader
     ) {
         guard request.mayUseCachedPlan, request.hint == nil, !request.weighsAll, request.distinctPath == nil,
-            request.start == nil, bounds.unions.isEmpty
+            request.start == nil, bounds.unions.isEmpty, bounds.regions.isEmpty
         else { return nil }
         (self.engine, self.collection, self.bounds, self.snapshot, self.reader) = (engine, collection, bounds, snapshot, reader)
         requirements = PlanRequirements(order: request.order, count: request.count, countsOnly: request.countsOnly)

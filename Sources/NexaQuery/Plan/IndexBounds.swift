@@ -50,11 +50,15 @@ struct IndexBounds: Equatable, Sendable {
         let filter: FilterBounds = filter.inIndex(with: index.collation)
         if let needed = index.filter, !filter.implies(needed) { return nil }
         isExact = filter.isWhole && filter.unions.isEmpty
+        // Documents without a point have no entry.
+        if index.keys.contains(where: { key in key.isSpherical && !filter.regions.contains { $0.path == key.path.text } }) {
+            return nil
+        }
         var usedCount = 0
         var skipsMissing = false
         for key in index.keys {
             let path = key.path.text
-            let conditions = filter.conditions.filter { $0.path == path }
+            let conditions = (key.isSpherical ? filter.regions : filter.conditions).filter { $0.path == path }
             guard let values = Self.values(conditions, isMultikey: index.isMultikey), extend(by: values, key) else { break }
             usedCount += index.isMultikey ? 1 : conditions.count
             if conditions.contains(where: { $0.certainty != .always }) { isExact = false }
@@ -103,7 +107,7 @@ struct IndexBounds: Equatable, Sendable {
         let open = index.keys[fixedCount...]
         var wanted = order.filter { !fixed.contains($0.path) }
         if wanted.count > open.count, collation.isBinary, wanted.last?.isDocumentKey ?? false { wanted.removeLast() }
-        guard wanted.count == open.count else { return nil }
+        guard wanted.count == open.count, !open.contains(where: \.isSpherical) else { return nil }
         var reversedCount = 0
         for place in wanted.indices {
             guard wanted[place].path == open[fixedCount + place].path else { return nil }

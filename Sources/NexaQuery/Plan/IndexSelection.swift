@@ -11,6 +11,8 @@ import NexaWire
 package struct MatchRequest {
     /// Nil: any order. Ties are broken by document key; an empty array means key order.
     package var order: [SortSpec.Key]?
+    /// The order is that of the filter's `$near`, and `order` is ignored. It needs `context`.
+    package var isNearestFirst: Bool = false
     /// The number of matches needed, including skipped ones; nil: all.
     package var count: Int?
     /// The matches are counted (`MatchScan.count`), not read.
@@ -72,6 +74,10 @@ extension MatchScan {
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest,
         bounds: FilterBounds?, keyRange: KeyRange
     ) throws(DocumentError) {
+        if request.isNearestFirst, let near = filter.near, let context = request.context {
+            try self.init(nearest: near, store, collection, filter, request, bounds: bounds, keyRange: keyRange, context)
+            return
+        }
         let engine = store.engine
         let presence = Presence(of: collection, store.clock, request.snapshot)
         let snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
@@ -411,7 +417,8 @@ extension PlannedIndex {
     init(_ index: Index, _ facts: IndexFacts) {
         let definition = index.definition
         self.init(
-            name: definition.name, keys: definition.keys, isUnique: definition.isUnique, isSparse: definition.isSparse,
+            name: definition.name, keys: definition.keys, isUnique: definition.isUnique,
+            isSparse: definition.isSparse && !definition.isGeospatial,
             filter: index.filterBounds, isMultikey: facts.contains(.isMultikey), hasCutValues: facts.contains(.hasCutValues),
             collation: definition.collation)
     }

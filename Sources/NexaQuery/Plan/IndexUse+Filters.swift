@@ -12,6 +12,10 @@ extension QueryPlan.IndexUse {
             var entries: [MessagePackValue.Entry] = []
             var position = 0
             for key in keys[..<bounds.boundCount] {
+                if key.isSpherical {
+                    entries.append(Self.cells(interval, key))
+                    break
+                }
                 let path = String(decoding: key.path.text, as: UTF8.self)
                 var reader = EncodedValueReader(
                     interval.lower.bytes, from: position, isDescending: key.isDescending, isCollated: isCollated)
@@ -49,6 +53,16 @@ extension QueryPlan.IndexUse {
             entries.append(.init("$exists", .bool(upper.bytes.last.map { $0 > UInt8(NEXA_ORDER_NULL.rawValue) } ?? true)))
         }
         return entries
+    }
+}
+
+extension QueryPlan.IndexUse {
+    /// The first and the last leaf cell, in hexadecimal: JSON does not keep numbers of 62 bits.
+    fileprivate static func cells(_ interval: ValueRange, _ key: SortSpec.Key) -> MessagePackValue.Entry {
+        let first: UInt64 = GeoKey.leaf(ofPrefix: interval.lower.bytes.suffix(GeoKey.cellByteCount))
+        let last: UInt64 = GeoKey.leaf(ofPrefix: interval.upper.bytes.suffix(GeoKey.cellByteCount)) - 1
+        let numbers: [MessagePackValue] = [first, last].map { .string(String($0, radix: 16)) }
+        return .init(String(decoding: key.path.text, as: UTF8.self), ["$cells": .array(numbers)])
     }
 }
 

@@ -89,6 +89,7 @@ enum Planner {
         for branch in union where !branch.isEmpty {
             var all = branch
             all.conditions += filter.conditions
+            all.regions += filter.regions
             all.exclusions += filter.exclusions
             let choices = indexes.indices.compactMap { place -> PlanCandidate.Part? in
                 guard let bounds = IndexBounds(indexes[place], all), bounds.boundCount > 0 else { return nil }

@@ -37,7 +37,7 @@ package struct FilterProgress {
         if filter.patternSize != 0, try isTimeUp(beforeWork: filter.patternSize * document.count, &clock, context) {
             return nil
         }
-        if filter.hasExpressions, filter.expressions!.evaluator.takeWork(), try clock.look(context) { return nil }
+        if filter.hasExpressions, filter.expressions!.takeWork(), try clock.look(context) { return nil }
         while true {
             let result =
                 try document.count <= Self.workMax

@@ -11,6 +11,7 @@ package struct MatchScan {
         case collection(CollectionScan)
         case index(IndexScan)
         case keys(KeyScan)
+        case near(NearScan)
     }
 
     private var source: Source
@@ -40,7 +41,9 @@ package struct MatchScan {
     }
 
     /// The documents come in the order that was asked for.
-    package var isOrdered: Bool { plan.order != .memory }
+    package var isOrdered: Bool {
+        if case .near = source { true } else { plan.order != .memory }
+    }
 
     /// What a helper compiles its copy of the filter with: the collection's index may have changed.
     package var textSchema: (any TextSchemaSource)? { filter.text?.query.schema }
@@ -56,6 +59,7 @@ package struct MatchScan {
         case .collection(let scan): scan.lsn
         case .index(let scan): scan.snapshot.lsn
         case .keys(let scan): scan.snapshot.lsn
+        case .near(let scan): scan.snapshot.lsn
         }
     }
 
@@ -78,6 +82,7 @@ package struct MatchScan {
         case .collection(let scan): scan.park()
         case .index(let scan): scan.park()
         case .keys(let scan): scan.park()
+        case .near(let scan): scan.park()
         }
         parallel?.park()
     }
@@ -95,7 +100,12 @@ package struct MatchScan {
 
     /// Index entries that were read so far.
     package var entryCount: Int {
-        if case .keys(let scan) = source { scan.entryCount } else { indexScan?.entryCount ?? 0 }
+        switch source {
+        case .collection: 0
+        case .index(let scan): scan.entryCount
+        case .keys(let scan): scan.entryCount
+        case .near(let scan): scan.order.entryCount
+        }
     }
 
     /// Whether the index scan has so few entries that one batch holds them all. Reads this batch.
@@ -181,7 +191,18 @@ package struct MatchScan {
         case .collection(let scan): try each(in: scan, &clock, context, body)
         case .index(let scan): try each(in: scan.using(context), &clock, context, body)
         case .keys(let scan): try each(in: scan, &clock, context, body)
+        case .near(let scan): try each(nearest: scan, &clock, context, body)
         }
+    }
+
+    /// Not inlined, so that the loops of other scans do not grow.
+    @inline(never)
+    private mutating func each(
+        nearest scan: NearScan, _ clock: inout StepClock, _ context: WorkContext,
+        _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
+    ) throws(DocumentError) -> StepOutcome {
+        defer { scannedCount += scan.takeScannedCount() }
+        return try each(in: scan, &clock, context, body)
     }
 
     /// Reads one more document, however long that takes, and answers its key. Calls `body` with the document if it matches. Nil:
@@ -191,6 +212,7 @@ package struct MatchScan {
         case .collection(let scan): try next(in: scan, body)
         case .index(let scan): try next(in: scan, body)
         case .keys(let scan): try next(in: scan, body)
+        case .near(let scan): try next(in: scan, body)
         }
     }
 

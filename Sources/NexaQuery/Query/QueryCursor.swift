@@ -53,6 +53,8 @@ package final class QueryCursor {
     private let isSorted: Bool
     /// What the documents are sorted by before their keys.
     private let sortKeys: [SortSpec.Key]
+    /// The filter's `$near`, if it gives the order.
+    private let near: NearCondition?
     /// Where the page begins.
     private let start: PagePosition?
     private let sortByteCountMax: Int
@@ -92,8 +94,10 @@ package final class QueryCursor {
         let order = sort.map { $0.isKeyOrder ? [] : $0.keys } ?? (isPage ? [] : nil)
         sortKeys = order ?? []
         fingerprint = isPage ? PagePosition.fingerprint(collection, spec.filter, sort, spec.collation) : 0
-        let start = try Self.start(spec, fingerprint, valueCount: sortKeys.count)
+        near = sort == nil && limit != 0 ? filter.near : nil
+        let start = try Self.start(spec, fingerprint, valueCount: near == nil ? sortKeys.count : 1)
         var request = MatchRequest()
+        request.isNearestFirst = near != nil
         request.order = limit == 0 ? nil : order
         let wantedCount = saturatingSum(saturatingSum(limit, spec.skip), isPage ? 1 : 0)
         request.count = limit == 0 || wantedCount == .max ? nil : wantedCount
@@ -189,7 +193,7 @@ package final class QueryCursor {
             matches.isDivisible(context)
         else { return }
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
-        let now: Int64? = matches.filter.expressions?.evaluator.now
+        let now: Int64? = matches.filter.expressions?.evaluator?.now
         matches.divide(engine, context, cutoff: cutoff) {
             [mode, shape, sortKeys, collation, text = matches.textSchema, make = now == nil ? nil : context.makeExpressions]
             (context: WorkContext) throws(DocumentError) -> (
@@ -238,7 +242,9 @@ package final class QueryCursor {
             try emit(view, to: output)
             if returnedCount == limit {
                 guard isPage else { return .done }
-                endToken = PagePosition.token(fingerprint, behind: view, sortKeys, collation)
+                endToken =
+                    near.map { PagePosition.token(fingerprint, behind: view, $0) }
+                    ?? PagePosition.token(fingerprint, behind: view, sortKeys, collation)
                 return nil
             }
             return room.isUsedUp(output, returnedCount) ? .full : nil

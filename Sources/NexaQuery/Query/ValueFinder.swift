@@ -144,7 +144,8 @@ package final class ValueFinder {
     {
         for index in collection.indexes where index.usableFrom <= lsn {
             let definition = index.definition
-            if definition.keys.count == 1, definition.filter == nil, definition.collation.agrees(with: collation),
+            if definition.keys.count == 1, definition.filter == nil, !definition.isGeospatial,
+                definition.collation.agrees(with: collation),
                 definition.keys[0].path.text.withUnsafeBytes({ areEqual($0, field) }),
                 try index.facts(engine, reader, at: lsn).contains(.isThere)
             {

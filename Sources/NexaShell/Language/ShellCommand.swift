@@ -108,7 +108,9 @@ package enum ShellCommand: Equatable {
         /// skips `shown` documents.
         package func following(_ last: MessagePackValue, shown: Int64) -> Find {
             var next = self
-            if sort == nil, skip == nil, collation == nil, let key = last["_id"].flatMap({ DocumentKey($0) }) {
+            if sort == nil, skip == nil, collation == nil, !ordersByDistance(filters),
+                let key = last["_id"].flatMap({ DocumentKey($0) })
+            {
                 let rest: MessagePackValue = key.filter("$gt")
                 next.filters = filters.map { ["$and": [$0, rest]] } ?? rest
             } else {

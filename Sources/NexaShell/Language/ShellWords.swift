@@ -27,7 +27,8 @@ package enum ShellWords {
         "collation", "count", "explain", "hint", "limit", "pretty", "project", "skip", "sort", "toArray",
     ]
     package static let conditions = [
-        "$all", "$elemMatch", "$eq", "$exists", "$gt", "$gte", "$in", "$lt", "$lte", "$mod", "$ne", "$nin", "$not", "$options",
+        "$all", "$elemMatch", "$eq", "$exists", "$geoIntersects", "$geoWithin", "$gt", "$gte", "$in", "$lt", "$lte", "$mod",
+        "$ne", "$near", "$nearSphere", "$nin", "$not", "$options",
         "$regex", "$size", "$type",
     ]
     package static let updateOperators = [

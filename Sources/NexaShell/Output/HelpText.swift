@@ -61,7 +61,7 @@ package enum HelpText {
             {tags: {$in: ["a", "b"]}}  {name: {$exists: true}}  {a: {$not: {$gt: 1}}}
             {$or: [{vip: true}, {age: {$ne: 3}}]}  {name: {$regex: "^an", $options: "i"}}
             {runs: {$elemMatch: {km: {$gt: 5}, year: 2025}}}  {tags: {$all: ["a", "b"]}}
-            also $and, $nor, $eq, $lte, $nin, $size, $type, $mod
+            also $and, $nor, $eq, $lte, $nin, $size, $type, $mod, $geoWithin, $near
             """
         ),
         (

@@ -824,7 +824,7 @@ enum RequestHelp {
             collection: string
                 The collection.
             keys: Sort | array<string>
-                The indexed paths.
+                The indexed paths. One may have 2dsphere in place of a direction.
             name?: string
                 The name of the index.
             unique?: bool

@@ -12,7 +12,9 @@ package struct DumpMetadata {
     private static let byteCountMax = 16 << 20
     /// Options of an index that do not change what it contains or enforces.
     private static let ignoredOptions: Set<String> = [
-        "v", "ns", "name", "key", "background", "dropDups", "storageEngine", "safe",
+        "v", "ns", "name", "key", "background", "dropDups", "storageEngine", "safe", "2dsphereIndexVersion",
+        "coarsestIndexedLevel",
+        "finestIndexedLevel",
     ]
 
     package private(set) var indexes: [Index] = []
@@ -77,6 +79,10 @@ package struct DumpMetadata {
         var pairs: [MessagePackValue] = []
         for key in keys {
             if key.key.stringValue?.hasSuffix("$**") ?? false { throw RecordProblem("wildcard indexes are not supported") }
+            if key.value == "2dsphere" {
+                pairs.append(.array([key.key, key.value]))
+                continue
+            }
             guard let direction = number(key.value) else { throw RecordProblem("\(shown(key.value)) indexes are not supported") }
             pairs.append(.array([key.key, .int(direction < 0 ? -1 : 1)]))
         }

@@ -43,7 +43,7 @@ package struct ExportPlan: Sendable {
             entries.append(.init("sort", sort))
         } else if scans {
             entries.append(.init("hint", "none"))
-        } else if filter != nil {
+        } else if filter != nil, !ordersByDistance(filter) {
             entries.append(.init("sort", ["_id": 1]))
         }
         if let limit { entries.append(.init("limit", .int(limit))) }

@@ -12,7 +12,7 @@ extension ShellSession {
         // Requests one more document than it shows, to know whether there are more.
         page.limit = findLimit + 1
         // The next page begins after the last key of this one.
-        page.sort = find.sort ?? [["_id", 1]]
+        if find.sort == nil, !ordersByDistance(find.filters) { page.sort = [["_id", 1]] }
         var (shown, hasMore, last) = (Int64(0), false, MessagePackValue.null)
         let count = try query(payload(page.fields + readFields)) { document in
             hasMore = shown == findLimit

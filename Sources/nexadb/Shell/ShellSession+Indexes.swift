@@ -56,7 +56,8 @@ extension ShellSession {
 
     private static func row(_ index: MessagePackValue) -> MessagePackValue {
         let keys = (index["keys"]?.arrayValue ?? []).map { key in
-            "\(key.arrayValue?.first?.stringValue ?? "")\(key.arrayValue?.last == -1 ? " down" : "")"
+            let kind: String? = key.arrayValue?.last == -1 ? "down" : key.arrayValue?.last?.stringValue
+            return [key.arrayValue?.first?.stringValue, kind].compactMap(\.self).joined(separator: " ")
         }
         var options = ["unique", "sparse"].filter { index[$0] == true }
         if let seconds = index["expire_after"]?.intValue { options.append("expire after \(seconds) s") }

@@ -96,7 +96,24 @@ export interface Operators<V> {
   $regex?: string | RegExp;
   /** Any of the letters i, m, s and x. */
   $options?: string;
+  $geoWithin?: { $geometry: GeoPolygon } | { $centerSphere: readonly [GeoPosition, number] } | { $center: readonly [GeoPosition, number] }
+    | { $box: readonly [GeoPosition, GeoPosition] } | { $polygon: readonly GeoPosition[] };
+  $geoIntersects?: { $geometry: GeoPoint | GeoPolygon };
+  /** Orders the matches by distance. */
+  $near?: GeoNear;
+  $nearSphere?: GeoNear | GeoPosition;
+  /** In radians, beside a `$nearSphere` with a position. */
+  $minDistance?: number;
+  $maxDistance?: number;
 }
+
+/** Longitude and latitude. */
+export type GeoPosition = readonly number[];
+export type GeoPoint = { type: 'Point'; coordinates: GeoPosition };
+type GeoRings = readonly (readonly GeoPosition[])[];
+export type GeoPolygon = { type: 'Polygon'; coordinates: GeoRings } | { type: 'MultiPolygon'; coordinates: readonly GeoRings[] };
+/** Distances are in metres. */
+export type GeoNear = { $geometry: GeoPoint; $minDistance?: number; $maxDistance?: number };
 
 export type TypeName = 'double' | 'string' | 'object' | 'array' | 'binData' | 'bool' | 'date' | 'null' | 'int' | 'long' | 'number'
   | 'decimal' | 'objectId' | 'uuid' | 'regex' | 'ext';
@@ -321,7 +338,8 @@ export interface PageOptions<T = AnyDocument> extends ReadOptions, HintOption {
 export interface Page<D = AnyDocument> { documents: D[]; next: Uint8Array | null }
 
 /** The fields of an index with their directions, in order; a name without a direction is ascending. */
-export type IndexKeys<T = AnyDocument> = Sort<T>;
+export type IndexKeys<T = AnyDocument> = Sort<T> | { [P in SortName<T>]?: Direction | '2dsphere' }
+  | readonly (readonly [SortName<T>, Direction | '2dsphere'])[];
 
 export interface IndexOptions<T = AnyDocument> extends WriteOptions {
   /** The default is made from the fields: `a_1_b_-1`. */
@@ -368,7 +386,7 @@ export type VectorMetric = 'cosine' | 'dot' | 'l2';
 
 export interface IndexDescription {
   name: string;
-  keys: [field: string, direction: Direction][];
+  keys: [field: string, direction: Direction | '2dsphere'][];
   unique?: boolean;
   sparse?: boolean;
   filters?: AnyDocument;

@@ -301,7 +301,7 @@ pub struct Index {
     pub collection: Option<String>,
     /// The name of the index.
     pub name: String,
-    /// Pairs of a path and 1 or -1.
+    /// Pairs of a path and 1, -1 or `2dsphere`.
     pub keys: Vec<Vec<Value>>,
     /// Whether it is unique.
     pub unique: Option<bool>,

@@ -67,7 +67,8 @@ extension Collection {
             let keys: [IndexAdvice.Key] = index.definition.keys.map {
                 IndexAdvice.Key(String(decoding: $0.path.text, as: UTF8.self), isDescending: $0.isDescending)
             }
-            return index.definition.name == advice.name || (index.definition.filter == nil && advice.isServed(by: keys))
+            return index.definition.name == advice.name
+                || (index.definition.filter == nil && !index.definition.isGeospatial && advice.isServed(by: keys))
         }
         return isIndexed ? nil : advice
     }

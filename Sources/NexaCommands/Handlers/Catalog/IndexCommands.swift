@@ -52,6 +52,9 @@ extension Executor {
         if fields.raw(.vector) != nil { try fields.refuseCollation(in: "a vector index") }
         if text == nil, let options = fields.raw(.vector) { return try createVectorIndex(options, &call, session, output) }
         let definition: Definition = if let text { .text(text) } else { .values(try indexDefinition()) }
+        if case .values(let values) = definition, values.isGeospatial {
+            try replicationState.requireCurrentFormats(for: "A 2dsphere index")
+        }
         let name: String = definition.name
         let waits = try fields.flag(.wait) ?? true
         let deadline = try fields.deadline(of: call, node) ?? .max
@@ -123,10 +126,15 @@ extension Executor {
             case .text(let index): collection.textIndex === index
             }
         guard !collection.isDropped, isThere else { throw Catalog.noSuchIndex(awaited.index.name, collection) }
-        let index: (id: UInt32, state: Index.State, isUnique: Bool)
+        let index: (id: UInt32, state: Index.State, failure: ErrorCode)
         switch awaited.index {
-        case .values(let values): index = (values.id, values.state, values.definition.isUnique)
-        case .text(let text): index = (text.id, text.state, false)
+        case .values(let values):
+            // Two documents have the same value, one has no valid point, or one has too many entries.
+            let definition: IndexDefinition = values.definition
+            index = (
+                values.id, values.state, definition.isUnique ? .duplicate : definition.isGeospatial ? .badRequest : .tooLarge
+            )
+        case .text(let text): index = (text.id, text.state, .tooLarge)
         case .vectors(let vectors):
             if isPending(vectors, of: collection), MonotonicClock.nanoseconds() < awaited.deadline {
                 try wait(for: vectors.id, awaited, &call)
@@ -135,9 +143,8 @@ extension Executor {
         }
         switch index.state {
         case .failed(let reason):
-            // A unique index cannot be built when two documents have the same value.
             throw DocumentError(
-                index.isUnique ? .duplicate : .tooLarge, "Index '\(awaited.index.name)' was not built: \(reason)",
+                index.failure, "Index '\(awaited.index.name)' was not built: \(reason)",
                 details: [.init("index", .string(awaited.index.name))])
         case .building where MonotonicClock.nanoseconds() < awaited.deadline:
             try wait(for: index.id, awaited, &call)

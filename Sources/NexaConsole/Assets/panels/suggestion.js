@@ -42,10 +42,10 @@ export const keyPairs = (keys) => toPlain(keys instanceof Map ? [...keys] : keys
 
 /**
  * `age ↑, name ↓`
- * @param {[string, number][]} pairs
+ * @param {[string, number | string][]} pairs
  */
 export const formatKeys = (pairs) =>
-  pairs.map(([path, direction]) => `${path}\u00a0${direction < 0 ? "↓" : "↑"}`).join(", ");
+  pairs.map(([path, way]) => `${path}\u00a0${typeof way === "string" ? way : way < 0 ? "↓" : "↑"}`).join(", ");
 
 /**
  * Starts the build without waiting for it.

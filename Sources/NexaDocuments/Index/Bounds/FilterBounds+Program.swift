@@ -1,14 +1,32 @@
 import CSupport
 import NexaDocumentModel
+import NexaGeometry
 import NexaWire
 
 extension CompiledFilter {
     /// What the filter says about the values of its matches.
-    package func bounds() -> FilterBounds {
+    package func bounds(coversRegions: Bool = true) -> FilterBounds {
         withExtendedLifetime(self) {
-            FilterBoundsReader(program: program, collation: collation, patternPrefixes: regexes.map(\.prefix)).read()
+            FilterBoundsReader(
+                program: program, collation: collation, patternPrefixes: regexes.map(\.prefix),
+                regions: coversRegions ? expressions : nil
+            ).read()
         }
     }
+}
+
+extension FilterBounds.Condition {
+    /// A point in one of these ranges of leaf cells.
+    fileprivate init(path: [UInt8], leaves: [Range<UInt64>]) {
+        let ranges: [ValueRange] = leaves.map {
+            ValueRange(
+                ValueCut(before: GeoKey.prefix(ofLeaf: $0.lowerBound)), ValueCut(before: GeoKey.prefix(ofLeaf: $0.upperBound)))
+        }
+        self.init(path: path, values: ValueRanges(union: ranges), certainty: .perhaps)
+    }
+
+    /// A point anywhere.
+    package static func everywhere(at path: FieldPath) -> Self { Self(path: path.text, leaves: [Cell.world.leaves]) }
 }
 
 /// Reads the bounds from a compiled filter (nexa_filter.h). A condition that it does not know bounds nothing: then `isKnown` is
@@ -18,6 +36,8 @@ private struct FilterBoundsReader {
     let collation: Collation
     /// The texts with which the matches of the regular expressions begin, by their place in the program.
     let patternPrefixes: [[UInt8]?]
+    /// Nil: geospatial conditions bound nothing.
+    let regions: ExpressionCondition?
 
     func read() -> FilterBounds {
         var bounds = FilterBounds(collation: collation)
@@ -47,6 +67,9 @@ private struct FilterBoundsReader {
                     return branch
                 })
         case NEXA_FILTER_NOR: bounds.isKnown = false
+        case NEXA_FILTER_EXPRESSION:
+            bounds.isKnown = false
+            readRegion(node, into: &bounds)
         case NEXA_FILTER_NOT:
             let child = program.nodes[index + 1]
             guard child.end == node.end, let path = path(child), let (values, certainty) = values(of: child) else {
@@ -69,6 +92,15 @@ private struct FilterBoundsReader {
             }
             bounds.conditions.append(.init(path: path, values: values, certainty: certainty))
         }
+    }
+
+    /// `array`: the path of the `$elemMatch` around the node.
+    private func readRegion(_ node: nexa_filter_node, in array: [UInt8]? = nil, into bounds: inout FilterBounds) {
+        guard let condition = regions?.geoCondition(node.operand), let path = condition.path else { return }
+        // An element that is an array has its indexes as names, which the whole path does not reach.
+        if array != nil, path.text[0] <= UInt8(ascii: "9") { return }
+        let whole: [UInt8] = array.map { $0 + [UInt8(ascii: ".")] + path.text } ?? path.text
+        bounds.regions.append(.init(path: whole, leaves: condition.region.covering()))
     }
 
     /// The dotted text; nil for the value itself.
@@ -98,6 +130,7 @@ private struct FilterBoundsReader {
             for index in nodes {
                 let node = program.nodes[index]
                 if nexa_filter_op(node.op) == NEXA_FILTER_AND { readConditions(children(of: index)) }
+                if nexa_filter_op(node.op) == NEXA_FILTER_EXPRESSION { readRegion(node, in: path, into: &bounds) }
                 guard !hasArrayIndex(node), let (values, _) = values(of: node) else { continue }
                 if let inner = self.path(node) {
                     guard values.intersection(.missing).isEmpty else { continue }

@@ -37,6 +37,8 @@ package struct FilterBounds: Sendable {
     package var collation: Collation = .binary
     /// All of them hold for a match.
     package var conditions: [Condition] = []
+    /// Likewise, the cells in which it has a point. Only a `2dsphere` field is searched by them.
+    package var regions: [Condition] = []
     /// For a match, at least one element of each list holds.
     package var unions: [[FilterBounds]] = []
     /// Conditions that no match meets, such as that of `$ne`. An index is not searched by them, but they tell whether a partial
@@ -54,7 +56,8 @@ package struct FilterBounds: Sendable {
 extension FilterBounds {
     /// Whether anything is said of the values at this path.
     package func names(_ path: [UInt8]) -> Bool {
-        conditions.contains { $0.path == path } || unions.contains { $0.contains { $0.names(path) } }
+        conditions.contains { $0.path == path } || regions.contains { $0.path == path }
+            || unions.contains { $0.contains { $0.names(path) } }
     }
 
     /// Whether every match of the filter also matches `other`. May say no where it does.

@@ -22,7 +22,8 @@ Operations (`?`: optional):
 
 An update or delete with "return": "before" or "after" is a findAndModify, and takes "sort" and
 "projection". An index is {"keys", "unique"?, "sparse"?, "filters"?}. MongoDB gets only the unique
-indexes of a case, since no other may change a result. An operation or index may have a "collation".
+indexes of a case, since no other may change a result, and the `2dsphere` index that `$near` needs.
+An operation or index may have a "collation".
 
 An outcome is {"result": ...} or {"error": message}. A write adds "after", the documents in key
 order; its result is [matched, modified, upserted], the number deleted, or the returned document.
@@ -42,7 +43,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation", "geo")
 NEW_KEY = "(new key)"
 
 

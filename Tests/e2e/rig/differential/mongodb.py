@@ -100,6 +100,10 @@ def program() -> str:
     return str(prefix / "bin/mongod")
 
 
+def is_spherical(index: dict) -> bool:
+    return index.keys() == {"keys"} and list(index["keys"].values()) == ["2dsphere"]
+
+
 class Refused(Exception):
     pass
 
@@ -184,7 +188,7 @@ class MongoDB:
             if operation["op"] in ("insert", "validate"):
                 self.load([], operation.get("indexes", []))
             else:
-                self.load(case.documents, [index for index in case.indexes if index.get("unique")])
+                self.load(case.documents, [index for index in case.indexes if index.get("unique") or is_spherical(index)])
             outcome = {"result": getattr(self, operation["op"])(operation, case.documents)}
         except Refused as error:
             outcome = {"error": str(error)}

@@ -136,3 +136,11 @@ export async function keys(db: NexaClient): Promise<void> {
   await db.create('loose', { _id: 7 });
   await db.getMany('loose', [found ?? 0, upserted ?? 0, generated]);
 }
+
+// Geospatial queries.
+{
+  const places = new NexaClient().collection<{ kind: string; loc: [number, number] }>('places');
+  await places.createIndex({ kind: 1, loc: '2dsphere' });
+  await places.find({ loc: { $near: { $geometry: { type: 'Point', coordinates: [12.5, 41.9] }, $maxDistance: 500 } } }).toArray();
+  await places.countDocuments({ loc: { $geoWithin: { $centerSphere: [[12.5, 41.9], 0.01] } } });
+}

@@ -18,6 +18,8 @@ Filter = Mapping[str, Any]
 Sort = Union[str, Mapping[str, int], Sequence[tuple[str, int]]]
 #: How strings are compared: `{"locale": "en", "strength": 2}` ignores case.
 Collation = Mapping[str, Any]
+#: As a sort, but a field may also have a kind such as "2dsphere".
+IndexKeys = Union[str, Mapping[str, Union[int, str]], Sequence[Union[str, tuple[str, Union[int, str]]]]]
 Projection = Union[Mapping[str, Any], Sequence[str]]
 #: Fields to set, operators, or the stages of a pipeline.
 Update = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from types import TracebackType
 from typing import Any, TypeVar
 
@@ -18,7 +18,7 @@ from .._core.typed import Shape
 from .._core.vectors import search
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, Key, Sort
+from ..types import Document, Filter, IndexKeys, Key
 from ..vector import VectorLike
 from .administration import AsyncAdministration
 from .documents import AsyncDocuments
@@ -140,7 +140,7 @@ class AsyncNexaClient(AsyncDocuments, AsyncAdministration):
     async def create_index(
         self,
         collection: str,
-        keys: Sort | Sequence[str],
+        keys: IndexKeys,
         *,
         name: str | None = None,
         unique: bool = False,

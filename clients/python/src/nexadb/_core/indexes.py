@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
-from ..types import Document, Filter, Sort
+from ..types import Document, Filter, IndexKeys
 from . import requests
 
 
 def index_fields(
-    keys: Sort | Sequence[str],
+    keys: IndexKeys,
     name: str | None,
     unique: bool,
     sparse: bool,
@@ -36,7 +36,7 @@ def index_fields(
     }
 
 
-def _keys(keys: Sort | Sequence[str], is_text: bool) -> Any:
+def _keys(keys: IndexKeys, is_text: bool) -> Any:
     if isinstance(keys, Mapping):
         return keys
     if not is_text:

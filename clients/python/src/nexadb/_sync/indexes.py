@@ -10,7 +10,7 @@ from .._core import requests
 from .._core.arguments import document_of, named
 from .._core.indexes import index_fields, is_whole
 from .._core.typed import Shape
-from ..types import Collation, Document, Filter, Projection, Sort
+from ..types import Collation, Document, Filter, IndexKeys, Projection, Sort
 from .by_filter import ByFilter
 from .cursor import Cursor
 
@@ -20,7 +20,7 @@ T = TypeVar("T")
 class Indexes(ByFilter[T]):
     def create_index(
         self,
-        keys: Sort | Sequence[str],
+        keys: IndexKeys,
         *,
         name: str | None = None,
         unique: bool = False,

@@ -248,6 +248,8 @@ public class ClientTest {
         assertEquals(Set.of("text", "vector", "highlights"), hit.details().keySet());
         c.dropIndex("words");
         assertEquals(2, c.listIndexes().size());
+        assertEquals("loc_2dsphere", c.createIndex(Sort.geo2dsphere("loc")).get("name"));
+        assertEquals("n_1_loc_2dsphere", c.createIndex(Sort.asc("n").thenGeo2dsphere("loc")).get("name"));
     }
 
     @Test

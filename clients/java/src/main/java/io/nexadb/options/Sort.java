@@ -7,7 +7,7 @@ import java.util.stream.Stream;
 public final class Sort {
     private final List<List<Object>> pairs;
 
-    private Sort(List<List<Object>> before, String path, int direction) {
+    private Sort(List<List<Object>> before, String path, Object direction) {
         pairs = Stream.concat(before.stream(), Stream.of(List.<Object>of(path, direction))).toList();
     }
 
@@ -21,6 +21,16 @@ public final class Sort {
         return new Sort(List.of(), path, -1);
     }
 
+    /** Makes a path the 2dsphere field of an index. */
+    public static Sort geo2dsphere(String path) {
+        return new Sort(List.of(), path, "2dsphere");
+    }
+
+    /** Adds a path as the 2dsphere field of an index. */
+    public Sort thenGeo2dsphere(String path) {
+        return new Sort(pairs, path, "2dsphere");
+    }
+
     /** Breaks ties by a path in ascending order. */
     public Sort thenAsc(String path) {
         return new Sort(pairs, path, 1);
@@ -31,7 +41,7 @@ public final class Sort {
         return new Sort(pairs, path, -1);
     }
 
-    /** Returns the order as the protocol has it: pairs of a path and 1 or -1. */
+    /** Returns the order as the protocol has it: pairs of a path and 1, -1 or "2dsphere". */
     public List<List<Object>> toPairs() {
         return pairs;
     }

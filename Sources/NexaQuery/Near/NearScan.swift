@@ -1,0 +1,142 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+/// The candidates of a `$near`, nearest first and each once, at one snapshot. Confined to one thread
+/// at a time.
+final class NearScan: DocumentSource, SourceDocuments {
+    let snapshot: Snapshot
+    let order: any NearOrder
+    private let reader: Reader
+    private let collectionID: UInt32
+    /// Set if `order` can name a document at several distances, of which only the least counts.
+    private let repeated: NearCondition?
+    /// The engine's key of the current document; empty while `order` is working.
+    private var key: DocumentKeys = DocumentKeys()
+    private var distance: Double = 0
+    private var document: StoredValue?
+    private var work: Int = 0
+    private var reportedCount: Int = 0
+    private(set) var isValid: Bool = true
+
+    init(_ order: any NearOrder, repeating: NearCondition?, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection) {
+        (self.order, repeated, self.snapshot, self.reader, collectionID) = (order, repeating, snapshot, reader, collection.id)
+    }
+
+    var lsn: LSN { document?.lsn ?? snapshot.lsn }
+    var isPassed: Bool { document == nil }
+    var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(key[0]) }
+    var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
+
+    func takeWork() -> Int {
+        defer { work = 0 }
+        return work
+    }
+
+    /// The documents that `order` has read since the last call.
+    func takeScannedCount() -> Int {
+        defer { reportedCount = order.scannedCount }
+        return order.scannedCount - reportedCount
+    }
+
+    func stand() throws(DocumentError) -> NearScan? {
+        if document == nil, key.count > 0 { try load() }
+        return isValid ? self : nil
+    }
+
+    func advance(_: NearScan) throws(DocumentError) {
+        document = nil
+        key.removeAll()
+        switch try order.next() {
+        case .end: isValid = false
+        case .working(let byteCount): work += byteCount
+        case .document(let found, let itsDistance):
+            key.append(found, in: collectionID)
+            distance = itsDistance
+            try load()
+        }
+    }
+
+    private func load() throws(DocumentError) {
+        do throws(StorageError) { document = try reader.get(key[0], hash: DocumentWorker.hash(key[0]), at: snapshot.lsn) } catch {
+            throw DocumentError(error)
+        }
+        guard let repeated, let view = DocumentView(key: .none, value: value, lsn: 0) else { return }
+        work += 4 * view.bytes.count
+        if repeated.nearest(in: view.bytes)?.distance != distance { document = nil }
+    }
+
+    func park() {
+        document = nil
+        order.park()
+        reader.release()
+    }
+}
+
+extension MatchScan {
+    /// The matches of a filter with `$near`, nearest first. `request.start` has a distance as its value.
+    init(
+        nearest near: NearCondition, _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter,
+        _ request: MatchRequest, bounds: FilterBounds?, keyRange: KeyRange, _ context: WorkContext
+    ) throws(DocumentError) {
+        let engine: Engine = store.engine
+        let presence: Presence? = Presence(of: collection, store.clock, request.snapshot)
+        let snapshot: Snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
+        if collection.hasKeptIndexes { try Self.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: request.mayBlock) }
+        let reader: Reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
+        // The documents that the filter names are few, wherever they lie.
+        let isSorted: Bool = request.behind != nil || (request.hint == nil && (keyRange.exactKeys != nil || keyRange.isEmpty))
+        var known: FilterBounds = bounds ?? filter.bounds(coversRegions: false)
+        known.regions = [.everywhere(at: near.path)]
+        var best: (index: Index, planned: PlannedIndex, bounds: IndexBounds)?
+        for index: Index in collection.indexes where !isSorted && index.usableFrom <= snapshot.lsn {
+            guard let place = index.definition.keys.firstIndex(where: { $0.isSpherical && $0.path == near.path }),
+                request.hint ?? index.definition.name == index.definition.name
+            else { continue }
+            let facts: IndexFacts = try index.facts(engine, reader, at: snapshot.lsn)
+            let planned: PlannedIndex = PlannedIndex(index, facts)
+            // The search needs single values for the fields before the point. The more, the fewer entries.
+            guard facts.contains(.isThere), let found = IndexBounds(planned, known), found.boundCount > place,
+                found.boundCount > best?.bounds.boundCount ?? 0
+            else { continue }
+            best = (index, planned, found)
+        }
+        guard let (index, planned, found) = best else {
+            guard request.mayBlock else { throw .wouldBlock }
+            var unordered: MatchRequest = request
+            (unordered.isNearestFirst, unordered.order, unordered.count, unordered.start) = (false, nil, nil, nil)
+            unordered.snapshot = snapshot
+            let matches: MatchScan = try MatchScan(store, collection, filter, unordered, bounds: bounds, keyRange: keyRange)
+            var plan: QueryPlan = matches.plan
+            (plan.order, plan.isFiltered) = (.memory, true)
+            let order: SortedDistances = SortedDistances(matches, near, request, context)
+            self.init(.near(NearScan(order, repeating: nil, snapshot, reader, collection)), filter, plan, nil)
+            return
+        }
+        let order: NearestEntries = NearestEntries(
+            index, values: found.intervals.map { $0.lower.bytes.dropLast(GeoKey.cellByteCount) }, near,
+            behind: request.start.map { ($0.distance, $0.key) }, reader, at: snapshot.lsn, context)
+        var plan: QueryPlan = QueryPlan(
+            access: .indexes([.init(name: planned.name, keys: planned.keys, bounds: found)]), order: .index, isFiltered: true)
+        plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
+        index.noteUse(at: WallClock.system.microseconds())
+        let scan: NearScan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection)
+        self.init(.near(scan), filter, plan, presence)
+    }
+}
+
+extension PagePosition {
+    /// Of a page in the order of a `$near`.
+    fileprivate var distance: Double {
+        values.first?.flatMap { range in bytes[range].withUnsafeBytes { UpdateNumber($0)?.asDouble } } ?? 0
+    }
+
+    /// The token of such a page, which ended with `document`.
+    static func token(_ fingerprint: UInt64, behind document: DocumentView, _ near: NearCondition) -> [UInt8] {
+        MessagePackValue.double(near.nearest(in: document.bytes)?.distance ?? .infinity).encoded().withUnsafeBytes { value in
+            token(fingerprint, key: document.key, valueCount: 1) { _ in .value(value) }
+        }
+    }
+}
