@@ -46,6 +46,25 @@ def test_an_edit_changes_nothing_else(console, api, name, old, new):
     assert stored(api, name, "d") == EXACT.replace(old.replace(" ", ""), new.replace(" ", ""))
 
 
+TYPED = ('"z":1,"price":{"$numberDecimal":"19.90"},"ref":{"$oid":"57e193d7a9cc81b4027498b5"},'
+         '"rule":{"$regularExpression":{"pattern":"^a","options":"i"}},"a.b":null')
+UUID = "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
+
+
+@pytest.mark.parametrize("key, label, old, new", [
+    ("7", "7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', UUID, '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
+def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, label, old, new):
+    api("POST", f"/collections/{name}?keep_types=true", f'{{"_id":{key},{TYPED}}}')
+    editor = open_document(console, name, label)
+    for text in ("19.90", "57e193d7a9cc81b4027498b5"):
+        expect(console.page.get_by_role("cell", name=text, exact=True)).to_be_attached()
+    replace(editor, old, new)
+    save(console)
+    types = '"price":{"$type":"decimal"},"ref":{"$type":"objectId"},"rule":{"$type":"regex"}'
+    found = api.text("POST", f"/collections/{name}/query?keep_types=true", f'{{"filter":{{"_id":{key},{types}}}}}')
+    assert TYPED.replace(old.replace(" ", ""), new.replace(" ", "")) in found
+
+
 def test_an_edit_keeps_a_float32_that_json_cannot_express(console, node, name):
     with node.wire() as link:
         payload = {"collection": name, "data": {"_id": "d", "inner": {"single": 0.1, "list": [0.1, "old"], "gone": 1}}}

@@ -1,7 +1,7 @@
 // The Changes tab: the collection's change stream. After a pause or a lost connection it resumes
 // from its last token, so it misses no event unless it says so.
 
-import { ApiError, isAbort } from "../core/api.js";
+import { ApiError, isAbort, TYPED } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { clip, formatTime, plural } from "../core/format.js";
 import { parse, stringify, toPlain } from "../core/json.js";
@@ -10,7 +10,7 @@ import { childController, poll } from "../core/poll.js";
 import { button } from "../ui/controls.js";
 import { badge, emptyState, errorNotice, notice, table } from "../ui/layout.js";
 import { openDocument } from "./document.js";
-import { highlight, TIME_FIELDS } from "./values.js";
+import { highlight, idText, TIME_FIELDS } from "./values.js";
 
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
 /** @typedef {ReturnType<typeof summarize>} Change */
@@ -49,7 +49,7 @@ export default function (page) {
           title: "_id",
           class: "mono",
           cell: ({ id, type }) => TONES[type]
-            ? h("button.link.mono", { onclick: () => openDocument(page, id, () => {}) }, id) : id,
+            ? h("button.link.mono", { onclick: () => openDocument(page, id, () => {}) }, idText(id)) : idText(id),
         },
         { title: "Change", class: "mono", cell: ({ detail }) => highlight(detail) },
       ], changes)
@@ -59,7 +59,7 @@ export default function (page) {
   async function follow() {
     if (isPaused) return;
     const { signal } = stream = childController(page.signal);
-    const query = { database, collection, resume_after: token, include_vector: false };
+    const query = { database, collection, resume_after: token, include_vector: false, ...TYPED };
     try {
       for await (const lines of streamLines("GET", "/changes", { query, signal })) {
         const events = lines.map((line) => /** @type {JsonObject} */ (parse(line)));
@@ -102,10 +102,10 @@ export default function (page) {
  */
 function summarize(event) {
   const update = /** @type {JsonObject | undefined} */ (event.get("updateDescription"));
-  const id = toPlain(event.get("documentKey"))?._id ?? "";
+  const id = /** @type {JsonObject | undefined} */ (event.get("documentKey"))?.get("_id");
   const fields = /** @type {JsonObject | undefined} */ (update?.get("updatedFields") ?? event.get("fullDocument"));
   for (const key of ["_id", ...TIME_FIELDS]) fields?.delete(key);
-  if (fields?.get("id") === id) fields?.delete("id");
+  if (stringify(fields?.get("id")) === stringify(id)) fields?.delete("id");
   const others = ["removedFields", "truncatedArrays"].filter((key) => toPlain(update?.get(key))?.length)
     .map((key) => ` ${key}: ${stringify(update?.get(key))}`);
   return {

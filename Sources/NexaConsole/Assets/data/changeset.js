@@ -12,6 +12,9 @@ const isSame = (a, b) => a === b || stringify(a) === stringify(b);
 /** @param {string} key */
 const isAddressable = (key) => /^[^$.\0][^.\0]*$/.test(key);
 
+/** @param {JsonObject} object */
+const isWrapper = (object) => object.size === 1 && [...object.keys()][0][0] === "$";
+
 /**
  * Returns the update operators that turn `before` into `after`; new fields go to the end of their
  * object. Returns null if only a replacement can do it: top-level fields were reordered, or no path
@@ -41,7 +44,7 @@ export function updateBetween(before, after) {
   /** @param {Json | undefined} old @param {Json} value @param {string} prefix */
   function descend(old, value, prefix) {
     if (old instanceof Map && value instanceof Map) {
-      return !(old.size === 1 && [...old.keys()][0][0] === "$") && compare(old, value, prefix);
+      return !isWrapper(old) && compare(old, value, prefix);
     }
     /** @param {Json[]} array */
     const indexed = (array) => new Map(array.map((item, index) => [String(index), item]));
@@ -62,7 +65,8 @@ export function merge(base, mine, theirs, overlaps, prefix = "") {
   for (const key of new Set([...base.keys(), ...mine.keys()])) {
     const old = base.get(key), my = mine.get(key), their = theirs.get(key);
     if (isSame(old, my) || isSame(my, their)) continue;
-    if (old instanceof Map && my instanceof Map && their instanceof Map) {
+    // The members of a wrapper such as {"$date": ...} are no fields to be merged.
+    if (old instanceof Map && my instanceof Map && their instanceof Map && ![old, my, their].some(isWrapper)) {
       merged.set(key, merge(old, my, their, overlaps, `${prefix}${key}.`));
       continue;
     }

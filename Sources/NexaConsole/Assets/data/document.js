@@ -1,7 +1,7 @@
 // The dialogs that show, edit, delete and insert one document. Every change is conditional on the
 // revision that the user saw.
 
-import { ApiError, collectionPath, fetchJson, request, transfer } from "../core/api.js";
+import { ApiError, collectionPath, fetchExact, request, transfer, TYPED } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { clip, formatBytes } from "../core/format.js";
 import { parse, stringify } from "../core/json.js";
@@ -13,16 +13,17 @@ import { toast, toastError } from "../ui/toast.js";
 import { merge, updateBetween } from "./changeset.js";
 import { jsonEditor } from "./editor/editor.js";
 import { Folds } from "./folds.js";
-import { jsonBlock, TIME_FIELDS } from "./values.js";
+import { idParameters, idText, jsonBlock, TIME_FIELDS } from "./values.js";
 
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
+/** @typedef {import("../core/json.js").Json | undefined} Id */
 /** @typedef {import("../core/router.js").Page} Page */
 /** @typedef {Awaited<ReturnType<typeof readDocument>>} Version */
 
-/** @param {Page} page @param {string} id */
-const addressOf = ({ database, collection }, id) => ({ database, collection, id });
+/** @param {Page} page @param {Id} id */
+const addressOf = ({ database, collection }, id) => ({ database, collection, ...idParameters(id), ...TYPED });
 
-/** @param {Page} page @param {string} id */
+/** @param {Page} page @param {Id} id */
 export async function readDocument(page, id) {
   const query = { ...addressOf(page, id), bare: true };
   const response = await request("GET", "/document", { query });
@@ -33,7 +34,7 @@ export async function readDocument(page, id) {
   return { whole, fields, tag, byteCount: new Blob([text]).size };
 }
 
-/** @param {Page} page @param {string} id @param {() => unknown} onChange */
+/** @param {Page} page @param {Id} id @param {() => unknown} onChange */
 export const openDocument = (page, id, onChange) =>
   readDocument(page, id).then((version) => {
     // A double click reads the document twice.
@@ -41,7 +42,7 @@ export const openDocument = (page, id, onChange) =>
     showDocument(page, id, version, onChange);
   }, toastError);
 
-/** @param {Page} page @param {string} id @param {Version} base @param {() => unknown} onChange */
+/** @param {Page} page @param {Id} id @param {Version} base @param {() => unknown} onChange */
 function showDocument(page, id, base, onChange) {
   const query = addressOf(page, id), writable = canWrite(page.database), folds = new Folds();
   const original = stringify(folds.fold(base.fields), "  ");
@@ -112,14 +113,14 @@ function showDocument(page, id, base, onChange) {
   const remove = () => confirmByName({
     title: "Delete document",
     text: "This cannot be undone.",
-    name: id,
+    name: idText(id),
     submit: "Delete",
     action: () => request("DELETE", "/document", { query, headers: { "If-Match": base.tag } }),
   }).then((done) => done && finish("Document deleted"));
 
   showFacts();
   const { element } = openDialog({
-    title: `Document ${clip(id, 200)}`,
+    title: `Document ${clip(idText(id), 200)}`,
     wide: true,
     body: [facts, editor.element, conflict],
     submit: writable ? "Save" : undefined,
@@ -145,8 +146,8 @@ export function insertDocument(page, onChange) {
     submit: "Insert",
     mayClose: () => editor.text() === blank || confirm("Discard this document?"),
     async onSubmit() {
-      const response = await fetchJson("POST", collectionPath(page), { body: editor.object() });
-      toast(`Inserted ${clip(response.document_id ?? "", 80)}`);
+      const response = await fetchExact("POST", collectionPath(page), { body: editor.object() });
+      toast(`Inserted ${clip(idText(response.get("document_id")), 80)}`);
       onChange();
     },
   });

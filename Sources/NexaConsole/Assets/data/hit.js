@@ -6,7 +6,7 @@ import { toPlain } from "../core/json.js";
 import { button } from "../ui/controls.js";
 import { badge } from "../ui/layout.js";
 import { openDocument } from "./document.js";
-import { cell, isVector } from "./values.js";
+import { cell, idText, isVector } from "./values.js";
 
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
 /** @typedef {{field: string, text: string, ranges: [number, number][]}} Highlight */
@@ -18,7 +18,7 @@ const FIELDS_SHOWN = 5;
  * @param {{onChange: () => unknown, onSimilar?: (id: string) => unknown}} actions
  */
 export function hit(page, result, { onChange, onSimilar }) {
-  const id = String(result.get("id") ?? result.get("document_id"));
+  const id = result.get("id") ?? result.get("document_id");
   const score = Number(result.get("score") ?? result.get("similarity"));
   /** @type {Highlight[]} */
   const highlights = toPlain(result.get("highlights")) ?? [];
@@ -26,11 +26,11 @@ export function hit(page, result, { onChange, onSimilar }) {
     key[0] !== "_" && !isVector(value) && !highlights.some(({ field }) => field === key));
   return h("li",
     h("div.row.nowrap", h("div.row.grow",
-      h("button.link.mono.truncate", { onclick: () => openDocument(page, id, onChange) }, clip(id, 80)),
+      h("button.link.mono.truncate", { onclick: () => openDocument(page, id, onChange) }, clip(idText(id), 80)),
       badge(`score ${Number(score.toPrecision(3))}`, "accent"),
       ["text", "vector"].map((kind) =>
         result.get(kind) && badge(`${kind} rank ${toPlain(result.get(kind)).rank}`))),
-      onSimilar && button("Similar", () => onSimilar(id), { icon: "search", kind: "ghost" })),
+      onSimilar && typeof id === "string" && button("Similar", () => onSimilar(id), { icon: "search", kind: "ghost" })),
     highlights.map((passage) => h("p", h("span.muted", `${passage.field} `), marked(passage))),
     h("div.row.meta", others.slice(0, FIELDS_SHOWN).map(([key, value]) =>
       h("span.truncate", h("span.muted", `${clip(key, 40)} `), cell(value)))));

@@ -9,7 +9,7 @@ import { openDialog } from "../ui/dialog.js";
 import { table } from "../ui/layout.js";
 import { openDocument } from "./document.js";
 import { taskRunner } from "./task.js";
-import { cell, jsonBlock, TIME_FIELDS } from "./values.js";
+import { cell, idParameters, jsonBlock, TIME_FIELDS } from "./values.js";
 
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
 /** @typedef {import("../core/dom.js").Child} Child */
@@ -64,7 +64,7 @@ export function resultsView(page, { tools, empty, derived }) {
   /** @param {JsonObject} document @param {Child} label */
   function opener(document, label) {
     const id = document.get("_id");
-    const onclick = () => !derived && typeof id === "string"
+    const onclick = () => !derived && idParameters(id)
       ? openDocument(page, id, async () => {
         await load(trail);
         outlet.querySelector("button")?.focus({ preventScroll: true });

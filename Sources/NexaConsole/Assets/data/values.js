@@ -46,6 +46,37 @@ export function unwrap(value, key) {
   return typeof content === "string" ? content : undefined;
 }
 
+/** A stored object may have the key of a wrapper, with any content. */
+const TEXT_FORMS = Object.entries({
+  $date: /./,
+  $numberDecimal: /^-?(\d+(\.\d+)?(E[+-]\d+)?|NaN|Infinity)$/,
+  $uuid: /^[\da-f-]{36}$/,
+  $oid: /^[\da-f]{24}$/,
+});
+
+/**
+ * Returns the text of a date, a decimal, a UUID or an ObjectId.
+ * @param {Json | undefined} value
+ */
+export function plainText(value) {
+  const form = TEXT_FORMS.find(([key, pattern]) => pattern.test(unwrap(value, key) ?? ""));
+  return form && unwrap(value, form[0]);
+}
+
+/**
+ * Returns an id as a URL spells it, or nothing for a value that is no id.
+ * @param {Json | undefined} id
+ */
+export function idParameters(id) {
+  if (typeof id === "string") return { id, id_type: undefined };
+  const [uuid, objectId] = [unwrap(id, "$uuid"), unwrap(id, "$oid")];
+  if (id instanceof JsonNumber) return { id: id.text, id_type: "integer" };
+  return uuid ? { id: uuid, id_type: "uuid" } : objectId ? { id: objectId, id_type: "objectId" } : undefined;
+}
+
+/** @param {Json | undefined} id */
+export const idText = (id) => idParameters(id)?.id ?? "";
+
 /** @param {Json | undefined} value */
 export const isVector = (value) =>
   Array.isArray(value) && value.length > 1 && value.every((item) => item instanceof JsonNumber);
@@ -57,8 +88,8 @@ export function cell(value) {
   if (typeof value === "string") return clip(value, CELL_LENGTH);
   if (value instanceof JsonNumber) return h("span.mono.json-number", clip(value.text, CELL_LENGTH));
   if (value === null || typeof value === "boolean") return h("span.mono.json-literal", `${value}`);
-  const date = unwrap(value, "$date"), binary = unwrap(value, "$binary");
-  if (date) return h("span.mono", clip(date, CELL_LENGTH));
+  const text = plainText(value), binary = unwrap(value, "$binary");
+  if (text) return h("span.mono", clip(text, CELL_LENGTH));
   if (binary) return h("span.muted", `binary, ${formatBytes(Math.floor(binary.replace(/=/g, "").length * 0.75))}`);
   if (Array.isArray(value) && value.length > 4 && isVector(value)) {
     return h("span.muted", plural(value.length, "number"));

@@ -1,9 +1,10 @@
 // The export dialog. The file is saved only after the last document has arrived, so a failure
 // never leaves a short file.
 
-import { collectionPath, isAbort } from "../../core/api.js";
+import { collectionPath, isAbort, TYPED } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
 import { formatBytes, plural } from "../../core/format.js";
+import { stringify } from "../../core/json.js";
 import { streamLines } from "../../core/lines.js";
 import { button, segmented } from "../../ui/controls.js";
 import { openDialog } from "../../ui/dialog.js";
@@ -13,6 +14,7 @@ import { WRITERS } from "./writers.js";
 /** @typedef {import("../../core/router.js").Page} Page */
 
 const BYTES_MAX = 256 << 20;
+const TYPED_KEY = /\{"\$(oid|uuid|numberDecimal|regularExpression)":/;
 const NOTES = {
   NDJSON: "One document per line, with all types.",
   JSON: "One array of documents, with all types.",
@@ -30,11 +32,15 @@ function openExport(page, route, body) {
   const note = h("p", NOTES[format]), status = h("p.stack", { role: "status" });
   const formats = /** @type {(keyof WRITERS)[]} */ (Object.keys(WRITERS));
 
+  // Any import reads back the $ext of an untyped response, but the node would convert such a filter.
+  const namesTypes = TYPED_KEY.test(stringify(body));
+
   async function onSubmit() {
-    const writer = WRITERS[format](), name = `${page.collection}.${format.toLowerCase()}`;
+    const query = namesTypes || format === "CSV" ? TYPED : {};
+    const writer = WRITERS[format](namesTypes), name = `${page.collection}.${format.toLowerCase()}`;
     let count = 0;
     try {
-      for await (const lines of streamLines("POST", collectionPath(page, route), { body, signal })) {
+      for await (const lines of streamLines("POST", collectionPath(page, route), { body, query, signal })) {
         writer.add(lines);
         count += lines.length;
         if (writer.size() > BYTES_MAX) {
@@ -59,6 +65,7 @@ function openExport(page, route, body) {
     body: [
       h("div", segmented("Format", formats, format, (choice) => fill(note, NOTES[format = choice]))),
       note,
+      namesTypes && h("p", "JSON has decimals, UUIDs and ObjectIds as Extended JSON. Read it with ", h("code", "nexadb import --keep-types"), "."),
       h("p.muted", `The console exports up to ${formatBytes(BYTES_MAX)}. For more, use `, h("code", "nexadb export"), "."),
       status,
     ],

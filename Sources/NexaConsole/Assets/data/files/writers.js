@@ -1,7 +1,7 @@
 // Turns lines of NDJSON into the content of an exported file.
 
 import { parse, stringify } from "../../core/json.js";
-import { unwrap } from "../values.js";
+import { plainText, unwrap } from "../values.js";
 import { escapeFormula } from "./columns.js";
 import { EXTENDED_KEY } from "./records.js";
 
@@ -11,8 +11,8 @@ import { EXTENDED_KEY } from "./records.js";
 
 const COLUMNS_MAX = 2000;
 
-/** @param {boolean} isArray @returns {Writer} */
-function jsonWriter(isArray) {
+/** @param {boolean} isArray @param {boolean} isTyped The lines are Extended JSON. @returns {Writer} */
+function jsonWriter(isArray, isTyped) {
   /**
    * Blobs, which a browser may keep on disk.
    * @type {Blob[]}
@@ -22,7 +22,7 @@ function jsonWriter(isArray) {
   let size = 0;
   return {
     add(lines) {
-      const text = lines.join(separator).replace(EXTENDED_KEY, '{"\\u0024$1"');
+      const joined = lines.join(separator), text = isTyped ? joined : joined.replace(EXTENDED_KEY, '{"\\u0024$1"');
       const part = new Blob([parts.length ? separator : "", text]);
       parts.push(part);
       size += part.size;
@@ -49,7 +49,9 @@ function csvWriter() {
     if (value === undefined || value === null) return "";
     if (typeof value === "string") return quote(value);
     const isNested = value instanceof Map || Array.isArray(value);
-    return isNested ? quote(unwrap(value, "$date") ?? stringify(value)) : String(value);
+    const text = plainText(value);
+    if (text && unwrap(value, "$numberDecimal")) return text;
+    return isNested ? quote(text ?? stringify(value)) : String(value);
   }
   return {
     add(lines) {
@@ -69,4 +71,9 @@ function csvWriter() {
   };
 }
 
-export const WRITERS = { NDJSON: () => jsonWriter(false), JSON: () => jsonWriter(true), CSV: csvWriter };
+/** @type {Record<"NDJSON" | "JSON" | "CSV", (isTyped: boolean) => Writer>} */
+export const WRITERS = {
+  NDJSON: (isTyped) => jsonWriter(false, isTyped),
+  JSON: (isTyped) => jsonWriter(true, isTyped),
+  CSV: csvWriter,
+};
