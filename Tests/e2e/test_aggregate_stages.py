@@ -60,6 +60,19 @@ def test_a_pipeline_runs_on_the_documents_of_each_row(node, link, other):
     assert (spills(node) > before) == (other == "padded")
 
 
+def test_a_hash_join_whose_entries_do_not_fit_either(node, link):
+    """2,000,000 values have 48 MB of entries, and a request spills beyond 40 MiB. Each is in two documents."""
+    for start in range(0, 5_000, 500):
+        ok(link, wire.BATCH_WRITE, collection="lists",
+           documents=[{"_id": f"{n:04}", "l": list(range(200 * n, 200 * n + 400))} for n in range(start, start + 500)])
+    before = spills(node)
+    rows = run(link, "slim", {"$set": {"at": {"$multiply": ["$n", 167]}}}, {"$lookup": {"from": "lists", "localField": "at", "foreignField": "l", "as": "in"}},
+               {"$project": {"in": "$in._id"}})
+    assert [row["in"] for row in rows] == [[f"{n:04}" for n in (167 * at // 200 - 1, 167 * at // 200) if 0 <= n < 5_000] for at in range(COUNT)]
+    # The documents, the sorter's runs of 32 bytes for each value, and the entries.
+    assert spills(node) - before > 2_000_000 * (32 + 24)
+
+
 def test_an_inner_pipeline_reduces_more_documents_than_a_row_holds(link):
     double = [{"$unionWith": "padded"}, {"$group": {"_id": None, "sum": {"$sum": {"$add": ["$v", "$$g"]}}}}]
     rows = run(link, "slim", {"$limit": 2}, {"$lookup": {"from": "padded", "let": {"g": "$g"}, "pipeline": double, "as": "all"}})

@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// The boundaries of an equi-depth histogram, found from its values in ascending order.
@@ -12,7 +13,7 @@ final class BucketBoundaries {
     private let granularity: Granularity?
     /// Values, one behind the other. Bucket i lies between values i and i + 1.
     private let bytes: RowBuffer
-    private var ends: ReservedList<Int>
+    private var ends: ReservedList<(offset: Int, key: AbbreviatedKey)>
     private let previous: RowBuffer
     /// The values in the open bucket.
     private var filled: Int = 0
@@ -27,7 +28,7 @@ final class BucketBoundaries {
     }
 
     subscript(_ index: Int) -> ValueBytes {
-        ValueBytes(rebasing: bytes.bytes[(index == 0 ? 0 : ends.elements[index - 1])..<ends.elements[index]])
+        ValueBytes(rebasing: bytes.bytes[(index == 0 ? 0 : ends.elements[index - 1].offset)..<ends.elements[index].offset])
     }
 
     func add(_ value: ValueBytes) throws(DocumentError) {
@@ -63,10 +64,12 @@ final class BucketBoundaries {
 
     /// The bucket of one of the values, by binary search.
     func bucket(of value: ValueBytes) -> Int {
+        let key: AbbreviatedKey = AbbreviatedKey(value)
         var (low, high): (Int, Int) = (0, ends.count - 2)
         while low < high {
             let middle: Int = (low + high + 1) / 2
-            if collation.compare(self[middle], value) <= 0 { low = middle } else { high = middle - 1 }
+            let isBelow: Bool = key.isBefore(ends.elements[middle].key) ?? (collation.compare(self[middle], value) > 0)
+            (low, high) = isBelow ? (low, middle - 1) : (middle, high)
         }
         return low
     }
@@ -77,12 +80,12 @@ final class BucketBoundaries {
 
     private func append(_ value: ValueBytes) throws(DocumentError) {
         try bytes.append(value)
-        try ends.append(bytes.byteCount)
+        try ends.append((bytes.byteCount, AbbreviatedKey(value)))
     }
 
     private func append(_ number: UpdateNumber) throws(DocumentError) {
         try bytes.reserve()
         bytes.output.append(atMost: UpdateNumber.byteCountMax) { $0 + number.write(to: $0) }
-        try ends.append(bytes.byteCount)
+        try ends.append((bytes.byteCount, AbbreviatedKey()))
     }
 }

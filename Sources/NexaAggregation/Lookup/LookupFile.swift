@@ -6,8 +6,10 @@ import NexaWire
 ///     file   = document ... entry ...        the entries are sorted by hash, then by offset
 ///     entry  = [hash of a value][offset of a document that has it][its byte count]
 ///
-/// Memory holds the first hash of each page of entries, 8 bytes for 128. A probe reads one page and its documents, whatever the
-/// size of the collection and the skew of its values. Unlike a Grace hash join, this leaves the probe side streaming and in order.
+/// Memory holds the first hash of each page of entries, 8 bytes for 128, and the entries too if it
+/// is plentiful. A probe reads its documents and otherwise one page, whatever the size of the
+/// collection and the skew of its values. Unlike a Grace hash join, this leaves the probe side
+/// streaming and in order.
 final class LookupFile {
     private struct Entry: BitwiseCopyable, Equatable {
         let hash: UInt64
@@ -31,6 +33,12 @@ final class LookupFile {
     private let page: RowBuffer
     private var pageNumber: Int?
     private let document: RowBuffer
+    private let byteCountMax: Int
+    /// Entries in `sorter`, with duplicates.
+    private var addedCount: Int = 0
+    /// All entries, in place of those in the file.
+    private var resident: UnsafeMutableBufferPointer<Entry>?
+    private var memory: MemoryReservation
 
     init(_ path: FieldPath, byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
         self.path = path
@@ -40,7 +48,11 @@ final class LookupFile {
         firstHashes = RowBuffer(work.context, for: "$lookup")
         page = RowBuffer(work.context, for: "$lookup")
         document = RowBuffer(work.context, for: "$lookup")
+        self.byteCountMax = byteCountMax
+        memory = MemoryReservation(work.context, for: "$lookup")
     }
+
+    deinit { resident?.deallocate() }
 
     // MARK: Building
 
@@ -51,6 +63,7 @@ final class LookupFile {
         try path.eachJoinValue(in: document) { value throws(DocumentError) in
             try work.note(value.count)
             try withUnsafeBytes(of: place) { place throws(DocumentError) in try sorter!.add(place, key: hash(value)) }
+            addedCount += 1
             return true
         }
     }
@@ -61,12 +74,22 @@ final class LookupFile {
             let entry = Entry(
                 hash: hash, offset: place.loadUnaligned(as: Int.self),
                 byteCount: place.loadUnaligned(fromByteOffset: 8, as: Int.self))
+            // Only now, so that the sorter has the memory for its merge.
+            if lastEntry == nil, case let byteCount = addedCount * Self.entryByteCount, byteCount <= byteCountMax,
+                memory.tryGrow(to: byteCount)
+            {
+                resident = .allocate(capacity: addedCount)
+            }
             if entry != lastEntry {
                 if entryCount % Self.pageEntryCount == 0 {
                     try firstHashes.reserve()
                     firstHashes.output.appendBE(hash)
                 }
-                try withUnsafeBytes(of: entry) { entry throws(DocumentError) in try file.append(entry) }
+                if let resident {
+                    resident.initializeElement(at: entryCount, to: entry)
+                } else {
+                    try withUnsafeBytes(of: entry) { entry throws(DocumentError) in try file.append(entry) }
+                }
                 entryCount += 1
                 lastEntry = entry
             }
@@ -91,7 +114,7 @@ final class LookupFile {
         // The entries may begin in the last page whose first hash is lower.
         for number in max(0, low - 1)..<hashes.count / 8 {
             let entries = try readPage(number)
-            for offset in stride(from: 0, to: entries.count, by: Self.entryByteCount) {
+            for offset in stride(from: Self.start(of: wanted, in: entries), to: entries.count, by: Self.entryByteCount) {
                 let entry = entries.loadUnaligned(fromByteOffset: offset, as: Entry.self)
                 if entry.hash > wanted { return }
                 if entry.hash == wanted {
@@ -101,10 +124,25 @@ final class LookupFile {
         }
     }
 
+    /// An offset in a page before which all hashes are lower. Hashes are uniform, so interpolation
+    /// comes within a few entries.
+    private static func start(of wanted: UInt64, in entries: UnsafeRawBufferPointer) -> Int {
+        func hash(_ index: Int) -> UInt64 { entries.loadUnaligned(fromByteOffset: index * entryByteCount, as: Entry.self).hash }
+        let last: Int = entries.count / entryByteCount - 1
+        let (lowest, highest): (UInt64, UInt64) = (hash(0), hash(last))
+        guard wanted > lowest else { return 0 }
+        var index: Int = wanted >= highest ? last : Int(Double(wanted - lowest) / Double(highest - lowest) * Double(last))
+        while hash(index) >= wanted { index -= 1 }
+        return index * entryByteCount
+    }
+
     private func readPage(_ number: Int) throws(DocumentError) -> UnsafeRawBufferPointer {
         try work.note(Self.pageEntryCount * Self.entryByteCount)
-        guard number != pageNumber else { return page.bytes }
         let first = number * Self.pageEntryCount
+        if let resident {
+            return UnsafeRawBufferPointer(resident.extracting(first..<min(entryCount, first + Self.pageEntryCount)))
+        }
+        guard number != pageNumber else { return page.bytes }
         let start = documentByteCount + first * Self.entryByteCount
         try file.read(start..<start + min(Self.pageEntryCount, entryCount - first) * Self.entryByteCount, into: page)
         pageNumber = number

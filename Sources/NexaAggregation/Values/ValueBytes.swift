@@ -38,6 +38,24 @@ extension UnsafeRawBufferPointer {
     @inline(__always)
     var isEmptyArray: Bool { count <= 5 && isArray && ElementWalk(self).remaining == 0 }
 
+    /// An unsigned integer of at most 32 bits, as most numbers are; nil for other encodings.
+    @inline(__always)
+    var smallInteger: Int? {
+        switch (count, first) {
+        case (1, let tag?) where tag < 0x80: Int(tag)
+        case (2, 0xCC): Int(self[1])
+        case (3, 0xCD): Int(UInt16(bigEndian: loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
+        case (5, 0xCE): Int(UInt32(bigEndian: loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
+        default: nil
+        }
+    }
+
+    /// Compares two small integers without a call.
+    @inline(__always)
+    func smallDifference(_ other: ValueBytes) -> Int? {
+        if let left: Int = smallInteger, let right: Int = other.smallInteger { left - right } else { nil }
+    }
+
     /// The value as a condition: null, missing, false and 0 are false, all others true.
     var isTrue: Bool {
         guard count > 0 else { return false }

@@ -126,7 +126,9 @@ final class SlidingExtremeFunction: FrameFunction {
     override func add(_ record: RecordCursor) throws(DocumentError) {
         let new: ValueBytes = record.field(input)
         if new.isNullOrMissing { return }
-        while entries.count > head, sign * Int(work.collation.compare(new, value(entries.count - 1))) < 0 {
+        while entries.count > head {
+            let last: ValueBytes = value(entries.count - 1)
+            guard sign * (new.smallDifference(last) ?? Int(work.collation.compare(new, last))) < 0 else { break }
             bytes.output.truncate(to: entries.elements.removeLast().bytes.lowerBound)
         }
         try entries.append((record.index, bytes.byteCount..<bytes.byteCount + new.count))

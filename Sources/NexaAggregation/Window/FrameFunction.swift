@@ -7,8 +7,9 @@ struct WindowFrame {
         case unbounded
         /// A number of rows from the current one.
         case offset(Int)
-        /// An expression on the current row, to compare with each record's `position`.
-        case value(Int32)
+        /// An expression on the current row, to compare with each record's `position`. With a
+        /// `distance`, it adds that to the row's own position.
+        case value(Int32, distance: Int32? = nil)
     }
 
     var lower: Bound = .unbounded
@@ -52,8 +53,9 @@ class FrameFunction: WindowFunction {
     }
 
     final override func value(at current: RecordCursor, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
-        if frame.position != nil { _ = try position(current) }
-        let (least, greatest): (ValueBytes, ValueBytes) = (try limit(frame.lower, row), try limit(frame.upper, row))
+        let origin: Int? = frame.position == nil ? nil : try position(current).smallInteger
+        let least: ValueBytes = try limit(frame.lower, origin, row)
+        let greatest: ValueBytes = try limit(frame.upper, origin, row)
         while !lower.isAtEnd, try compare(lower, frame.lower, least, current) < 0 {
             if isEmpty { try upper.advance() } else if !isStale { isStale = try !remove(lower) }
             try lower.advance()
@@ -85,8 +87,10 @@ class FrameFunction: WindowFunction {
         return scan
     }
 
-    private func limit(_ bound: WindowFrame.Bound, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
-        if case .value(let expression) = bound { try program.evaluate(expression, row) } else { .none }
+    private func limit(_ bound: WindowFrame.Bound, _ origin: Int?, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        guard case .value(let expression, let distance) = bound else { return .none }
+        guard let origin, let distance else { return try program.evaluate(expression, row) }
+        return try program.value(origin + Int(distance))
     }
 
     /// Negative if the record lies before the bound, positive if behind it.
@@ -98,14 +102,16 @@ class FrameFunction: WindowFunction {
         switch bound {
         case .unbounded: return 0
         case .offset(let offset): return record.index - current.index - offset
-        case .value: return Int(compareValues(try position(record), limit))
+        case .value:
+            let position: ValueBytes = try position(record)
+            return position.smallDifference(limit) ?? Int(compareValues(position, limit))
         }
     }
 
     private func position(_ record: RecordCursor) throws(DocumentError) -> ValueBytes {
         let (field, isDate): (Int, Bool) = frame.position!
         let value: ValueBytes = record.field(field)
-        guard isDate ? value.timestamp != nil : UpdateNumber(value) != nil else {
+        guard isDate ? value.timestamp != nil : value.smallInteger != nil || UpdateNumber(value) != nil else {
             throw refuse(
                 "with a range \(isDate ? "and a 'unit' needs dates" : "and no 'unit' needs numbers") in 'sortBy', "
                     + "not a value of type \(value.typeName)")

@@ -200,7 +200,10 @@ extension PipelineCompiler {
     {
         guard let offset else { return .unbounded }
         let start: MessagePackValue = positionExpression(window)
-        guard let unit else { return .value(try compile(["$add": [start, offset]])) }
+        guard let unit else {
+            let distance: Int32? = if case .int(let whole) = offset { Int32(exactly: whole) } else { nil }
+            return .value(try compile(["$add": [start, offset]]), distance: distance)
+        }
         guard let milliseconds = unit.milliseconds else {
             return .value(try compile(["$dateAdd": ["startDate": start, "unit": .string(unit.rawValue), "amount": offset]]))
         }

@@ -43,7 +43,7 @@ package final class ExternalSort {
     private let revision: UnsafeMutableRawPointer
 
     private var block = ByteArena(capacity: 4096)
-    private var places: ContiguousArray<Range<Int32>> = []
+    private var places: ContiguousArray<(key: AbbreviatedKey, range: Range<Int32>)> = []
     private var runs: [SpillReader] = []
     private var runByteCount: Int = 0
     /// Records in `block` and `runs`.
@@ -155,7 +155,7 @@ package final class ExternalSort {
         }
         if block.byteCount + byteCount > blockByteCount { sortBlock() }
         let offset = block.append(count: byteCount, write)
-        places.append(Int32(offset)..<Int32(offset + byteCount))
+        places.append((order.abbreviate(block.bytes(at: offset, count: byteCount)), Int32(offset)..<Int32(offset + byteCount)))
     }
 
     private func add(run: UnsafeMutableRawBufferPointer) {
@@ -171,11 +171,11 @@ package final class ExternalSort {
             UnsafeRawBufferPointer(
                 start: bytes.baseAddress! + Int(place.lowerBound), count: Int(place.upperBound - place.lowerBound))
         }
-        places.sort { order.compare(record($0), record($1)) < 0 }
+        places.sort { $0.key.isBefore($1.key) ?? (order.compare(record($0.range), record($1.range)) < 0) }
         let run = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count + 4 * places.count, alignment: 16)
         var target = run.baseAddress!
         for place in places {
-            let bytes = record(place)
+            let bytes = record(place.range)
             target.storeBytes(of: UInt32(bytes.count).bigEndian, as: UInt32.self)
             (target + 4).copyMemory(from: bytes.baseAddress!, byteCount: bytes.count)
             target += 4 + bytes.count
@@ -201,7 +201,7 @@ package final class ExternalSort {
     }
 
     private func begin(_ next: Phase, _ readers: [SpillReader]) {
-        merge = RunMerge(unprepared: readers) { [order] in order.compare($0, $1) }
+        merge = RunMerge(unprepared: readers, abbreviating: order) { [order] in order.compare($0, $1) }
         (phase, mergedCount) = (next, 0)
     }
 

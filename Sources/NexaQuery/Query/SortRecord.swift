@@ -80,7 +80,7 @@ struct SortOrder {
     let valueCount: Int
     let collation: Collation
     /// One bit for each value.
-    private let descending: Int
+    let descending: Int
 
     init(_ spec: SortSpec) {
         (valueCount, collation) = (spec.keys.count, spec.collation)

@@ -12,7 +12,8 @@ package struct RunMerge {
     package typealias Clock = (Int) throws(DocumentError) -> Bool
 
     private struct Head {
-        var record: UnsafeRawBufferPointer
+        let key: AbbreviatedKey
+        let record: UnsafeRawBufferPointer
         let run: Int
     }
 
@@ -21,6 +22,8 @@ package struct RunMerge {
 
     /// Below 0 if the first record comes before the second.
     private let order: Order
+    /// For records of a sort, the same order.
+    private let sortOrder: SortOrder?
     /// All runs in their order: those that this pass has written, is merging, and has not reached.
     private var written: [SpillReader] = []
     private var readers: [SpillReader] = []
@@ -32,8 +35,8 @@ package struct RunMerge {
     private var heap: ContiguousArray<Head> = []
 
     /// Call `prepare` until it returns true.
-    init(unprepared readers: [SpillReader], order: @escaping Order) {
-        self.order = order
+    init(unprepared readers: [SpillReader], abbreviating sortOrder: SortOrder? = nil, order: @escaping Order) {
+        (self.order, self.sortOrder) = (order, sortOrder)
         waiting = readers[...]
     }
 
@@ -53,7 +56,7 @@ package struct RunMerge {
         let (reader, order) = (readers[run], order)
         try reader.next()
         if let record = reader.record {
-            heap[0].record = record
+            heap[0] = head(record, of: run)
             heap.siftDown { Self.isAbove($0, $1, order) }
         } else {
             _ = heap.popTop { Self.isAbove($0, $1, order) }
@@ -61,7 +64,13 @@ package struct RunMerge {
     }
 
     @inline(__always)
+    private func head(_ record: UnsafeRawBufferPointer, of run: Int) -> Head {
+        Head(key: sortOrder?.abbreviate(record) ?? AbbreviatedKey(), record: record, run: run)
+    }
+
+    @inline(__always)
     private static func isAbove(_ left: Head, _ right: Head, _ order: Order) -> Bool {
+        if let isBefore: Bool = left.key.isBefore(right.key) { return isBefore }
         let result = order(left.record, right.record)
         return result != 0 ? result < 0 : left.run < right.run
     }
@@ -77,7 +86,7 @@ package struct RunMerge {
                 let reader = readers[startedCount]
                 try reader.next()
                 if let record = reader.record {
-                    heap.append(Head(record: record, run: startedCount))
+                    heap.append(head(record, of: startedCount))
                     heap.siftLastUp { Self.isAbove($0, $1, order) }
                 }
                 startedCount += 1
