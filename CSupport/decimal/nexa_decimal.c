@@ -44,6 +44,36 @@ nexa_decimal nexa_decimal_quantize(nexa_decimal a, nexa_decimal model, nexa_deci
     return out(bid128_quantize(in(a), in(model), rounding, IGNORED_FLAGS));
 }
 
+nexa_decimal nexa_decimal_apply(nexa_decimal_function function, nexa_decimal a) {
+    static BID_UINT128 (*const functions[])(BID_UINT128, _IDEC_round, _IDEC_flags *) = {
+        [NEXA_DECIMAL_EXP] = bid128_exp,
+        [NEXA_DECIMAL_LOG] = bid128_log,
+        [NEXA_DECIMAL_LOG2] = bid128_log2,
+        [NEXA_DECIMAL_LOG10] = bid128_log10,
+        [NEXA_DECIMAL_SIN] = bid128_sin,
+        [NEXA_DECIMAL_COS] = bid128_cos,
+        [NEXA_DECIMAL_TAN] = bid128_tan,
+        [NEXA_DECIMAL_ASIN] = bid128_asin,
+        [NEXA_DECIMAL_ACOS] = bid128_acos,
+        [NEXA_DECIMAL_ATAN] = bid128_atan,
+        [NEXA_DECIMAL_SINH] = bid128_sinh,
+        [NEXA_DECIMAL_COSH] = bid128_cosh,
+        [NEXA_DECIMAL_TANH] = bid128_tanh,
+        [NEXA_DECIMAL_ASINH] = bid128_asinh,
+        [NEXA_DECIMAL_ACOSH] = bid128_acosh,
+        [NEXA_DECIMAL_ATANH] = bid128_atanh,
+    };
+    return out(functions[function](in(a), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_pow(nexa_decimal base, nexa_decimal exponent) {
+    return out(bid128_pow(in(base), in(exponent), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
+nexa_decimal nexa_decimal_atan2(nexa_decimal y, nexa_decimal x) {
+    return out(bid128_atan2(in(y), in(x), BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
+}
+
 nexa_decimal nexa_decimal_from_double(double a) {
     return out(binary64_to_bid128(a, BID_ROUNDING_TO_NEAREST, IGNORED_FLAGS));
 }

@@ -19,7 +19,7 @@ for each in DOCUMENTS:
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("stages") / "node", "--memory", "64MiB", "--durability", "os") as one:
+    with Node(tmp_path_factory.mktemp("stages") / "node", "--memory", "64MiB", "--durability", "os", "--request-timeout", "120s") as one:
         with one.wire(timeout=120) as link:
             for name, more in (("slim", {}), ("indexed", {}), ("padded", {"pad": PADDING})):
                 for start in range(0, COUNT, 200):
@@ -135,6 +135,12 @@ def test_a_window_takes_a_server_time_as_a_date(link):
     output = {"n": {"$count": {}, "window": {"range": [-1, 1], "unit": "year"}}}
     rows = run(link, "slim", {"$limit": 300}, {"$setWindowFields": {"sortBy": {"_created_at": 1}, "output": output}})
     assert {row["n"] for row in rows} == {300}
+
+
+@pytest.mark.parametrize(("value", "least", "greatest"), [(1e300, 9.1e299, 1.1e300), (4.7e-200, 4.3e-200, 5.1e-200)])
+def test_a_granularity_has_exact_boundaries_at_any_magnitude(link, value, least, greatest):
+    rows = run(link, "slim", {"$limit": 1}, {"$set": {"v": value}}, {"$bucketAuto": {"groupBy": "$v", "buckets": 1, "granularity": "E24"}})
+    assert rows == [{"_id": {"min": least, "max": greatest}, "count": 1}]
 
 
 def test_buckets_do_not_depend_on_spilling(node, link):

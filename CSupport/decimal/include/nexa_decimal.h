@@ -30,6 +30,30 @@ nexa_decimal nexa_decimal_square_root(nexa_decimal a);
 /* a with the exponent of `model`; NaN if that takes more than 34 digits. */
 nexa_decimal nexa_decimal_quantize(nexa_decimal a, nexa_decimal model, nexa_decimal_rounding rounding);
 
+typedef enum {
+    NEXA_DECIMAL_EXP,
+    NEXA_DECIMAL_LOG,
+    NEXA_DECIMAL_LOG2,
+    NEXA_DECIMAL_LOG10,
+    NEXA_DECIMAL_SIN,
+    NEXA_DECIMAL_COS,
+    NEXA_DECIMAL_TAN,
+    NEXA_DECIMAL_ASIN,
+    NEXA_DECIMAL_ACOS,
+    NEXA_DECIMAL_ATAN,
+    NEXA_DECIMAL_SINH,
+    NEXA_DECIMAL_COSH,
+    NEXA_DECIMAL_TANH,
+    NEXA_DECIMAL_ASINH,
+    NEXA_DECIMAL_ACOSH,
+    NEXA_DECIMAL_ATANH
+} nexa_decimal_function;
+
+/* These three are computed in binary with 128 bits, so their last digit may be off. */
+nexa_decimal nexa_decimal_apply(nexa_decimal_function function, nexa_decimal a);
+nexa_decimal nexa_decimal_pow(nexa_decimal base, nexa_decimal exponent);
+nexa_decimal nexa_decimal_atan2(nexa_decimal y, nexa_decimal x);
+
 nexa_decimal nexa_decimal_from_double(double a);
 double nexa_decimal_to_double(nexa_decimal a);
 

@@ -49,6 +49,8 @@ enum Granularity: String, CaseIterable {
         let (exponent, decade): (Int, [Int]) = (Int(log10(value).rounded(.down)) - 2, decade)
         let near: [Double] = (exponent - 1...exponent + 1).flatMap { exponent -> [Double] in
             // Dividing by an exact power of ten gives the double that is nearest to the decimal number.
+            // Those beyond 10^22 are not exact.
+            guard abs(exponent) <= 22 else { return decade.map { Double("\($0)e\(exponent)")! } }
             let scale: Double = pow(10, Double(abs(exponent)))
             return decade.map { exponent < 0 ? Double($0) / scale : Double($0) * scale }
         }

@@ -17,6 +17,10 @@ extension ExpressionProgram {
 
     func dateDiff(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let (start, end, name) = (try operand(0, node, row), try operand(1, node, row), try operand(2, node, row))
+        // A misspelled constant is an error even where another operand is null.
+        if !name.isNullOrMissing, nodes[Int(operands[Int(node.firstOperand) + 2])].op == .constant {
+            _ = try unit(named: name, .dateDiff)
+        }
         if start.isNullOrMissing || end.isNullOrMissing || name.isNullOrMissing { return single.null }
         let isWeek: Bool = name.textBytes?.elementsEqual("week".utf8) ?? false
         guard let firstWeekday = isWeek ? try firstWeekday(4, node, row) : 0, let zone = try zone(3, node, row) else {

@@ -2,22 +2,30 @@ import Glibc
 import NexaDocumentModel
 import NexaWire
 
-/// Logarithms and trigonometry, which return doubles, and operators on the bits of integers. Null and missing operands make the
-/// result null; NaN makes it NaN.
+/// Logarithms and trigonometry, which return doubles or decimals, and operators on the bits of integers. Null and
+/// missing operands make the result null; NaN makes it NaN.
 extension ExpressionProgram {
     func function(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let operand = try operand(0, node, row)
         if operand.isNullOrMissing { return single.null }
-        guard let x = UpdateNumber(operand)?.asDouble else { throw wrongType(node.op, "a number", operand) }
-        try refuseDecimal(operand, node.op)
-        switch node.op {
-        case .ln where x <= 0, .log10 where x <= 0: throw failure(node.op, "needs a number above 0")
-        case .sin where x.isInfinite, .cos where x.isInfinite, .tan where x.isInfinite:
-            throw failure(node.op, "needs a finite number")
-        case .asin where abs(x) > 1, .acos where abs(x) > 1, .atanh where abs(x) > 1:
-            throw failure(node.op, "needs a number from -1 to 1")
-        case .acosh where x < 1: throw failure(node.op, "needs a number of 1 or more")
-        default: return try value(.float(Self.apply(node.op, to: x)))
+        guard let number = UpdateNumber(operand) else { throw wrongType(node.op, "a number", operand) }
+        if case .decimal(let decimal) = number { return try function(node.op, of: decimal) }
+        let x: Double = number.asDouble
+        if !x.isNaN {
+            try checkDomain(
+                node.op, sign: x > 0 ? 1 : -1, beyondOne: abs(x) > 1 ? 1 : abs(x) < 1 ? -1 : 0, isInfinite: x.isInfinite)
+        }
+        return try value(.float(Self.apply(node.op, to: x)))
+    }
+
+    /// `beyondOne` is the sign of the operand's magnitude minus 1.
+    func checkDomain(_ op: ExpressionOperator, sign: Int, beyondOne: Int, isInfinite: Bool) throws(DocumentError) {
+        switch op {
+        case .ln, .log10: if sign <= 0 { throw failure(op, "needs a number above 0") }
+        case .sin, .cos, .tan: if isInfinite { throw failure(op, "needs a finite number") }
+        case .asin, .acos, .atanh: if beyondOne > 0 { throw failure(op, "needs a number from -1 to 1") }
+        case .acosh: if sign <= 0 || beyondOne < 0 { throw failure(op, "needs a number of 1 or more") }
+        default: break
         }
     }
 
@@ -47,14 +55,18 @@ extension ExpressionProgram {
     func binaryFunction(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let (left, right): (ValueBytes, ValueBytes) = (try operand(0, node, row), try operand(1, node, row))
         if left.isNullOrMissing || (node.op == .log && right.isNullOrMissing) { return single.null }
-        guard let x = UpdateNumber(left)?.asDouble else { throw wrongType(node.op, "numbers", left) }
+        guard let first = UpdateNumber(left) else { throw wrongType(node.op, "numbers", left) }
         if right.isNullOrMissing { return single.null }
-        guard let y = UpdateNumber(right)?.asDouble else { throw wrongType(node.op, "numbers", right) }
-        try refuseDecimal(left, node.op)
-        try refuseDecimal(right, node.op)
-        if node.op == .atan2 { return try value(.float(atan2(x, y))) }
-        if x <= 0 || y <= 0 || y == 1 { throw failure(.log, "needs a number above 0, and a base above 0 other than 1") }
-        return try value(.float(log(x) / log(y)))
+        guard let second = UpdateNumber(right) else { throw wrongType(node.op, "numbers", right) }
+        let result: UpdateNumber?
+        if first.isDecimal || second.isDecimal {
+            result = try function(node.op, of: first.asDecimal, second.asDecimal)
+        } else {
+            let (x, y): (Double, Double) = (first.asDouble, second.asDouble)
+            result = node.op == .atan2 ? .float(atan2(x, y)) : x <= 0 || y <= 0 || y == 1 ? nil : .float(log(x) / log(y))
+        }
+        guard let result else { throw failure(.log, "needs a number above 0, and a base above 0 other than 1") }
+        return try value(result)
     }
 
     func bitwise(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {

@@ -47,9 +47,12 @@ extension ExpressionProgram {
             if second.isZero { throw failure(.mod, "cannot divide by 0") }
             return try value(first.remainder(by: second))
         default:
-            try refuseDecimal(first.isDecimal ? left : right, .pow)
-            if first.isZero, second.asDouble < 0 { throw failure(.pow, "cannot raise 0 to a negative power") }
-            return try value(try checked(first.power(second), .pow))
+            let power: UpdateNumber? =
+                first.isDecimal || second.isDecimal
+                ? try function(.pow, of: first.asDecimal, second.asDecimal)
+                : first.isZero && second.asDouble < 0 ? nil : try checked(first.power(second), .pow)
+            guard let power else { throw failure(.pow, "cannot raise 0 to a negative power") }
+            return try value(power)
         }
     }
 

@@ -31,11 +31,6 @@ extension ExpressionProgram {
         return try self.value(typed: id)
     }
 
-    /// For an operator that computes with doubles only, where MongoDB returns a decimal.
-    func refuseDecimal(_ value: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) {
-        if Decimal128(value) != nil { throw failure(op, "cannot take a decimal: convert it with $toDouble") }
-    }
-
     private func value(typed: TypedValue) throws(DocumentError) -> ValueBytes {
         let bytes: [UInt8] = typed.value.encoded()
         let memory = UnsafeMutableRawBufferPointer(start: try scratch.allocate(bytes.count), count: bytes.count)

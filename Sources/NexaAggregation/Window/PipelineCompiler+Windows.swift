@@ -96,6 +96,9 @@ extension PipelineCompiler {
                 name, input: try input(given["input"]!, &window), position: try position(name, &window),
                 unit: unit?.milliseconds.map(Double.init), frame, window.setting)
         }
+        if name == "$covariancePop" || name == "$covarianceSamp" {
+            return CovarianceFunction(name, input: try input(argument, &window), frame, window.setting)
+        }
         guard Accumulator.Operation(rawValue: name) != nil else { throw refuse(name, "is not a known window function") }
         let definition: [UInt8] = [0x81] + walk.entry
         let accumulator: Accumulator = try definition.span.withUnsafeBytes { definition throws(DocumentError) in
@@ -131,6 +134,8 @@ extension PipelineCompiler {
                 input: try input(given["output"]!, &window), by: Self.clamped(Int64(try given.integer("by"))), fallback: fallback,
                 window.setting)
         case "$locf": return CarryFunction(input: try input(argument, &window), window.setting)
+        case "$linearFill":
+            return LinearFillFunction(input: try input(argument, &window), position: try position(name, &window), window.setting)
         case "$expMovingAvg":
             let given: StageOptions = try options(name, argument, required: ["input"], optional: ["N", "alpha"])
             guard (given["N"] == nil) != (given["alpha"] == nil) else { throw given.refuse("needs either 'N' or 'alpha'") }

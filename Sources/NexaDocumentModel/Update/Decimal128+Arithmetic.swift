@@ -4,9 +4,9 @@ import NexaWire
 /// The arithmetic of IEEE 754: a result is exact if it has at most 34 digits, and otherwise rounded
 /// with ties to even.
 extension Decimal128 {
-    private init(_ result: nexa_decimal) { self.init(low: result.low, high: result.high) }
+    package init(_ result: nexa_decimal) { self.init(low: result.low, high: result.high) }
 
-    private var bits: nexa_decimal { nexa_decimal(low: low, high: high) }
+    package var bits: nexa_decimal { nexa_decimal(low: low, high: high) }
 
     /// The double to 34 digits.
     package init(nearest number: Double) { self.init(nexa_decimal_from_double(number)) }

@@ -11,6 +11,7 @@ from msgpack import Timestamp
 from .. import filter_model
 from . import Case, Exemption, compare
 from .compare import entries, walk
+from .update_exemptions import conjuncts
 
 RANGES = ("$gt", "$gte", "$lt", "$lte")
 
@@ -196,6 +197,11 @@ def names_other_type(operation: dict) -> bool:
                for name, types in entries(operation) if name == "$type" for each in walk(types))
 
 
+def lacks_positional_condition(operation: dict) -> bool:
+    arrays = {name.split(".")[0] for name in operation["projection"] if name.endswith(".$")}
+    return not any(path.split(".")[0] in arrays and operator != "$size" for path, operator, _ in conjuncts(operation["filter"]))
+
+
 EXEMPTIONS = [
     *map(by_document, [*FILTER_RULES, *SORT_RULES]),
     mongodb_refuses("sort by several arrays", "cannot sort with keys that are parallel arrays"),
@@ -214,6 +220,7 @@ EXEMPTIONS = [
     nexadb_refuses("direction of a sort", "'sort' must be {field: 1 or -1}", when=lambda operation: any(each not in (1, -1) for each in operation["sort"].values())),
     nexadb_refuses("`_id`", "a field and a part of it", when=enters_key),
     nexadb_refuses("`$type`", "needs a type or an array of types", when=names_other_type),
+    nexadb_refuses("`$` without a condition on the elements", "needs a condition on the elements", when=lacks_positional_condition),
     nexadb_refuses("`$natural`", "$natural"),
     mongodb_refuses("patterns", "cannot contain an embedded null byte"),
     mongodb_refuses("positions and counts beyond 32 bits", "Cannot represent $size"),

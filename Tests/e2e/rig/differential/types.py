@@ -193,13 +193,21 @@ def last_digit(case: Case, mongodb: dict, nexadb: dict) -> bool:
             and rounded(mongodb) == rounded(nexadb))
 
 
+def same_power(case: Case, mongodb: dict, nexadb: dict) -> bool:
+    def rounded(outcome: dict) -> dict:
+        return compare.mapped(outcome, lambda each: Context(prec=24).plus(typed.number(each)) if typed.is_a(typed.DECIMAL, each) else each)
+
+    return bool(compare.operators(case.operation) & {"$pow", "$log"}) and rounded(mongodb) == rounded(nexadb)
+
+
+POWERS = Exemption("`$pow` and `$log` of a decimal", same_power)
 EXEMPTIONS = [
+    POWERS,
     Exemption("order of UUIDs and ObjectIds", lambda case, *_: holds(case.documents, lambda each: isinstance(each, bool | bytes | Timestamp))
               and holds(case.documents, lambda each: typed.is_a(typed.UUID, each))),
     Exemption("a stored regular expression", lambda case, mongodb, nexadb: "result" in nexadb
               and typed.is_a(typed.REGEX, case.operation.get("filter", {}).get("a"))
               and holds(case.documents, lambda each: typed.is_a(typed.REGEX, each))),
-    Exemption("`$pow`, `$exp`, logarithms and trigonometry of a decimal", lambda case, mongodb, nexadb: "cannot take a decimal" in nexadb.get("error", "")),
     Exemption("`$floor` and `$ceil` of a decimal from 10^34 on", lambda case, mongodb, nexadb: "result" in nexadb
               and bool(compare.operators(case.operation) & {"$floor", "$ceil"}) and holds(mongodb, is_decimal_nan)),
     Exemption("`$mod` of a number from 2^63 on", lambda case, mongodb, nexadb: "result" in nexadb and "result" in mongodb

@@ -119,6 +119,11 @@ def pattern_beside_index(case: Case, mongodb: dict, nexadb: dict) -> bool:
 
 
 def rename_in_array(case: Case, mongodb: dict, nexadb: dict) -> bool:
+    """An upsert avoids the refusal by leaving out an implied array."""
+    renamed = {path[0] for operator, path in changes(case) if operator == "$rename" and len(path) > 1}
+    implied = {path[0] for path, is_implied in equalities(case.operation["filter"]) if is_implied}
+    if renamed & implied and "result" in mongodb and "result" in nexadb and is_upserted(case, mongodb) and is_upserted(case, nexadb):
+        return agree_apart_from(implied, mongodb, nexadb)
     return bool(only_refusal(nexadb, mongodb, r"\$rename of .* cannot traverse arrays"))
 
 
