@@ -19,6 +19,7 @@ Operations (`?`: optional):
     {"op": "insert", "indexes"}                      inserts each document; returns the stored ids
     {"op": "createIndex", "indexes"}                 builds the indexes on the documents
     {"op": "validate", "schema"}                     inserts under a validator; returns the stored ids
+    {"op": "bulk", "ordered", "writes"}              see `bulk.py`
 
 An update or delete with "return": "before" or "after" is a findAndModify, and takes "sort" and
 "projection". An index is {"keys", "unique"?, "sparse"?, "filters"?}. MongoDB gets only the unique
@@ -43,7 +44,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation", "geo")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation", "geo", "bulk", "functions")
 NEW_KEY = "(new key)"
 
 

@@ -195,7 +195,7 @@ class MongoDB:
         if operation["op"] == "aggregate" and self.loaded:
             with self.without_optimizer():
                 outcome |= pipeline_differences.explanations(operation["pipeline"], outcome, self.as_written)
-        if operation["op"] in ("update", "delete", "materialize") and self.loaded:
+        if operation["op"] in ("update", "delete", "materialize", "bulk") and self.loaded:
             outcome["after"] = self.rows({"find": "c", "sort": {"_id": 1}})
             if repr(outcome["after"]) != repr(case.documents):
                 self.loaded = None
@@ -261,6 +261,23 @@ class MongoDB:
             return self.find_and_modify(operation, {"remove": True})
         return self.command({"delete": "c", "deletes": [{"q": operation["filter"], "limit": 0 if operation.get("many") else 1,
                                                          **self.collation}]})["n"]
+
+    def bulk(self, operation, _):
+        def model(write: dict) -> dict:
+            if "insert" in write:
+                return {"insert": 0, "document": write["insert"]}
+            change = {"updateMods": write.get("update", write.get("replacement"))} if write["op"] == "update" else {}
+            return {write["op"]: 0, "filter": write["filter"], "multi": write.get("many", False), **change, **self.options(write, "sort", "upsert")}
+
+        database, self.database = self.database, "admin"
+        try:
+            response = self.command({"bulkWrite": 1, "ops": [*map(model, operation["writes"])], "nsInfo": [{"ns": f"{database}.c"}],
+                                     "ordered": operation["ordered"], "cursor": {"batchSize": 100000}})
+        finally:
+            self.database = database
+        replies = response["cursor"]["firstBatch"]
+        return {**{name.lower(): response[f"n{name}"] for name in ("Inserted", "Matched", "Modified", "Deleted")},
+                "upserted": [each["idx"] for each in replies if "upserted" in each], "failed": [each["idx"] for each in replies if not each["ok"]]}
 
     def insert(self, _, documents):
         self.loaded = None

@@ -1,8 +1,12 @@
 """Cases as requests to a node: without the indexes, with them, and with a hint for each."""
+import functools
+import importlib.util
 import shutil
+import sys
+from types import ModuleType
 
 from .. import wire
-from ..node import Node
+from ..node import ROOT, Node
 from . import NEW_KEY, Case
 
 # Every dropped collection leaves range tombstones, which slow a node until they are compacted.
@@ -21,6 +25,15 @@ def cleaned(value, new_key: str | None = None):
     return NEW_KEY if new_key and value == new_key else value
 
 
+@functools.cache
+def official_client() -> ModuleType:
+    """The Python client, under another name: an older package of the tests is called `nexadb` too."""
+    spec = importlib.util.spec_from_file_location("official_client", ROOT / "clients/python/src/nexadb/__init__.py")
+    sys.modules[spec.name] = module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
 def refusal(response: wire.Answer) -> dict:
     return {"error": f"{response.code}: {response.value.get('error')}"}
 
@@ -29,7 +42,7 @@ class NexaDB:
     def __init__(self, node: Node):
         self.node, self.link = node, node.wire(timeout=120)
         self.link.connect()
-        self.loaded, self.drops = {}, 0
+        self.loaded, self.drops, self.clients = {}, 0, {}
 
     def start_empty(self):
         self.close()
@@ -38,7 +51,8 @@ class NexaDB:
         self.__init__(self.node.start())
 
     def close(self):
-        self.link.close()
+        for connection in (self.link, *self.clients.values()):
+            connection.close()
 
     def send(self, kind: int, database: str, **fields):
         self.link.send(kind, {"database": database, "collection": "c", "durability": "os", **fields})
@@ -99,6 +113,8 @@ class NexaDB:
             ways |= {f"hint i{number}": ("indexed", {"hint": f"i{number}"}) for number in range(len(case.indexes))}
         if refused:
             return {"scan": refused}
+        if operation["op"] == "bulk":
+            return {way: self.bulk(case, ways[way][0]) for way in ("scan", "planner") if way in ways}
         if operation["op"] in READS:
             kind, result = READS[operation["op"]]
             for database, hint in ways.values():
@@ -155,6 +171,30 @@ class NexaDB:
         after = cleaned(self.ask(wire.QUERY, database).value["documents"])
         self.restore(database, case.documents, after)
         return outcome and {**outcome, "after": cleaned(after, new_key)}
+
+    def bulk(self, case: Case, database: str) -> dict:
+        api = official_client()
+
+        def model(write: dict) -> object:
+            if "insert" in write:
+                return api.InsertOne(write["insert"])
+            if write["op"] == "delete":
+                return (api.DeleteMany if write["many"] else api.DeleteOne)(write["filter"])
+            if write.get("many"):
+                return api.UpdateMany(write["filter"], write["update"], write["upsert"])
+            kind, change = (api.UpdateOne, write["update"]) if "update" in write else (api.ReplaceOne, write["replacement"])
+            return kind(write["filter"], change, write["upsert"], sort=write["sort"])
+
+        if database not in self.clients:
+            self.clients[database] = api.NexaClient(f"nexadb://127.0.0.1:{self.node.port}/{database}?durability=os")
+        try:
+            done = self.clients[database].collection("c").bulk_write(map(model, case.operation["writes"]), ordered=case.operation["ordered"])
+        except api.BulkWriteError as error:
+            done = error.result
+        after = cleaned(self.ask(wire.QUERY, database).value["documents"])
+        self.restore(database, case.documents, after)
+        return {"result": {**{name: getattr(done, name) for name in ("inserted", "matched", "modified", "deleted")},
+                           "upserted": sorted(done.upserted_ids), "failed": [each.index for each in done.errors]}, "after": after}
 
     def restore(self, database: str, documents: list[dict], after: list[dict]):
         before, now = {each["_id"]: each for each in documents}, {each["_id"]: repr(each) for each in after}

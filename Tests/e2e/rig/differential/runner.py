@@ -151,6 +151,8 @@ def well_formed(candidate: dict, original: dict) -> bool:
     """Whether both servers still get the same request, with a specified result."""
     if any(type(value) is not type(original[name]) for name, value in candidate.items()):
         return False
+    if original["op"] == "bulk":
+        return candidate.keys() == original.keys() and bool(candidate["writes"]) and all(each in original["writes"] for each in candidate["writes"])
     if isinstance(candidate.get("update"), dict) and not (candidate["update"] and all(name.startswith("$") for name in candidate["update"])):
         return False
     if any(not isinstance(each, dict) for name in ("pipeline", "indexes") for each in candidate.get(name, [])):
