@@ -15,7 +15,7 @@ class Int64(int):
 
 
 def encode(document: dict | list) -> bytes:
-    """BSON of strings, Booleans, integers, dates, UUIDs, arrays and documents."""
+    """BSON of strings, Booleans, numbers, dates, UUIDs, arrays and documents."""
     elements = []
     for name, value in document.items() if isinstance(document, dict) else enumerate(document):
         if isinstance(value, str):
@@ -26,6 +26,8 @@ def encode(document: dict | list) -> bytes:
             kind, data = 0x09, struct.pack("<q", round(value.timestamp() * 1000))
         elif isinstance(value, uuid.UUID):
             kind, data = 0x05, struct.pack("<iB", 16, 4) + value.bytes
+        elif isinstance(value, float):
+            kind, data = 0x01, struct.pack("<d", value)
         elif isinstance(value, Int64):
             kind, data = 0x12, struct.pack("<q", value)
         elif isinstance(value, int):
