@@ -9,6 +9,7 @@ from test_backup import made, restored
 from test_http import Http
 
 from rig import manual, proxy, sphere, wire
+from rig.differential.mongodb import encode
 from rig.node import ROOT, Node, tool
 from rig.plain import PlainClient, Refused
 from rig.sphere import EARTH_RADIUS, point
@@ -271,6 +272,10 @@ def test_the_index_of_a_dump_is_restored(node, db, name, tmp_path):
     (tmp_path / "c.bson").write_bytes(b"\5\0\0\0\0")
     assert json.loads(load(node, name, tmp_path / "c.bson", "--json").stdout)["not_restored"] == ["index 'flat': 2d indexes are not supported"]
     assert [each["keys"] for each in db.ask(wire.LIST_INDEXES)["indexes"]] == [[["kind", 1], ["loc", "2dsphere"]]]
+
+    (tmp_path / "c.bson").write_bytes(encode({"loc": LINE}))
+    omitted = json.loads(load(node, name, tmp_path / "c.bson", "--json", "--drop-collection").stdout)["not_restored"]
+    assert "index 'places'" in omitted[1] and "GeoJSON LineString" in omitted[1]
 
 
 def test_the_index_survives_a_crash_a_backup_and_replication(cluster, make_node, tmp_path):

@@ -118,14 +118,18 @@ struct Import: ParsableCommand {
                 return !signals.isRaised
             }
         }
-        let indexing = Result { if case .complete = summary.end, !dryRun { try make(indexes, validator, line, importer) } }
+        var unbuilt: [String] = []
+        let indexing = Result {
+            if case .complete = summary.end, !dryRun { try make(indexes, validator, line, importer, unbuilt: &unbuilt) }
+        }
         line.clear()
         for warning in importer.warnings { Console.note(warning) }
         if let rejects, !dryRun, summary.progress.counts.rejected > 0, try plan().input.kind == .xlsx {
             let options: String = text.csvOptions(dateColumns: importer.dateColumns)
             Console.note("\(rejects) is CSV; to keep the types of the cells, import it with: \(options)")
         }
-        try finish(summary, omissions)
+        for omission in unbuilt { Console.note("not restored: \(omission)") }
+        try finish(summary, omissions + unbuilt)
         try indexing.get()
     }
 
@@ -155,9 +159,11 @@ struct Import: ParsableCommand {
     }
 
     /// Creates the indexes after the import: this way they are built in one pass and do not slow down the writes. An index that
-    /// the node refuses does not keep the others from being built.
+    /// the node refuses does not keep the others from being built. `unbuilt` receives the `2dsphere` indexes that it refuses:
+    /// only the build shows whether a field holds lines or polygons, so these are omissions and no errors.
     private func make(
-        _ indexes: [ImportIndex], _ validator: ImportValidator?, _ line: ProgressLine, _ importer: Importer
+        _ indexes: [ImportIndex], _ validator: ImportValidator?, _ line: ProgressLine, _ importer: Importer,
+        unbuilt: inout [String]
     ) throws {
         guard !indexes.isEmpty || validator != nil else { return }
         try ToolExit.guarded {
@@ -167,6 +173,10 @@ struct Import: ParsableCommand {
             for index in indexes {
                 do throws(ClientError) { try index.build(database, collection, over: connection, line) } catch {
                     guard case .refused = error else { throw error }
+                    if index.isGeospatial {
+                        unbuilt.append("index '\(index.text)': \(error.description)")
+                        continue
+                    }
                     line.clear()
                     Console.complain("index '\(index.text)': \(error.description)")
                     refusal = refusal ?? error

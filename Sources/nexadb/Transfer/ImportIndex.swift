@@ -29,6 +29,10 @@ struct ImportIndex: ExpressibleByArgument {
         definition = request
     }
 
+    var isGeospatial: Bool {
+        MessagePackValue.map(definition)["keys"]?.arrayValue?.contains { $0.arrayValue?.last == .string(GeoKey.kind) } ?? false
+    }
+
     /// The fields of the index that none of a table's columns fills.
     func fields(missingFrom columns: [String]) -> [String] {
         let keys: MessagePackValue? = MessagePackValue.map(definition)["keys"]
