@@ -13,7 +13,7 @@ import { toast, toastError } from "../ui/toast.js";
 import { merge, updateBetween } from "./changeset.js";
 import { jsonEditor } from "./editor/editor.js";
 import { Folds } from "./folds.js";
-import { idParameters, idText, jsonBlock, TIME_FIELDS } from "./values.js";
+import { idParameters, idText, jsonBlock, TIME_FIELDS, typedId } from "./values.js";
 
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
 /** @typedef {import("../core/json.js").Json | undefined} Id */
@@ -32,6 +32,17 @@ export async function readDocument(page, id) {
   // A proxy that compresses the response weakens the tag, and a weak tag never matches.
   const tag = (response.headers.get("ETag") ?? "").replace(/^W\//, "");
   return { whole, fields, tag, byteCount: new Blob([text]).size };
+}
+
+/**
+ * Returns the id that an input means: the string, unless no document has it and it spells another type.
+ * @param {Page} page @param {string} text
+ */
+export async function findId(page, text) {
+  const typed = typedId(text);
+  if (!typed) return text;
+  const response = await fetchExact("POST", collectionPath(page, "count"), { body: { filter: { _id: text } } });
+  return Number(response.get("count")) ? text : typed;
 }
 
 /** @param {Page} page @param {Id} id @param {() => unknown} onChange */
@@ -54,6 +65,7 @@ function showDocument(page, id, base, onChange) {
     unfold.remove();
   });
   const showFacts = () => fill(facts, [
+    ...typeof id === "string" ? [] : [["Type of _id", idParameters(id)?.id_type]],
     ["Revision", base.tag.replace(/"/g, "")],
     ["Created", `${base.whole.get("_created_at")}`.slice(0, 19).replace("T", " ") + " UTC"],
     ["Updated", `${base.whole.get("_updated_at")}`.slice(0, 19).replace("T", " ") + " UTC"],

@@ -4,8 +4,9 @@ import { h } from "../core/dom.js";
 import { canWrite } from "../core/session.js";
 import { button, input } from "../ui/controls.js";
 import { emptyState } from "../ui/layout.js";
+import { toastError } from "../ui/toast.js";
 import { countButton } from "./count.js";
-import { insertDocument, openDocument } from "./document.js";
+import { findId, insertDocument, openDocument } from "./document.js";
 import { exportButton } from "./files/export.js";
 import { acceptDrops, openImport } from "./files/import.js";
 import { querySource } from "./queries.js";
@@ -23,7 +24,7 @@ export default function (page) {
   /** @param {Event} event */
   function onsubmit(event) {
     event.preventDefault();
-    openDocument(page, id.value, reload);
+    findId(page, id.value).then((found) => openDocument(page, found, reload), toastError);
   }
   const results = resultsView(page, {
     tools: [

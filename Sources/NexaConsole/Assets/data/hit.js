@@ -8,6 +8,7 @@ import { badge } from "../ui/layout.js";
 import { openDocument } from "./document.js";
 import { cell, idText, isVector } from "./values.js";
 
+/** @typedef {import("../core/json.js").Json} Json */
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
 /** @typedef {{field: string, text: string, ranges: [number, number][]}} Highlight */
 
@@ -15,7 +16,7 @@ const FIELDS_SHOWN = 5;
 
 /**
  * @param {import("../core/router.js").Page} page @param {JsonObject} result
- * @param {{onChange: () => unknown, onSimilar?: (id: string) => unknown}} actions
+ * @param {{onChange: () => unknown, onSimilar?: (id: Json | undefined) => unknown}} actions
  */
 export function hit(page, result, { onChange, onSimilar }) {
   const id = result.get("id") ?? result.get("document_id");
@@ -30,7 +31,7 @@ export function hit(page, result, { onChange, onSimilar }) {
       badge(`score ${Number(score.toPrecision(3))}`, "accent"),
       ["text", "vector"].map((kind) =>
         result.get(kind) && badge(`${kind} rank ${toPlain(result.get(kind)).rank}`))),
-      onSimilar && typeof id === "string" && button("Similar", () => onSimilar(id), { icon: "search", kind: "ghost" })),
+      onSimilar && button("Similar", () => onSimilar(id), { icon: "search", kind: "ghost" })),
     highlights.map((passage) => h("p", h("span.muted", `${passage.field} `), marked(passage))),
     h("div.row.meta", others.slice(0, FIELDS_SHOWN).map(([key, value]) =>
       h("span.truncate", h("span.muted", `${clip(key, 40)} `), cell(value)))));

@@ -7,10 +7,11 @@ import { parse } from "../core/json.js";
 import { collectionHref } from "../core/router.js";
 import { field, input, segmented, select } from "../ui/controls.js";
 import { card, emptyState, notice } from "../ui/layout.js";
-import { readDocument } from "./document.js";
+import { findId, readDocument } from "./document.js";
 import { fieldSampler } from "./editor/completion.js";
 import { hit } from "./hit.js";
 import { taskRunner } from "./task.js";
+import { idText } from "./values.js";
 import { draftEditor, workbench } from "./workbench.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
@@ -24,6 +25,8 @@ export default async function (page) {
   const { indexes } = await fetchJson("GET", collectionPath(page, "indexes"), { signal: page.signal });
   const hasText = indexes.some((index) => index.text), vectorIndexes = indexes.filter((index) => index.vector);
   let mode = hasText || !vectorIndexes.length ? "Text" : "Vector";
+  /** @type {Json | undefined} The hit that was chosen. The input has its text, but not its type. */
+  let similar;
 
   const text = input({ type: "search", required: true, placeholder: 'words, "a phrase", -excluded, prefix*' });
   const vector = input({ required: true, placeholder: "[0.12, -0.4, …] or the _id of a document" });
@@ -55,9 +58,10 @@ export default async function (page) {
   /** A hybrid search takes no id, so it gets that document's vector. */
   async function target() {
     if (/^\s*\[/.test(vector.value)) return { vector: parse(vector.value, true) };
-    if (mode === "Vector") return { like: vector.value };
+    const id = idText(similar) === vector.value ? similar : await findId(page, vector.value);
+    if (mode === "Vector") return { like: id };
     /** @type {Json | undefined} */
-    let value = (await readDocument(page, vector.value)).fields;
+    let value = (await readDocument(page, id)).fields;
     for (const key of path.value.split(".")) value = value instanceof Map ? value.get(key) : undefined;
     if (!value) throw new Error(`The document ${vector.value} has no field ${path.value}.`);
     return { vector: value };
@@ -69,9 +73,10 @@ export default async function (page) {
     ...(mode !== "Text" && { field: path.value, metric: metric.value, ...await target() }),
   });
 
-  /** @param {string} id */
+  /** @param {Json | undefined} id */
   function findSimilar(id) {
-    vector.value = id;
+    similar = id;
+    vector.value = idText(id);
     fill(modes, segmented("Kind of search", MODES, "Vector", setMode));
     setMode("Vector");
     form.requestSubmit();

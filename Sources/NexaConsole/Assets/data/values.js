@@ -74,6 +74,17 @@ export function idParameters(id) {
   return uuid ? { id: uuid, id_type: "uuid" } : objectId ? { id: objectId, id_type: "objectId" } : undefined;
 }
 
+/**
+ * Returns the integer, UUID or ObjectId with this text, if there is one.
+ * @param {string} text
+ */
+export function typedId(text) {
+  if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text)) return new Map([["$uuid", text]]);
+  if (/^[\da-f]{24}$/i.test(text)) return new Map([["$oid", text]]);
+  const isInteger = /^(0|-?[1-9]\d*)$/.test(text) && BigInt(text) >= -(2n ** 63n) && BigInt(text) < 2n ** 64n;
+  return isInteger ? new JsonNumber(text) : undefined;
+}
+
 /** @param {Json | undefined} id */
 export const idText = (id) => idParameters(id)?.id ?? "";
 

@@ -8,8 +8,10 @@
  * @property {unknown[]} [bounds]
  * @property {Plan[]} [indexes]
  * @property {number} [keys]
- * @property {string} [from]
- * @property {string} [below]
+ * @property {unknown} [from]
+ * @property {unknown} [after]
+ * @property {unknown} [below]
+ * @property {unknown} [through]
  * @property {boolean} [filter]
  * @property {string} [sort]
  * @property {number} [estimate]
@@ -77,11 +79,12 @@ export function accessTitle(plan) {
  * likewise.
  * @param {Plan} plan
  */
-function keyRange({ from, below }) {
-  /** @type {(key: string | undefined, plain: string, padded: string) => object} */
+function keyRange({ from, below, after, through }) {
+  /** @type {(key: unknown, plain: string, padded: string) => object} */
   const bound = (key, plain, padded) =>
-    key === undefined ? {} : key.endsWith("\0") ? { [padded]: key.slice(0, -1) } : { [plain]: key };
-  return { _id: { ...bound(from, "$gte", "$gt"), ...bound(below, "$lt", "$lte") } };
+    typeof key === "string" && key.endsWith("\0") ? { [padded]: key.slice(0, -1) } : { [plain]: key };
+  const bounds = { $gt: after, ...bound(from, "$gte", "$gt"), $lte: through, ...bound(below, "$lt", "$lte") };
+  return { _id: Object.fromEntries(Object.entries(bounds).filter(([, key]) => key !== undefined)) };
 }
 
 /**
