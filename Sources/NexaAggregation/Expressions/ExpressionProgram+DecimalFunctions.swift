@@ -42,7 +42,6 @@ extension ExpressionProgram {
         case .atan2: return .decimal(Decimal128(nexa_decimal_atan2(x.bits, y.bits)))
         default:
             guard x.sign(from: 0) > 0, y.sign(from: 0) > 0, y.sign(from: 1) != 0 else { return nil }
-            if x.isNaN || y.isNaN { return .float(.nan) }
             if y.sign(from: 2) == 0 { return .decimal(x.applying(NEXA_DECIMAL_LOG2)) }
             if y.sign(from: 10) == 0 { return .decimal(x.applying(NEXA_DECIMAL_LOG10)) }
             return .decimal(x.applying(NEXA_DECIMAL_LOG) / y.applying(NEXA_DECIMAL_LOG))

@@ -59,10 +59,11 @@ extension ExpressionProgram {
         if right.isNullOrMissing { return single.null }
         guard let second = UpdateNumber(right) else { throw wrongType(node.op, "numbers", right) }
         let result: UpdateNumber?
-        if first.isDecimal || second.isDecimal {
+        let (x, y): (Double, Double) = (first.asDouble, second.asDouble)
+        // As in MongoDB, a logarithm with NaN is one of doubles.
+        if first.isDecimal || second.isDecimal, node.op == .atan2 || !(x.isNaN || y.isNaN) {
             result = try function(node.op, of: first.asDecimal, second.asDecimal)
         } else {
-            let (x, y): (Double, Double) = (first.asDouble, second.asDouble)
             result = node.op == .atan2 ? .float(atan2(x, y)) : x <= 0 || y <= 0 || y == 1 ? nil : .float(log(x) / log(y))
         }
         guard let result else { throw failure(.log, "needs a number above 0, and a base above 0 other than 1") }
