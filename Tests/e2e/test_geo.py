@@ -143,6 +143,20 @@ def test_a_document_with_several_points_comes_once_at_its_nearest(db):
         assert sorted(found(db, {"loc": {"$geoWithin": {"$box": [[-3, -1], [6, 1]]}}}, hint=hint)) == ["a", "b", "c"]
 
 
+def test_a_track_of_many_points_is_not_read_for_each_of_them(db):
+    fill(db, [{"_id": 1, "loc": [[step / 1000, 1] for step in range(30_000)]}, {"_id": 2, "loc": [100, 0]}, {"_id": 3, "loc": [5, 4]}])
+    assert found(db, near([5, 5])) == paged(db, near([5, 5]), 1) == [3, 1, 2]
+
+
+def test_a_unique_value_is_looked_up_instead_of_searching_outward(db, rng):
+    documents = [{**each, "code": number} for number, each in enumerate(cloud(rng, ROME, 500))]
+    fill(db, documents)
+    db.ask(wire.CREATE_INDEX, keys="code", unique=True)
+    filters = {**near(ROME), "code": {"$in": [7, 8, 9]}}
+    assert db.ask(wire.EXPLAIN, filters=filters)["plan"]["index"] == "code_1"
+    assert found(db, filters) == by_distance(documents[7:10], ROME)
+
+
 def test_without_an_index_the_distances_spill(make_node, rng):
     with Session(make_node("small", "--memory", "32MiB").start(), collection="c") as db:
         documents = [{**each, "_id": each["_id"] * 100} for each in cloud(rng, ROME, 12_000)]

@@ -17,6 +17,7 @@ from test_http import Http
 from rig import proxy, typed, wire
 from rig.node import ROOT, Node, tool
 from rig.plain import PlainClient, Refused
+from rig.terminal import Terminal
 from rig.typed import decimal, object_id, regex, uuid
 
 OID, UID = "57e193d7a9cc81b4027498b5", "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
@@ -192,6 +193,27 @@ def test_an_export_is_imported_without_loss(node, db, name, tmp_path, written, r
     run(node, "import", f"{name}_copy", tmp_path / "out.jsonl", *read)
     assert own(db.get(f"{name}_copy", "a")) == document
     assert run(node, "export", name, "-", "--format", "csv", "--fields", ",".join(VALUES)).splitlines()[1] == f"12.50,{OID},{UID},/^a//im"
+
+
+def test_column_types_restore_them_from_csv(node, db, name, tmp_path):
+    (tmp_path / "in.csv").write_text(f'_id;price;key\n{OID};"1.012,50";{UID}\n')
+    types = ["--types", "_id=objectId,price=decimal,key=uuid"]
+    run(node, "import", name, tmp_path / "in.csv", *types)
+    assert own(db.get(name, object_id(OID))) == {"price": decimal("1012.50"), "key": uuid(UID)}
+    for row, column in [(f"57,1,{UID}", "objectId"), (f"{OID},1.5x,{UID}", "decimal"), (f"{OID},1,{OID}", "uuid")]:
+        (tmp_path / f"{column}.csv").write_text(f"_id,price,key\n{row}\n")
+        assert f"is no {column}" in run(node, "import", name, tmp_path / f"{column}.csv", *types, code=1)
+
+
+def test_a_terminal_shows_them_as_they_are_typed(node, db, name):
+    db.create(name, {"_id": "a", **VALUES})
+    shell = Terminal(node.port, term="dumb")
+    try:
+        shell.read_until("default> ")
+        shown = shell.run(f"db.{name}.get('a')")
+    finally:
+        shell.child.close(force=True)
+    assert all(text in shown for text in ('NumberDecimal("12.50")', f'ObjectId("{OID}")', f'UUID("{UID}")', 'RegExp("^a/", "im")')), shown
 
 
 def test_a_cluster_refuses_them_until_all_members_know_them(proxied, monkeypatch):

@@ -101,7 +101,7 @@ package struct IndexDefinition: Sendable {
             throw refusal(
                 "keys",
                 "'keys' must be {field: 1 or -1}, [[field, 1 or -1], ...] or a field name, at most \(SortSpec.keyCountMax)"
-            )
+                    + "; one field may be \"2dsphere\"")
         }
         guard let keys = spec?.keys else { throw refusal("keys", "'keys' names no field") }
         let paths = keys.map(\.path.text)

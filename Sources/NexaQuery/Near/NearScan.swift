@@ -7,21 +7,35 @@ import NexaWire
 /// The candidates of a `$near`, nearest first and each once, at one snapshot. Confined to one thread
 /// at a time.
 final class NearScan: DocumentSource, SourceDocuments {
+    private static let largeByteCount: Int = 1024
+
     let snapshot: Snapshot
     let order: any NearOrder
     private let reader: Reader
     private let collectionID: UInt32
     /// Set if `order` can name a document at several distances, of which only the least counts.
     private let repeated: NearCondition?
+    /// Large documents that have been passed at their least distance. Reading one again for each of its
+    /// points would take quadratic time. A cache: it is emptied when it gets no more memory.
+    private var passed: Set<DocumentKey> = []
+    private var passedByteCount: Int = 0
+    private var memory: MemoryReservation
     /// The engine's key of the current document; empty while `order` is working.
     private var key: DocumentKeys = DocumentKeys()
     private var distance: Double = 0
+    /// `distance` is known to be the document's least. Judging it again after each pause could take
+    /// every step's whole time.
+    private var isJudged: Bool = false
     private var document: StoredValue?
     private var work: Int = 0
     private var reportedCount: Int = 0
     private(set) var isValid: Bool = true
 
-    init(_ order: any NearOrder, repeating: NearCondition?, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection) {
+    init(
+        _ order: any NearOrder, repeating: NearCondition?, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection,
+        _ context: WorkContext
+    ) {
+        memory = MemoryReservation(context, for: "The search of $near")
         (self.order, repeated, self.snapshot, self.reader, collectionID) = (order, repeating, snapshot, reader, collection.id)
     }
 
@@ -52,9 +66,10 @@ final class NearScan: DocumentSource, SourceDocuments {
         switch try order.next() {
         case .end: isValid = false
         case .working(let byteCount): work += byteCount
+        case .document(let found, _) where !passed.isEmpty && passed.contains(DocumentKey(bytes: found)): work += 256
         case .document(let found, let itsDistance):
             key.append(found, in: collectionID)
-            distance = itsDistance
+            (distance, isJudged) = (itsDistance, false)
             try load()
         }
     }
@@ -63,9 +78,16 @@ final class NearScan: DocumentSource, SourceDocuments {
         do throws(StorageError) { document = try reader.get(key[0], hash: DocumentWorker.hash(key[0]), at: snapshot.lsn) } catch {
             throw DocumentError(error)
         }
-        guard let repeated, let view = DocumentView(key: .none, value: value, lsn: 0) else { return }
+        guard let repeated, !isJudged, let view = DocumentView(key: .none, value: value, lsn: 0) else { return }
         work += 4 * view.bytes.count
-        if repeated.nearest(in: view.bytes)?.distance != distance { document = nil }
+        isJudged = repeated.nearest(in: view.bytes)?.distance == distance
+        if isJudged { return }
+        document = nil
+        defer { key.removeAll() }
+        guard view.bytes.count > Self.largeByteCount else { return }
+        passedByteCount += 96 + documentKey.count
+        if !memory.tryGrow(to: passedByteCount) { (passed, passedByteCount) = ([], 0) }
+        passed.insert(DocumentKey(bytes: documentKey))
     }
 
     func park() {
@@ -86,9 +108,14 @@ extension MatchScan {
         let snapshot: Snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
         if collection.hasKeptIndexes { try Self.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: request.mayBlock) }
         let reader: Reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
-        // The documents that the filter names are few, wherever they lie.
-        let isSorted: Bool = request.behind != nil || (request.hint == nil && (keyRange.exactKeys != nil || keyRange.isEmpty))
+        // The documents that the filter names, by key or by a unique index, are few, wherever they lie.
+        var isSorted: Bool = request.behind != nil || (request.hint == nil && (keyRange.exactKeys != nil || keyRange.isEmpty))
         var known: FilterBounds = bounds ?? filter.bounds(coversRegions: false)
+        for index: Index in collection.indexes
+        where request.hint == nil && index.definition.isUnique && index.usableFrom <= snapshot.lsn {
+            let planned: PlannedIndex = PlannedIndex(index, try index.facts(engine, reader, at: snapshot.lsn))
+            if IndexBounds(planned, known)?.pointCount == planned.keys.count { isSorted = true }
+        }
         known.regions = [.everywhere(at: near.path)]
         var best: (index: Index, planned: PlannedIndex, bounds: IndexBounds)?
         for index: Index in collection.indexes where !isSorted && index.usableFrom <= snapshot.lsn {
@@ -112,7 +139,7 @@ extension MatchScan {
             var plan: QueryPlan = matches.plan
             (plan.order, plan.isFiltered) = (.memory, true)
             let order: SortedDistances = SortedDistances(matches, near, request, context)
-            self.init(.near(NearScan(order, repeating: nil, snapshot, reader, collection)), filter, plan, nil)
+            self.init(.near(NearScan(order, repeating: nil, snapshot, reader, collection, context)), filter, plan, nil)
             return
         }
         let order: NearestEntries = NearestEntries(
@@ -122,7 +149,7 @@ extension MatchScan {
             access: .indexes([.init(name: planned.name, keys: planned.keys, bounds: found)]), order: .index, isFiltered: true)
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
         index.noteUse(at: WallClock.system.microseconds())
-        let scan: NearScan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection)
+        let scan: NearScan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
         self.init(.near(scan), filter, plan, presence)
     }
 }

@@ -2,14 +2,26 @@ import NexaWire
 
 /// Lays out JSON for reading. A value that fits stays on one line; larger maps and arrays have one line for each entry; long
 /// lists of scalars (such as vectors) have several values on each line. `JSONText` writes the values.
-package enum JSONLayout {
+package struct JSONLayout {
     private static let indent = 2
 
-    /// `value` in lines of about `width` columns.
-    package static func pretty(_ value: MessagePackValue, width: Int = 100) -> String { lines(value, indent: 0, width: width) }
+    private var style: JSONText.Style = JSONText.Style()
 
-    private static func lines(_ value: MessagePackValue, indent: Int, width: Int) -> String {
-        let line = JSONText.write(value)
+    /// `value` in lines of about `width` columns.
+    package static func pretty(_ value: MessagePackValue, width: Int = 100, forms: JSONText.Forms = .named) -> String {
+        var layout: JSONLayout = JSONLayout()
+        layout.style.forms = forms
+        return layout.lines(value, indent: 0, width: width)
+    }
+
+    private func text(_ value: MessagePackValue) -> String {
+        let output: OutputBytes = OutputBytes()
+        value.encoded().withUnsafeBytes { try? JSONText.write($0, into: output, style: style) }
+        return output.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
+    }
+
+    private func lines(_ value: MessagePackValue, indent: Int, width: Int) -> String {
+        let line = text(value)
         if indent + TextWidth.columns(of: line) <= width { return line }
         let inner = indent + Self.indent
         let margin = "\n" + String(repeating: " ", count: inner)
@@ -30,7 +42,7 @@ package enum JSONLayout {
         }
     }
 
-    private static func isScalar(_ value: MessagePackValue) -> Bool {
+    private func isScalar(_ value: MessagePackValue) -> Bool {
         switch value {
         case .array, .map: false
         default: true
@@ -38,9 +50,9 @@ package enum JSONLayout {
     }
 
     /// Joins scalars into lines with as many values as fit.
-    private static func filled(_ values: [MessagePackValue], width: Int) -> [String] {
+    private func filled(_ values: [MessagePackValue], width: Int) -> [String] {
         var lines: [String] = []
-        for text in values.map({ JSONText.write($0) }) {
+        for text in values.map(text) {
             if let last = lines.last, TextWidth.columns(of: last) + TextWidth.columns(of: text) + 3 <= width {
                 lines[lines.count - 1] = last + ", " + text
             } else {

@@ -37,7 +37,9 @@ package struct ResultWriter {
         count += 1
         switch mode {
         case .json:
-            let text = JSONLayout.pretty(value, width: min(width ?? Self.jsonWidthMax, Self.jsonWidthMax))
+            // Pasted into a statement, Extended JSON would become a string or a double.
+            let text = JSONLayout.pretty(
+                value, width: min(width ?? Self.jsonWidthMax, Self.jsonWidthMax), forms: isForTerminal ? .constructors : .named)
             emit(TerminalText.visible(text, keepsLineEnds: true))
         case .jsonl: emit(TerminalText.visible(JSONText.write(value)))
         case .line: addLines(value)

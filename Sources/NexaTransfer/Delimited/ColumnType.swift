@@ -4,7 +4,8 @@ import NexaWire
 package enum ColumnType: String, CaseIterable, Sendable {
     /// The text without changes; the default.
     case string
-    case int, double, bool
+    case int, double, decimal, bool, uuid
+    case objectID = "objectId"
     /// ISO 8601, in UTC unless it has a zone, or a `LocalDate`.
     case date
     /// Base64.
@@ -41,6 +42,15 @@ package enum ColumnType: String, CaseIterable, Sendable {
                 throw problem(column, text)
             }
             output.writeDouble(number)
+        case .decimal:
+            guard let number = Decimal128(text: try number(text, column, forms)) else { throw problem(column, text) }
+            TypedValue.decimal(number).value.encode(into: output)
+        case .uuid, .objectID:
+            let word: String = String(decoding: text, as: UTF8.self)
+            guard let id = self == .uuid ? TypedValue(uuid: word) : TypedValue(objectID: word) else {
+                throw problem(column, text)
+            }
+            id.value.encode(into: output)
         case .bool:
             switch String(decoding: text, as: UTF8.self).lowercased() {
             case "true", "1": output.writeBool(true)

@@ -16,7 +16,7 @@ package struct ValueForms: Equatable, Sendable {
         for row in rows {
             for (field, type) in zip(row.fields, types) {
                 switch type {
-                case .int, .double: marks.formUnion(Self.marks(field.text))
+                case .int, .double, .decimal: marks.formUnion(Self.marks(field.text))
                 case .auto where !field.isQuoted && !LocalNumber.isAddress(field.text.utf8):
                     marks.formUnion(Self.marks(field.text))
                 case .date: orders.formUnion(Self.orders(field.text))

@@ -21,6 +21,8 @@ package enum JSONText {
         case named
         /// All types as `mongoexport` writes them: relaxed Extended JSON, version 2.
         case mongoDB
+        /// A `TypedValue` is a call such as `ObjectId("...")`, which is not JSON, but which the shell reads back.
+        case constructors
     }
 
     package struct Style: Sendable {
@@ -230,6 +232,7 @@ private struct Writer {
             try writeForm(["$date": ["$numberLong": .string(String(milliseconds))]])
         } else if style.forms != .own, let typed = TypedValue(type: type, body: body) {
             if style.forms == .mongoDB, case .uuid = typed { return try writeBinary(body, subtype: "04") }
+            if style.forms == .constructors { return append(typed.constructor) }
             try writeForm(typed.extendedJSON)
         } else if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
             openSingle("$date")

@@ -103,6 +103,16 @@ package enum TypedValue: Sendable {
         }
     }
 
+    /// The expression of the shell that makes it.
+    var constructor: String {
+        switch self {
+        case .uuid: "UUID(\"\(text)\")"
+        case .objectID: "ObjectId(\"\(text)\")"
+        case .decimal: "NumberDecimal(\"\(text)\")"
+        case .regex(let pattern, let options): "RegExp(\(JSONText.write(.string(pattern))), \"\(options)\")"
+        }
+    }
+
     private static func isOption(_ byte: UInt8) -> Bool { (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) }
 
     private static func hexadecimal(_ bytes: ArraySlice<UInt8>) -> String {

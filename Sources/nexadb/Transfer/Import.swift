@@ -222,7 +222,7 @@ struct Import: ParsableCommand {
         var input = InputPlan(path: file, format: kind)
         let format = input.format
         if keepTypes && ![.json, .jsonl, .geojson, .bson].contains(kind) {
-            throw ValidationError("--keep-types is for json, jsonl and bson")
+            throw ValidationError("--keep-types is for json, jsonl and bson; give the types of columns with --types")
         }
         input.keepsTypes = keepTypes
         input.mustHaveColumns = isText

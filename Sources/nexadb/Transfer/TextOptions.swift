@@ -19,7 +19,7 @@ struct TextOptions: ParsableArguments {
     var skipRows: String?
     @Option(
         help: ArgumentHelp(
-            "CSV and TSV: column types: string (default), int, double, bool, date, binary, json or auto.",
+            "CSV and TSV: column types: string (default), int, double, decimal, bool, date, binary, uuid, objectId, json or auto.",
             valueName: "column=type,..."))
     var types: String?
     @Flag(help: "CSV and TSV: convert unquoted numbers, true, false and empty cells to numbers, booleans and null.")

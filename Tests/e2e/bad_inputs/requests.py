@@ -39,7 +39,7 @@ def _(node):
 
 @case(21, "keys of 1,025 bytes and 1 MiB, empty, no string", "ERROR (BAD_REQUEST|TOO_LARGE), open( / ERROR TOO_LARGE, open)?")
 def _(node):
-    return each(payload(node, kind, wire.pack(body)) for key in ("k" * 1025, "k" * (1 << 20), "", 5, None)
+    return each(payload(node, kind, wire.pack(body)) for key in ("k" * 1025, "k" * (1 << 20), "", 5.5, None)
                 for kind, body in ((wire.READ, {"collection": "bad", "key": key}),
                                    *([(wire.CREATE, {"collection": "bad", "data": {"_id": key}})] if key is not None else [])))
 

@@ -52,7 +52,7 @@ def checked_key(key: object) -> Key:
     # numpy's integers, which the rows of a data frame have, are no `int`.
     if isinstance(key, Integral) and not isinstance(key, bool):
         return int(key)
-    raise invalid(f"a key is a str, an int, a UUID or an ObjectId, not {type(key).__name__}", "key")
+    raise invalid(f"a key is a str, an int, a uuid.UUID or a nexadb.ObjectId, not {type(key).__name__}", "key")
 
 
 def packed_keys(keys: Iterable[Key]) -> bytes:
