@@ -39,6 +39,7 @@ final class EquiJoin {
     private var lastPosition: Int?
     private let filter: RowBuffer
     private var keys: DocumentKeys = DocumentKeys()
+    private var keyReader: Reader?
     private var buffer: OutputBytes?
 
     /// `computed`: the fields that the documents get, beside `field`.
@@ -151,9 +152,11 @@ final class EquiJoin {
     /// The usual search, for one key, without a filter and a plan.
     private func fetch(key: UnsafeRawBufferPointer, _ sink: Stage) throws(DocumentError) {
         guard let collection, NameRules.isValidKey(key) else { return }
-        let reader: Reader = source.engine.makeReader()
+        let reader: Reader = keyReader ?? source.engine.makeReader()
+        keyReader = reader
         reader.transaction = source.snapshot?.transaction
-        defer { withExtendedLifetime(reader) {} }
+        // A paused pipeline must not keep memtables alive.
+        defer { reader.release() }
         keys.removeAll()
         keys.append(key, in: collection.id)
         let lsn: LSN = max(source.engine.visibleLSN, source.atLeast)

@@ -9,7 +9,9 @@ extension FilterCompiler {
     mutating func bindKey(_ op: nexa_filter_op, _ path: FilterPath, _ operands: some Sequence<UnsafeRawBufferPointer>) {
         guard operands.allSatisfy(comparesAsKey) else { return }
         func narrow(_ range: inout KeyRange) {
-            guard op != NEXA_FILTER_EQ else { return range.require(oneOf: operands.compactMap { DocumentKey(id: $0)?.bytes }) }
+            guard op != NEXA_FILTER_EQ else {
+                return range.require(oneOf: operands.compactMap { FilterCompiler.string($0) ?? DocumentKey(id: $0)?.bytes })
+            }
             for operand in operands { range.require(op, ofTypeOf: operand) }
         }
         if path.isKey {

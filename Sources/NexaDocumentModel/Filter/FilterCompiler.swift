@@ -237,7 +237,12 @@ package struct FilterCompiler {
         let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)
         defer { withExtendedLifetime(times) {} }
-        members.sort { subject.collation.compare($0, $1) < 0 }
+        if subject.collation.isBinary, members.allSatisfy({ $0[0] & 0xE0 == 0xA0 }) {
+            // Short strings, such as ids, need no decoding.
+            members.sort { isBelow(UnsafeRawBufferPointer(rebasing: $0[1...]), UnsafeRawBufferPointer(rebasing: $1[1...])) }
+        } else {
+            members.sort { [collation = subject.collation] in collation.compare($0, $1) < 0 }
+        }
         program.nodes[node].operand = UInt32(program.members.count)
         program.nodes[node].operand_len = UInt32(members.count)
         for member in members {
