@@ -3,6 +3,7 @@
 
 Everything is done on copies: folders of a node that was stopped and of one that was killed, two backups, and the nodes of a cluster.
 From a19e035b on also a store with indexes, a cluster with changed members, and one with a witness.
+From 1f8f6491 on also WAL archives.
 """
 import json
 import os
@@ -12,9 +13,11 @@ import sys
 import tempfile
 from pathlib import Path
 
+import check_indexed
+from features import archive
+
 import node as nodes
 import wire
-from make_indexed import VECTOR_INDEXES, VECTORS
 from node import Node, Report, extract, tool
 
 if len(sys.argv) != 3:
@@ -23,8 +26,6 @@ RELEASE = Path(sys.argv[2]).resolve()
 CONTENT = json.loads((RELEASE / "content.json").read_text())
 ANN = {"username": "ann", "password": CONTENT["users"]["ann"]["password"]}
 AS_ANN = {"NEXADB_USER": "ann", "NEXADB_PASSWORD": ANN["password"]}
-#: Releases whose vector indexes have no stopping rules, so that a leader retrains them.
-RETRAINED = {"a19e035b"}
 STAGES = [stage["name"] for stage in CONTENT["stages"]]
 
 
@@ -223,40 +224,15 @@ def check_witnessed(report: Report, binary: str, folder: Path):
                 check_majority_write(report, leader, [follower], expected["documents"], "witness")
 
 
-def contains(found, expected) -> bool:
-    """A map may have more fields than expected; arrays and other values must match one to one."""
-    if isinstance(expected, dict):
-        return isinstance(found, dict) and all(name in found and contains(found[name], value) for name, value in expected.items())
-    if isinstance(expected, list):
-        return isinstance(found, list) and len(found) == len(expected) and all(map(contains, found, expected))
-    return type(found) is type(expected) and found == expected
-
-
-def check_probes(report: Report, link: wire.Wire, name: str):
-    for probe in CONTENT["indexed"]:
-        _, response = link.call(probe["type"], wire.Raw(bytes.fromhex(probe["payload"])))
-        response.get("indexes", []).sort(key=lambda index: index["name"])  # their order is unspecified
-        for index in response.get("indexes", []):
-            # `vectors` is the count at the last training, which may follow the probe that deletes one.
-            if index.get("vectors") == VECTORS - 1:
-                index["vectors"] = VECTORS
-        report.check(contains(response, probe["expected"]),
-                     f"{name}: {probe['what']}: {nodes.short(probe['expected'])} is not in {response}")
-
-
-def check_indexed(report: Report, binary: str, folder: Path):
-    """Sends the probes of make_indexed.py after recovery, once the vector indexes are upgraded, and
-    after a clean restart."""
+def check_indexes(report: Report, binary: str, folder: Path) -> None:
     data = extract(RELEASE / "indexed.tar.gz", folder)
-    for name in ("indexed", "indexed, opened again"):
-        found = tool(binary, "check", "--quiet", data)
-        report.check(found.returncode == 0, f"{name}: nexadb check: {found.stdout[-300:]}{found.stderr[-300:]}")
-        with Node(binary, data) as running, wire.Wire(running.port, client="check_data") as link:
-            check_probes(report, link, name)
-            if name == "indexed" and RELEASE.name in RETRAINED:
-                nodes.wait(lambda: running.log.read_text().count("vector index built") == len(VECTOR_INDEXES), "retraining", 120)
-                check_probes(report, link, f"{name}, upgraded")
-            report.equal(running.stop(), 0, f"{name}: exit code")
+    check_indexed.check(report, binary, data, RELEASE.name, CONTENT)
+
+
+def check_archives(report: Report, binary: str, folder: Path) -> None:
+    repositories = extract(RELEASE / "archives.tar.gz", folder)
+    for name, moments in CONTENT["archives"].items():
+        check_part(report, name, archive.check, report, binary, repositories / name, moments)
 
 
 def check_part(report: Report, name: str, part, *arguments):
@@ -270,10 +246,11 @@ def check_part(report: Report, name: str, part, *arguments):
 def main(binary: str) -> int:
     report, folder = Report(), Path(tempfile.mkdtemp(prefix="released-data-"))
     try:
-        for archive, stage in (("data.tar.gz", "stopped"), ("data-killed.tar.gz", "killed")):
-            check_part(report, stage, check_store, report, binary, extract(RELEASE / archive, folder), stage, stage)
+        for name, stage in (("data.tar.gz", "stopped"), ("data-killed.tar.gz", "killed")):
+            check_part(report, stage, check_store, report, binary, extract(RELEASE / name, folder), stage, stage)
         check_part(report, "backups", check_backups, report, binary, folder)
-        for name, part in (("cluster", check_cluster), ("members", check_members), ("witnessed", check_witnessed), ("indexed", check_indexed)):
+        for name, part in (("cluster", check_cluster), ("members", check_members), ("witnessed", check_witnessed),
+                           ("indexed", check_indexes), ("archives", check_archives)):
             if name in CONTENT:
                 check_part(report, name, part, report, binary, folder)
     finally:

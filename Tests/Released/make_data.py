@@ -15,6 +15,9 @@ import tempfile
 import time
 from pathlib import Path
 
+from features import archive as wal_archive
+from features import text
+
 import make_indexed
 import node as nodes
 import wire
@@ -211,7 +214,7 @@ def first(store: Store, flush):
     flush()
 
 
-def second(store: Store, flush):
+def second(store: Store, flush, compact):
     store.drop("shop/dropped", remembered=True)
     store.link.ask(wire.DROP_DATABASE, {"database": "closed"})
     store.databases.remove("closed")
@@ -220,7 +223,7 @@ def second(store: Store, flush):
         store.update("shop/orders", f"o{number}", {"state": "sent", "sent": {"by": "boat"}})
     for number in range(1, 60, 6):
         store.delete("shop/orders", f"o{number}")
-    flush()
+    compact()
     store.batch("archive/events", [{"op": "put", "key": f"e{number:05}", "data": {"replaced": number}} for number in range(0, 1000, 50)]
                 + [{"op": "delete", "key": f"e{number:05}"} for number in range(7, 1000, 100)]
                 + [{"op": "update", "key": "e00001", "updates": {"word": None, "new": True}}])
@@ -256,6 +259,11 @@ def archive(name: str, folder: Path, out: Path):
                         "--use-compress-program=gzip -9n", "--directory", sparse, folder.name], check=True)
 
 
+def table_formats(folder: Path) -> set[int]:
+    """The versions in the footers of the tables; see docs/reference/formats/sstable.md."""
+    return {table.read_bytes()[-120] for table in folder.rglob("*.sst")}
+
+
 def make_store(binary: str, work: Path, out: Path) -> dict:
     store, data, backups = Store(), work / "data", work / "backup"
     password = {"NEXADB_USER": ANN["username"], "NEXADB_PASSWORD": ANN["password"]}
@@ -283,7 +291,7 @@ def make_store(binary: str, work: Path, out: Path) -> dict:
         first(store, flush)
         store.end_stage("first")
         back_up(backups, "first", running.port)
-        second(store, flush)
+        second(store, flush, lambda: tool(binary, "compact", "--port", running.port, **password))
         store.end_stage("second")
         back_up(backups, "second", running.port)
         with wire.Wire(running.port, **ANN) as watcher:
@@ -299,6 +307,7 @@ def make_store(binary: str, work: Path, out: Path) -> dict:
         assert sum(count > 0 for count in levels) >= 2, f"tables in levels {levels}"
         print("tables in levels", levels)
         assert running.stop() == 0
+    assert table_formats(data) == table_formats(backups) == {1, 2}
     archive("data.tar.gz", data, out)
     archive("backup.tar.gz", backups, out)
     with Node(binary, data) as running:
@@ -396,7 +405,13 @@ def main(binary: str, out: Path):
         content = {"made": time.strftime("%Y-%m-%d", time.gmtime()), **make_store(binary, work, out), "cluster": make_cluster(binary, work, out)}
         content |= {"members": make_members(binary, work, out), "witnessed": make_witnessed(binary, work, out),
                     "indexed": make_indexed.make(binary, work / "indexed")}
+        tables = (work / "indexed").rglob("*.sst")
+        assert table_formats(work / "indexed") == {2}
+        assert any(b"!dictionary.0" in table.read_bytes() for table in tables)
         archive("indexed.tar.gz", work / "indexed", out)
+        content |= {"analyzers": text.fingerprints(binary, work),
+                    "archives": wal_archive.make(binary, work / "archives")}
+        archive("archives.tar.gz", work / "archives", out)
         (out / "content.json").write_text(json.dumps(content, indent=0, ensure_ascii=True) + "\n")
     finally:
         shutil.rmtree(work)

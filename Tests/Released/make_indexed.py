@@ -1,14 +1,14 @@
 """The store with indexes: every kind of index, expiry, vector indexes, and writes by operators.
 
-`make` returns probes: requests with the responses that a later version must give. Each response
-is computed here from the documents that were written, or spelled out; none is copied from a node.
+`make` returns the probes, including those of the modules in `features`.
 """
 import random
 import struct
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
+
+from features import FEATURES, Probed, between, catalog, collation, geo, text, transactions, typed
 
 import node as nodes
 import wire
@@ -53,21 +53,12 @@ def point(key: str, group: int) -> dict:
     return {"_id": key, "group": group, "vector": packed, "other": {"vector": packed}}
 
 
-class Store:
-    """A connection, the model of the collection `people`, and the probes so far."""
+class Store(Probed):
+    """Adds the model of the collection `people`."""
 
-    def __init__(self, link: wire.Wire):
-        self.link = link
+    def __init__(self, node: Node, link: wire.Wire) -> None:
+        super().__init__(node, link)
         self.people: dict[str, dict] = {}
-        self.probes: list[dict] = []
-
-    def ask(self, kind: int, collection: str, **fields: object) -> dict:
-        return self.link.ask(kind, {"collection": collection, **fields})
-
-    def probe(self, what: str, kind: int, collection: str, fields: dict, expected: dict) -> None:
-        """The response must contain `expected`: see `contains` in check_data.py."""
-        self.probes.append({"what": what, "type": kind, "expected": expected,
-                            "payload": wire.pack({"collection": collection, **fields}).hex()})
 
     def add_people(self, numbers: range) -> None:
         added = [person(number) for number in numbers]
@@ -191,7 +182,10 @@ def probe_vectors(store: Store) -> None:
             store.probe(f"search by {precision}", wire.VECTOR_SEARCH, "points", search,
                         {"results": [{"document": {"group": group}}] * limit})
         store.probe(f"plan of {precision}", wire.EXPLAIN, "points", search,
-                    {"plan": {"access": "vector index", "index": precision}})
+                    {"plan": {"access": "vector index", "index": precision},
+                     "documents_examined": between(1, VECTORS // 4)})
+        store.probe(f"filtered search by {precision}", wire.VECTOR_SEARCH, "points",
+                    {**search, "filters": {"group": 9}}, {"results": [{"document": {"group": 9}}]})
     store.probe("search without clusters", wire.VECTOR_SEARCH, "few", {"vector": corner(3), "limit": 1},
                 {"results": [{"document_id": "f3"}]})
 
@@ -209,13 +203,17 @@ def probe_writes(store: Store) -> None:
 
 
 def make(binary: str, data: Path) -> list[dict]:
-    with Node(binary, data) as running, wire.Wire(running.port, timeout=120, client="make_data") as link:
-        store = Store(link)
+    with Node(binary, data) as running, wire.Wire(running.port, timeout=120, features=FEATURES) as link:
+        store = Store(running, link)
+        parts = [part.fill(store) for part in (text, geo, collation, typed, catalog, transactions)]
         fill_tables(store)
-        with tempfile.TemporaryDirectory(dir=data.parent) as discarded:  # a backup flushes the memtables
-            made = tool(binary, "backup", "create", discarded, "--port", running.port)
-            assert made.returncode == 0, made.stderr
+        for part in parts:
+            next(part)
+        compacted = tool(binary, "compact", "--port", running.port)
+        assert compacted.returncode == 0, compacted.stderr
         fill_log(store)
+        for part in parts:
+            next(part, None)
         running.kill()
     for add in (probe_indexes, probe_aggregation, probe_vectors, probe_writes):
         add(store)

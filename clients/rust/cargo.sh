@@ -32,6 +32,9 @@ shift
 link "$root/clients/rust"
 link "$crate"
 export CARGO_TARGET_DIR="$build/target"
+# One cheap debug profile for all crates, so that they share the compiled libraries.
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_{DEBUG=0,DEBUG_ASSERTIONS=false,OVERFLOW_CHECKS=true}
+export CARGO_PROFILE_DEV_{,BUILD_OVERRIDE_}CODEGEN_UNITS=1
 exec cargo --offline \
     --config 'source.crates-io.replace-with="debian"' \
     --config 'source.debian.directory="/usr/share/cargo/registry"' "$@"

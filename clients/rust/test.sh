@@ -23,12 +23,8 @@ NEXADB_BIN="$(realpath -m "$NEXADB_BIN")"
 
 # Everything is compiled once: Clippy is the compiler of this crate, and rustdoc reuses the libraries.
 RUSTC_WORKSPACE_WRAPPER="$(command -v clippy-driver)"
-export RUSTC_WORKSPACE_WRAPPER CLIPPY_ARGS=-Dwarnings CARGO_INCREMENTAL=0
-cargo() {
-    "$here/cargo.sh" "$here" --config 'profile.dev.debug=0' --config 'profile.dev.codegen-units=1' \
-        --config 'profile.dev.debug-assertions=false' --config 'profile.dev.overflow-checks=true' \
-        --config 'profile.dev.build-override.codegen-units=1' "$@"
-}
+export RUSTC_WORKSPACE_WRAPPER CLIPPY_ARGS=-Dwarnings
+cargo() { "$here/cargo.sh" "$here" "$@"; }
 
 passed=0
 failed=0
