@@ -1,0 +1,133 @@
+"""A node as a child process, natively or under callgrind."""
+
+import os
+import re
+import socket
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Self, TypeVar
+
+from . import callgrind
+from .client import TIMEOUT_SECONDS
+
+Value = TypeVar("Value")
+
+#: One worker disables parallel scans, whose helpers come and go with the machine's load.
+FLAGS = ("--port 0 --admin-port 0 --http-port 0 --threads 1 --workers 1 --memory 1GiB --scrub-rate 0 "
+         "--disk-reads threads --failover-timeout 600s").split()
+CALLGRIND = ("valgrind --tool=callgrind --instr-atstart=no --separate-threads=yes --separate-recs=1 "
+             "--collect-systime=yes --dump-instr=yes --dump-line=no --vgdb=no").split()
+#: The threads that a response waits for ("qos" marks Dispatch's). All others do background work.
+SERVING = re.compile(r"NIO-.*|.*-qos.*|nexa-(net|read|write|batch|io|scan|disk|login|log|follow)(-\d+)?")
+
+
+def wait_until(condition: Callable[[], Value | None], what: str, interval: float = 0.02) -> Value:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not (value := condition()):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited in vain for {what}")
+        time.sleep(interval)
+    return value
+
+
+class Node:
+    """Keeps its data and log in `directory`."""
+
+    def __init__(self, binary: Path, directory: Path, *flags: str) -> None:
+        directory.mkdir(exist_ok=True)
+        self.directory = directory
+        self.command = [str(binary), "serve", "--data-dir", str(directory / "data"), *FLAGS, *flags]
+        self.environment = {"PATH": os.environ["PATH"], "SWIFT_DETERMINISTIC_HASHING": "1", "SWIFT_BACKTRACE": "enable=no"}
+        self.descriptors: list[int] = []
+
+    def __enter__(self) -> Self:
+        with open(self.directory / "log", "wb") as log:
+            self.process = subprocess.Popen(
+                self.command, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                pass_fds=self.descriptors, preexec_fn=confine)
+        try:
+            self.port, self.admin_port, self.http_port = wait_until(self.ports, "the node to start")
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def log(self) -> str:
+        return (self.directory / "log").read_text(errors="replace")
+
+    def check_alive(self) -> None:
+        if self.process.poll() is not None:
+            raise RuntimeError(f"the node exited:\n{self.log()[-2000:]}")
+
+    def ports(self) -> list[int] | None:
+        self.check_alive()
+        match = re.search(r"listening on [\d.]+:(\d+), metrics on http://[\d.]+:(\d+).*HTTP on http://[\d.]+:(\d+),", self.log())
+        return [int(port) for port in match.groups()] if match else None
+
+
+def confine() -> None:
+    """On one core and without preemption by wake-ups, threads hand work over in the same order in
+    each run, and the node sizes itself alike on each machine."""
+    cores = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, {cores[os.getppid() % len(cores)]})
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+
+
+class CountedNode(Node):
+    """A node under callgrind, with the library compiled from preload.c. `needs_time`: its clocks
+    run until the command "stop"."""
+
+    def __init__(self, binary: Path, directory: Path, preload: Path, *flags: str, needs_time: bool = False) -> None:
+        super().__init__(binary, directory, *flags)
+        self.control, self.remote = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self.control.settimeout(TIMEOUT_SECONDS)
+        self.descriptors = [self.remote.fileno()]
+        self.environment |= {"LD_PRELOAD": str(preload), "COUNTS_CONTROL_FD": str(self.remote.fileno())}
+        if not needs_time:
+            self.environment["COUNTS_STOPPED"] = "1"
+        self.command[:0] = [*CALLGRIND, f"--callgrind-out-file={directory}/callgrind"]
+
+    def send(self, command: str) -> None:
+        """Runs a command of preload.c once the node has finished its work."""
+        self.wait_idle()
+        self.control.send(command.encode())
+        self.control.recv(1)
+
+    def wait_idle(self) -> None:
+        def is_idle() -> bool:
+            self.check_alive()
+            return all(self.thread_file(task, "stat").rpartition(") ")[2].startswith("S") for task in os.listdir(tasks))
+
+        tasks = f"/proc/{self.process.pid}/task"
+        # A single pass can miss a thread that is woken behind it.
+        wait_until(lambda: is_idle() and is_idle(), "the node to become idle", interval=0.002)
+
+    def dump(self) -> list[str]:
+        """The profiles of the serving threads since the last `zero` or dump."""
+        self.send("dump")
+        start = len(self.log())
+        self.send("v.info scheduler")
+        threads = callgrind.thread_ids(self.log()[start:])
+        dumps = []
+        for path in sorted(self.directory.glob("callgrind.*-*")):
+            thread = threads.get(int(path.name.rpartition("-")[2]))
+            if thread and SERVING.fullmatch(self.thread_file(thread, "comm").strip()):
+                dumps.append(path.read_text())
+            path.unlink()
+        if not dumps:
+            raise RuntimeError("callgrind wrote no profile of a serving thread")
+        return dumps
+
+    def thread_file(self, thread: int | str, name: str) -> str:
+        """Empty if the thread has just exited."""
+        try:
+            with open(f"/proc/{self.process.pid}/task/{thread}/{name}", "rb", buffering=0) as file:
+                return file.read(512).decode()
+        except (FileNotFoundError, ProcessLookupError):
+            return ""
