@@ -10,7 +10,8 @@ name=${1:?use: freeze.sh NAME}
 binary=${NEXADB_BIN:-$root/.build/release/nexadb} release=$here/$name
 [ ! -e "$release" ] || { echo "release $name is there already: $release"; exit 1; }
 export PYTHON=${PYTHON:-$root/.venv-e2e/bin/python}
-export JAVA_LIBRARIES=/usr/share/java/msgpack-core.jar:/usr/share/java/lz4-java.jar
+. "$root/clients/java/libraries.sh"
+export JAVA_LIBRARIES=$libraries
 clients=$root/.build/released/checkout
 "$here/install_clients.sh" "$root" "$clients"
 

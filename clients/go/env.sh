@@ -1,24 +1,41 @@
-# Sourced by the scripts of the Go client. Makes `go` build offline from Debian's copies of the
-# libraries, with its caches in .build/clients/go. Sets $root, $client and $build.
+# Sourced by the scripts of the Go client. Keeps the caches of `go` in .build/clients/go, and sets
+# $root, $client and $build.
 client="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 root="$(cd "$client/../.." && pwd)"
 build="${NEXA_GO_BUILD:-$root/.build/clients/go}"
-libraries=/usr/share/gocode/src/github.com/vmihailenco
+export GOCACHE="$build/cache" GOPATH="$build/path" GOTOOLCHAIN=local GOWORK=off
 
-if ! command -v go >/dev/null || [ ! -d "$libraries/msgpack/v5" ]; then
-    echo "the Go client needs: apt-get install golang-go golang-github-vmihailenco-msgpack.v5-dev" >&2
+give_up() {
+    printf '%s\n' "$@" >&2
     echo "0 passed, 1 failed"
     exit 1
-fi
-export GOCACHE="$build/cache" GOPATH="$build/path" GOPROXY=off GOTOOLCHAIN=local GOWORK=off
+}
 
-# use_module DIRECTORY: changes to a module, and replaces its go.mod by $manifest, which names the libraries.
+command -v go >/dev/null || give_up "Go 1.19 or newer is missing (Debian: golang-go)"
+
+# use_module DIRECTORY: changes to a module, and replaces its go.mod by the copy $manifest, so that
+# no go.sum or path of this machine enters the checkout. The libraries come from the module proxy,
+# or from Debian's packages if NEXA_OFFLINE=1 or the download fails.
 use_module() {
+    local modules=(github.com/vmihailenco/{msgpack/v5,tagparser/v2}) module
+    local reason="NEXA_OFFLINE=1" output=""
     manifest="$build/$(basename "$(dirname "$1")").mod"
     mkdir -p "$build"
     cd "$1"
     cp go.mod "$manifest"
-    GOFLAGS= go mod edit -replace "github.com/vmihailenco/msgpack/v5=$libraries/msgpack/v5" \
-        -replace "github.com/vmihailenco/tagparser/v2=$libraries/tagparser/v2" "$manifest"
-    export GOFLAGS="-modfile=$manifest -buildvcs=false"
+    export GOFLAGS="-modfile=$manifest -mod=mod -modcacherw -buildvcs=false"
+    if [ "${NEXA_OFFLINE:-}" != 1 ]; then
+        if output=$(timeout 60 go mod download "${modules[@]}" 2>&1); then
+            echo "Go libraries: from the module proxy" >&2
+            return
+        fi
+        reason="the download failed"
+    fi
+    export GOPROXY=off
+    for module in "${modules[@]}"; do
+        [ -d "/usr/share/gocode/src/$module" ] || give_up ${output:+"$output"} \
+            "Go libraries: $reason, and Debian's golang-github-vmihailenco-msgpack.v5-dev is missing"
+        go mod edit -replace "$module=/usr/share/gocode/src/$module"
+    done
+    echo "Go libraries: from Debian's packages ($reason)" >&2
 }

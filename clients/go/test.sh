@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks and tests the Go client, offline. `test.sh build` does only what needs no node.
+# Checks and tests the Go client. `test.sh build` does only what needs no node.
 # NEXA_SOAK=1 adds the race detector, staticcheck and longer runs. Ends with `N passed, N failed`.
 set -euo pipefail
 . "$(dirname "$0")/env.sh"
@@ -41,7 +41,7 @@ passes_staticcheck() (
     cp -r "$client" "$build/copy"
     cp "$manifest" "$build/copy/go.mod"
     cd "$build/copy"
-    GOFLAGS=-buildvcs=false XDG_CACHE_HOME="$build" "$(command -v staticcheck || echo go-staticcheck)" ./...
+    GOFLAGS="-mod=mod -modcacherw -buildvcs=false" XDG_CACHE_HOME="$build" "$(command -v staticcheck || echo go-staticcheck)" ./...
 )
 
 awk '/^```/ && inside { exit } inside; /^```go$/ { inside = 1 }' README.md >"$build/tour.go"

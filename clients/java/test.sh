@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and tests the Java client and its YCSB binding, offline with Debian's libraries.
+# Builds and tests the Java client and its YCSB binding.
 # `test.sh build` does only what needs no node. Ends with `N passed, M failed`.
 set -uo pipefail
 here="$(cd "$(dirname "$0")" && pwd)"
@@ -8,7 +8,7 @@ out="$root/.build/clients/java/test"
 export NEXADB_BIN="${NEXADB_BIN:-$root/.build/release/nexadb}"
 # Short runs are cheapest without the optimizing compiler and the parallel collectors.
 light=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Xshare:auto)
-libraries=$(printf '/usr/share/java/%s.jar:' msgpack-core lz4-java junit4 hamcrest jackson-{core,databind,annotations})
+. "$here/libraries.sh" || { echo "0 passed, 1 failed"; exit 1; }
 cd "$here"
 mapfile -t sources < <(find src ycsb/src ../bench/java -name '*.java' | sort)
 mkdir -p "$out"
@@ -25,7 +25,20 @@ finish() {
     exit $((failed > 0))
 }
 
-inputs=$(cat "${sources[@]}" checkstyle.xml test.sh tools/blocking.py | sha256sum)
+passes_checkstyle() {
+    local jars
+    if [ "$origin" = maven ]; then
+        jars=$(class_path tools/pom.xml) &&
+            java "${light[@]}" -cp "$jars" com.puppycrawl.tools.checkstyle.Main "$@"
+    elif command -v checkstyle >/dev/null; then
+        JAVA_ARGS="${light[*]}" checkstyle "$@"
+    else
+        echo "Debian's package checkstyle is missing"
+        return 1
+    fi
+}
+
+inputs=$(cat "${sources[@]}" checkstyle.xml test.sh tools/blocking.py - <<<"$libraries" | sha256sum)
 if [ "$inputs" = "$(cat "$out/built" 2>/dev/null)" ]; then
     passed=4
 else
@@ -33,7 +46,7 @@ else
     step "blocking API" tools/blocking.py --check
     step "javac" javac "${light[@]/#/-J}" --release 17 -encoding UTF-8 -proc:none -Werror -Xlint:all,-path \
         -Xdoclint:all,-missing -cp "$libraries" -d "$out/classes" "${sources[@]}"
-    step "checkstyle" env JAVA_ARGS="${light[*]}" checkstyle -c checkstyle.xml "${sources[@]}"
+    step "checkstyle" passes_checkstyle -c checkstyle.xml "${sources[@]}"
     step "javadoc" javadoc "${light[@]/#/-J}" -quiet -encoding UTF-8 -Werror -Xdoclint:all,-missing \
         -cp "$libraries" -sourcepath src/main/java -subpackages io.nexadb -d "$out/api"
     [ "$failed" -gt 0 ] || echo "$inputs" >"$out/built"
@@ -42,7 +55,7 @@ if [ "${1:-}" = build ] || [ "$failed" -gt 0 ]; then finish; fi
 
 # Runs test classes in one JVM: suite NAME HEAP CLASS...
 suite() {
-    java "${light[@]}" "-Xmx$2" -XX:+ExitOnOutOfMemoryError -ea -cp "$libraries$out/classes" \
+    java "${light[@]}" "-Xmx$2" -XX:+ExitOnOutOfMemoryError -ea -cp "$libraries:$out/classes" \
         org.junit.runner.JUnitCore "${@:3}" >"$out/$1.log" 2>&1
 }
 

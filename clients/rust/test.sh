@@ -14,9 +14,13 @@ give_up() {
 }
 
 case "$*" in "" | build) ;; *) give_up "usage: test.sh [build]" ;; esac
-problem="$("$here/cargo.sh" "$here" --version 2>&1)" || give_up "$problem"
+origin="$("$here/cargo.sh" "$here" --version 2>&1 >/dev/null)" || give_up "$origin"
+echo "$origin" >&2
+# A download that failed is not tried again for each step.
+[[ $origin != *Debian* ]] || export NEXA_OFFLINE=1
 for tool in clippy-driver rustdoc rustfmt; do
-    command -v "$tool" >/dev/null || give_up "$tool is missing: run Tests/scripts/setup.sh"
+    command -v "$tool" >/dev/null || give_up \
+        "$tool is missing (rustup component add clippy rustfmt; Debian 12: rust-web-clippy, rustfmt-web)"
 done
 [ "$*" = build ] || [ -x "$NEXADB_BIN" ] || give_up "$NEXADB_BIN is missing: make build, or set NEXADB_BIN"
 NEXADB_BIN="$(realpath -m "$NEXADB_BIN")"
