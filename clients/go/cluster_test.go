@@ -20,12 +20,24 @@ type cluster struct {
 	clients []*Client
 }
 
+var portsUsed atomic.Int64
+
+// nextPort returns a port of the private block NEXA_TEST_PORTS=FIRST-LAST, which no other process
+// takes while its node is down. Without a block it returns 0, and the kernel chooses.
+func nextPort() int64 {
+	var first, last int64
+	if _, err := fmt.Sscanf(os.Getenv("NEXA_TEST_PORTS"), "%d-%d", &first, &last); err != nil {
+		return 0
+	}
+	return first + portsUsed.Add(1)%(last-first+1)
+}
+
 func startCluster(t *testing.T) *cluster {
 	c := new(cluster)
 	var members []string
 	var listeners []net.Listener
 	for i := 1; i <= 3; i++ {
-		listener := must(net.Listen("tcp", "127.0.0.1:0"))
+		listener := must(net.Listen("tcp", fmt.Sprint("127.0.0.1:", nextPort())))
 		n := &testNode{name: fmt.Sprint("n", i), port: fmt.Sprint(listener.Addr().(*net.TCPAddr).Port)}
 		c.nodes, listeners = append(c.nodes, n), append(listeners, listener)
 		members = append(members, n.name+"="+n.address())

@@ -2,28 +2,12 @@
 
 /** A leader and two followers. Their ports are chosen before they start, because the list of members contains them. */
 
-const net = require('node:net');
 const { execFile } = require('node:child_process');
 const { promisify } = require('node:util');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Node, binary, environment } = require('./node');
+const { freePorts } = require('./ports');
 const { NexaClient } = require('../..');
-
-async function freePorts(count) {
-  const servers = await Promise.all(Array.from({ length: count }, () =>
-    new Promise((resolve, reject) => {
-      const server = net.createServer();
-      server.once('error', reject);
-      server.listen(0, '127.0.0.1', () => resolve(server));
-    })));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) =>
-    new Promise((resolve) => {
-      server.close(resolve);
-    })
-  ));
-  return ports;
-}
 
 class Cluster {
   async start() {
@@ -99,4 +83,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster, freePorts };
+module.exports = { Cluster };

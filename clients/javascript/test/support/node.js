@@ -7,6 +7,7 @@ const { mkdtempSync, rmSync, existsSync, openSync, readFileSync, closeSync } = r
 const { tmpdir } = require('node:os');
 const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
+const { nextPort } = require('./ports');
 
 const root = path.resolve(__dirname, '../../../..');
 const binary = process.env.NEXADB_BIN ?? path.join(root, '.build/release/nexadb');
@@ -37,6 +38,7 @@ class Node {
 
   /** Starts the node, with the same port after a restart. */
   async start() {
+    this.port ||= await nextPort();
     const file = path.join(this.directory, 'output');
     const log = openSync(file, 'w');
     this.process = spawn(binary, [

@@ -10,6 +10,7 @@ const net = require('node:net');
 const { encode, decode } = require('../..');
 const { FrameReader } = require('../../src/wire/frames');
 const { Type, Flag } = require('../../src/wire/protocol');
+const { nextPort } = require('./ports');
 
 class ScriptedNode {
   constructor(answer) {
@@ -21,7 +22,8 @@ class ScriptedNode {
     this.reads = 0;
   }
 
-  async start(port = 0) {
+  async start(port) {
+    port ??= await nextPort();
     this.server = net.createServer((socket) => this.accept(socket));
     await new Promise((resolve, reject) => {
       this.server.once('error', reject);

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU32, Ordering};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use std::{env, fs};
@@ -33,8 +33,17 @@ pub fn unique(prefix: &str) -> String {
     format!("{prefix}_{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
+/// Ports of the private block `NEXA_TEST_PORTS=FIRST-LAST`, which no other process takes while
+/// their node is down. Without a block the kernel chooses.
 pub fn free_ports<const N: usize>() -> [u16; N] {
-    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    static USED: AtomicU16 = AtomicU16::new(0);
+    let next = |block: String| {
+        let (first, last) = block.split_once('-').unwrap();
+        let [first, last] = [first, last].map(|port| port.parse::<u16>().unwrap());
+        first + USED.fetch_add(1, Ordering::Relaxed) % (last - first + 1)
+    };
+    let port = || env::var("NEXA_TEST_PORTS").map_or(0, next);
+    let listeners = [(); N].map(|()| TcpListener::bind(("127.0.0.1", port())).unwrap());
     listeners.each_ref().map(|listener| listener.local_addr().unwrap().port())
 }
 

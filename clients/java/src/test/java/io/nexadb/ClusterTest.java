@@ -44,9 +44,13 @@ public class ClusterTest {
 
     @BeforeClass
     public static void start() throws Exception {
+        // No other process takes a port of this block while its node is down. The other test JVMs
+        // restart no node, so they listen on port 0.
+        String block = System.getenv("NEXA_TEST_PORTS");
         List<ServerSocket> reserved = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            reserved.add(new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1")));
+            int port = block == null ? 0 : Integer.parseInt(block.split("-")[0]) + i;
+            reserved.add(new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1")));
             NODES.add(new TestNode());
             NODES.get(i).port = reserved.get(i).getLocalPort();
         }
