@@ -25,7 +25,7 @@ after(async () => {
 it('a key keeps its type in requests, results and events', async () => {
   const things = db.collection('each');
   const changes = things.watch();
-  await changes.ready;
+  await changes.ready();
   for (const _id of KEYS) {
     assert.deepEqual((await things.insertOne({ _id, n: 1 })).insertedId, _id);
     await assert.rejects(db.create('each', { _id }), { code: 'DUPLICATE', id: _id });
