@@ -200,8 +200,8 @@ def check_members(report: Report, binary: str, folder: Path):
     """n2 and n3 elect a leader without n1, although the setting `members` does not name n3."""
     cluster, expected = extract(RELEASE / "members.tar.gz", folder), CONTENT["members"]
     ports = expected["ports"]
-    nodes.wait(lambda: all(map(nodes.is_free, ports)), f"free ports {ports}", 60)
-    with nodes.grown_member(binary, cluster, ports, 1) as n2, nodes.grown_member(binary, cluster, ports, 2) as n3:
+    with (nodes.lock_ports(ports), nodes.grown_member(binary, cluster, ports, 1) as n2,
+          nodes.grown_member(binary, cluster, ports, 2) as n3):
         nodes.wait(lambda: 200 in (n2.http("/leader")[0], n3.http("/leader")[0]), "a leader")
         leader = n2 if n2.http("/leader")[0] == 200 else n3
         check_majority_write(report, leader, [n2, n3], expected["documents"], "members")

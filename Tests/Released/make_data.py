@@ -368,7 +368,8 @@ def make_members(binary: str, work: Path, out: Path) -> dict:
     """Two members become three by `cluster add`. The nodes store the addresses, so the ports are fixed."""
     folder, ports = work / "members", [17971, 17972, 17973]
     folder.mkdir()
-    with (nodes.grown_member(binary, folder, ports, 0) as leader, nodes.grown_member(binary, folder, ports, 1) as n2,
+    with (nodes.lock_ports(ports),
+          nodes.grown_member(binary, folder, ports, 0) as leader, nodes.grown_member(binary, folder, ports, 1) as n2,
           nodes.grown_member(binary, folder, ports, 2) as n3):
         nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
         create(leader, ["before"], w=3, wtimeout_ms=20_000)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Indexes, changed members and a witness with the tools: command_line.sh BIN. It ends with 1 at the first result that is wrong.
+# Indexes, changed members and a witness with the tools: command_line.sh BIN ADDRESS ADDRESS ADDRESS.
+# It ends with 1 at the first result that is wrong.
 set -u
 bin=$1
 cd "$(mktemp -d)" || exit 1
@@ -60,7 +61,7 @@ stop "$node"
 gives 0 "" "$bin" check single
 
 # A third member joins, and the second is removed.
-read -r one two three < <(python3 -c 'import socket; s = [socket.create_server(("127.0.0.1", 0)) for _ in "123"]; print(*(f"127.0.0.1:{one.getsockname()[1]}" for one in s))')
+one=$2 two=$3 three=$4
 members=(--members "n1=$one,n2=$two" --no-http)
 fixed=${one#*:} serve n1 --node-name n1 "${members[@]}"; first=$node
 fixed=${two#*:} serve n2 --node-name n2 "${members[@]}" --follow "$one"; second=$node
