@@ -72,11 +72,16 @@ package final class Executor {
     /// Executes one request. `payload` is the frame's payload, inflated; `isValidated` says that it
     /// was checked before. `task` is given for a request that LIST_OPERATIONS shows,
     /// `principal` for a CONNECT whose credentials were accepted.
+    ///
+    /// `concern` is nil on entry, and is set to what the response, or the first one of long work,
+    /// must wait for besides the local WAL. It is not part of the outcome, because in a cluster
+    /// most writes have one: an `indirect` case would allocate, and a larger result is copied
+    /// through its value witnesses.
     package func execute(
         type: MessageType, requestID: UInt32?, wantsToken: Bool, payload: UnsafeRawBufferPointer, isValidated: Bool = false,
         session: inout Session, floor: LSN, wait: WaitState = WaitState(), principal: Principal? = nil,
-        task: PoolTask? = nil, into output: OutputBytes
-    ) -> ExecutionResult {
+        task: PoolTask? = nil, into output: OutputBytes, concern: inout PendingConcern?
+    ) -> Outcome {
         let isSlowed = !session.features.isEmpty && (engine.pressure > Self.pressureMax || replicationState.isSlowing)
         var call = Call(
             type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: isSlowed, floor: floor, wait: wait)
@@ -86,7 +91,7 @@ package final class Executor {
         do throws(DocumentError) {
             if case .ping = type {
                 pong(call, output)
-                return ExecutionResult(outcome: .responded(hold: 0, commitCount: 0), concern: nil)
+                return .responded(hold: 0, commitCount: 0)
             }
             if session.usersVersion != catalog.usersVersion || !session.isUnlimited {
                 try access.authenticate(type, &session, countsAnonymous: !mayBlock)
@@ -99,11 +104,13 @@ package final class Executor {
             isParsed = true
             if fields.has(.txn) {
                 let outcome: Outcome = try executeInTransaction(&call, payload, &session, task, output)
-                return ExecutionResult(outcome: outcome, concern: call.concern)
+                concern = call.concern
+                return outcome
             }
             try admit(&call, session, task)
             let outcome = try dispatch(&call, payload, &session, principal, output)
-            return ExecutionResult(outcome: outcome, concern: call.concern)
+            concern = call.concern
+            return outcome
         } catch {
             output.truncate(to: start)
             if !isParsed {
@@ -113,9 +120,9 @@ package final class Executor {
             }
             let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
             if error.isWouldBlock {
-                return ExecutionResult(outcome: call.pendingWait.map { .wait($0) } ?? .offload, concern: nil)
+                return call.pendingWait.map { .wait($0) } ?? .offload
             }
-            return fail(error, call, session, output)
+            return fail(error, call, session, output, &concern)
         }
     }
 
@@ -149,7 +156,8 @@ package final class Executor {
         if !isStatement, claims.isActive.load(ordering: .relaxed) { try yieldToClaims(&call, session) }
         if fields.has(.opID) { try checkIdempotencyKey(call) }
         try checkConditions(call.type)
-        if !mayBlock, messages.place(of: call.type) == .pool { throw .wouldBlock }
+        // A pattern, because `==` of another module's enum is called through its witness table.
+        if !mayBlock, case .pool = messages.place(of: call.type) { throw .wouldBlock }
     }
 
     /// Refuses `filters`, `if_match` and `upsert` on a type of request that does not take them.
@@ -176,15 +184,18 @@ package final class Executor {
         output.writeErrorFrame(error.wireError, requestID: requestID, type: type)
     }
 
-    private func fail(_ error: DocumentError, _ call: Call, _ session: Session, _ output: OutputBytes) -> ExecutionResult {
+    private func fail(
+        _ error: DocumentError, _ call: Call, _ session: Session, _ output: OutputBytes, _ concern: inout PendingConcern?
+    ) -> Outcome {
         fail(error, session, requestID: call.requestID, into: output)
         // These errors reveal state that may still be rolled back, such as an existing key or a
         // newer revision. A retrying client takes them as proof of its write, so they wait like
         // that write.
         if error.code == .duplicate || error.code == .conflict {
-            return ExecutionResult(outcome: .responded(hold: engine.appliedLSN, commitCount: 0), concern: call.concern)
+            concern = call.concern
+            return .responded(hold: engine.appliedLSN, commitCount: 0)
         }
-        return ExecutionResult(outcome: .responded(hold: 0, commitCount: 0), concern: nil)
+        return .responded(hold: 0, commitCount: 0)
     }
 
     /// Drops cached views of the engine, so that an idle thread keeps no memory of it alive.

@@ -2,15 +2,6 @@ import NexaAccess
 import NexaSystem
 import NexaWire
 
-/// What `Executor.execute` returns. The concern is kept beside the outcome because in a cluster
-/// most writes have one: an `indirect` case would allocate, an inline one would enlarge every
-/// outcome.
-package struct ExecutionResult {
-    package let outcome: Outcome
-    /// What the response, or the first one of long work, must wait for besides the local WAL.
-    package let concern: PendingConcern?
-}
-
 /// The result of a command. Rare cases are `indirect`, so that frequent ones are returned in
 /// registers.
 package enum Outcome {

@@ -70,8 +70,11 @@ final class StatusPublisher {
     private func publishDurableLSNs() {
         guard replica.node.role == .leader, replicationState.needsNodeCounts else { return }
         var hasChanged = false
+        var lsn: LSN = .max
         for count in 2...WriteConcern.nodeCountMax {
-            if replicationState.publish(durable: replica.durableLSN(onNodes: count), onNodes: count) { hasChanged = true }
+            // More nodes never have more, so the counts beyond the cluster's size need no computing.
+            if lsn > 0 { lsn = replica.durableLSN(onNodes: count) }
+            if replicationState.publish(durable: lsn, onNodes: count) { hasChanged = true }
         }
         if hasChanged { wakeRequestLoops() }
     }

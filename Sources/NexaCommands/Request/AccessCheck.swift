@@ -27,18 +27,18 @@ struct AccessCheck {
     func authorize(_ type: MessageType, _ session: Session) throws(DocumentError) {
         let user = session.principal?.user
         // Only a user with rights for single databases needs the names of the databases.
-        let scopes = user?.databases.isEmpty == false ? try scopes(of: type, session) : [.node]
-        try authorize(type, user, in: scopes)
+        guard user?.databases.isEmpty == false else { return try authorize(type, user, in: .node) }
+        let (first, second): (Scope, Scope?) = try scopes(of: type, session)
+        try authorize(type, user, in: first)
+        if let second { try authorize(type, user, in: second) }
     }
 
-    func authorize(_ type: MessageType, _ user: User?, in scopes: [Scope]) throws(DocumentError) {
-        let need = try need(of: type)
-        for scope in scopes {
-            switch Authorization.decide(user, type, needs: need, in: scope) {
-            case .allowed: continue
-            case .unauthenticated: throw notAuthenticated
-            case .forbidden(let message): throw DocumentError(.forbidden, message)
-            }
+    func authorize(_ type: MessageType, _ user: User?, in scope: Scope) throws(DocumentError) {
+        let need: Need = try need(of: type)
+        switch Authorization.decide(user, type, needs: need, in: scope) {
+        case .allowed: return
+        case .unauthenticated: throw notAuthenticated
+        case .forbidden(let message): throw DocumentError(.forbidden, message)
         }
     }
 
@@ -53,20 +53,20 @@ struct AccessCheck {
 
     /// The databases that the request concerns. A field can name one, and so can a handle of the compact form: some commands look
     /// at both, others at the field alone, so both databases have to be allowed.
-    private func scopes(of type: MessageType, _ session: Session) throws(DocumentError) -> [Scope] {
+    private func scopes(of type: MessageType, _ session: Session) throws(DocumentError) -> (Scope, Scope?) {
         let makesDatabase = type == .create ? try fields.flag(.createDatabase) == true : false
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone,
             .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort:
-            return [.node]
-        case .listCollections where fields.asksForDatabases: return [.node]
-        case .createDatabase, .dropDatabase: return [.database(namedDatabase(session))]
-        case .create where makesDatabase: return [.database(namedDatabase(session))]
+            return (.node, nil)
+        case .listCollections where fields.asksForDatabases: return (.node, nil)
+        case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)
+        case .create where makesDatabase: return (.database(namedDatabase(session)), nil)
         case .read, .create, .update, .delete, .multiRead, .query, .count, .vectorSearch, .textSearch, .hybridSearch:
-            return [.database(fields.requestedNames(session).database)]
-        case .batchWrite where !fields.has(.operations): return [.database(fields.requestedNames(session).database)]
-        default: return [.database(fields.requestedNames(session).database), .database(fields.requestedDatabase(session))]
+            return (.database(fields.requestedNames(session).database), nil)
+        case .batchWrite where !fields.has(.operations): return (.database(fields.requestedNames(session).database), nil)
+        default: return (.database(fields.requestedNames(session).database), .database(fields.requestedDatabase(session)))
         }
     }
 

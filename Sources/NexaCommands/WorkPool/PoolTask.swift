@@ -351,14 +351,15 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Executes the request; nil when it continues as `work`.
     private func begin(_ executor: Executor) -> Turn? {
-        let result = executor.execute(
+        var pending: PendingConcern?
+        let outcome = executor.execute(
             type: type, requestID: requestID, wantsToken: wantsToken, payload: payload,
             isValidated: isValidated, session: &session, floor: floor, wait: wait, task: operation == nil ? nil : self,
-            into: output)
+            into: output, concern: &pending)
         isValidated = true
         (meter.collectionID, meter.parts) = (executor.collectionID, type == .ping ? QueryParts() : executor.queryParts)
-        concern = result.concern
-        switch result.outcome {
+        concern = pending
+        switch outcome {
         case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
         case .work(let work):
             self.work = work

@@ -46,8 +46,25 @@ struct CollectionCache: ~Copyable {
     @inline(__always)
     private func isLast(_ database: UnsafeRawBufferPointer, _ name: UnsafeRawBufferPointer, _ current: UInt64) -> Bool {
         current == version && name.count == lastNameByteCount && database.count == lastDatabaseByteCount && name.count > 0
-            && memcmp(name.baseAddress!, lastNames + database.count, name.count) == 0
-            && (database.count == 0 || memcmp(database.baseAddress!, lastNames, database.count) == 0)
+            && Self.matches(name, lastNames + database.count) && Self.matches(database, lastNames)
+    }
+
+    /// Whether the bytes at `stored` begin with `name`. For names this short, a call of `memcmp`
+    /// costs more than the comparison.
+    @inline(__always)
+    private static func matches(_ name: UnsafeRawBufferPointer, _ stored: UnsafeMutableRawPointer) -> Bool {
+        guard let start: UnsafeRawPointer = name.baseAddress else { return true }
+        var offset: Int = name.count
+        while offset >= 4 {
+            offset &-= 4
+            let word: UInt32 = (start + offset).loadUnaligned(as: UInt32.self)
+            if word != (stored + offset).loadUnaligned(as: UInt32.self) { return false }
+        }
+        while offset > 0 {
+            offset &-= 1
+            if (start + offset).load(as: UInt8.self) != (stored + offset).load(as: UInt8.self) { return false }
+        }
+        return true
     }
 
     @inline(never)

@@ -74,10 +74,11 @@ extension ConnectionHandler {
 
     private func connect(_ attempt: LogInAttempt, _ principal: Principal) {
         attempt.payload.withUnsafeBytes { payload in
-            let result = loop.executor.execute(
+            var concern: PendingConcern?
+            let outcome = loop.executor.execute(
                 type: .connect, requestID: attempt.requestID, wantsToken: attempt.wantsToken, payload: payload, session: &session,
-                floor: floor, principal: principal, into: machine.responses.bytes)
-            switch result.outcome {
+                floor: floor, principal: principal, into: machine.responses.bytes, concern: &concern)
+            switch outcome {
             case .responded: connected()
             case .replicate(let principal): handOver(payload, principal)
             case .offload, .wait, .work, .disconnect, .cancel, .credit, .logIn, .subscribe, .unsubscribe:

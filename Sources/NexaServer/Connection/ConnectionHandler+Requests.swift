@@ -157,10 +157,11 @@ extension ConnectionHandler {
         }
         let start = output.byteCount
         let startedAt: UInt64 = sample.isEmpty ? 0 : MonotonicClock.nanoseconds()
-        let result = executor.execute(
+        var concern: PendingConcern?
+        let outcome = executor.execute(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload, session: &session, floor: floor,
-            into: output)
-        if case .responded(let hold, let count) = result.outcome {
+            into: output, concern: &concern)
+        if case .responded(let hold, let count) = outcome {
             if output.byteCount - start > BufferBudget.smallByteCount,
                 !admitResponse(from: start, type, frame, payload, wantsToken: wantsToken)
             {
@@ -168,14 +169,14 @@ extension ConnectionHandler {
             }
             let tag: RequestTag = RequestTag(type: type, collectionID: executor.collectionID)
             let isHeld = self.hold(
-                from: start, until: hold, commitCount: count, concern: result.concern, requestID: frame.requestID,
+                from: start, until: hold, commitCount: count, concern: concern, requestID: frame.requestID,
                 arrival: arrival, executor.messages.isWrite(type) ? .write : .read, tag: tag)
             if !isHeld { (respondedCount, respondedTag) = (respondedCount + 1, tag) }
             executor.load.count(type, of: tag.collectionID)
             if startedAt != 0 || executor.fields.has(.traceparent) { observe(type, executor, start: startedAt, isHeld: isHeld) }
             if type == .connect { connected() }
         } else {
-            carryOut(result.outcome, type, frame, of: frames, payload, wantsToken: wantsToken)
+            carryOut(outcome, type, frame, of: frames, payload, wantsToken: wantsToken)
         }
     }
 

@@ -38,7 +38,7 @@ extension View {
 extension Version {
     /// Prefetches the key's lines of the filters and indexes below L0.
     func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
-        for level in 1..<Self.levelCount {
+        for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             let index = TableBounds.firstIndex(in: slots, notBelow: key)
             guard index < slots.count, compareKeys(key, slots[index].smallest) >= 0 else { continue }
@@ -51,11 +51,11 @@ extension Version {
         for slot in bounds.level(0) where slot.mayContain(key, hash: hash) {
             return slot.table._withUnsafeGuaranteedRef { $0.expectBlock(key) }
         }
-        for level in 1..<Self.levelCount {
+        for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             guard slots.count > 0 else { continue }
             let index = TableBounds.firstIndex(in: slots, notBelow: key)
-            if index < slots.count, slots[index].mayContain(key, hash: hash) {
+            if index < slots.count, compareKeys(key, slots[index].smallest) >= 0, slots[index].filterAllows(hash) {
                 return slots[index].table._withUnsafeGuaranteedRef { $0.expectBlock(key) }
             }
         }
@@ -75,13 +75,13 @@ extension Version {
             case .absent: continue
             }
         }
-        for level in 1..<Self.levelCount {
+        for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             guard slots.count > 0 else { continue }
             var index = TableBounds.firstIndex(in: slots, notBelow: key)
             // More than one table only where a range tombstone ends at the next table's first key.
             while index < slots.count, compareKeys(key, slots[index].smallest) >= 0 {
-                if slots[index].mayContain(key, hash: hash) {
+                if slots[index].filterAllows(hash) {
                     let table = slots[index].table.takeUnretainedValue()
                     switch try table.find(key, hash: hash, at: lsn, pin: &pin, mayBlock: mayBlock) {
                     case .value(let value): return value

@@ -16,17 +16,22 @@ final class TableBounds: @unchecked Sendable {
         /// The key lies inside the bounds, and the filter, once the table is open, does not exclude it.
         @inline(__always)
         func mayContain(_ key: UnsafeRawBufferPointer, hash: UInt64) -> Bool {
-            compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0
-                && table._withUnsafeGuaranteedRef { $0.filterAllows(hash) }
+            compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0 && filterAllows(hash)
         }
+
+        @inline(__always)
+        func filterAllows(_ hash: UInt64) -> Bool { table._withUnsafeGuaranteedRef { $0.filterAllows(hash) } }
     }
 
     private let slots: UnsafeMutableBufferPointer<Slot>
     private let keys: UnsafeMutableRawBufferPointer
     /// Where each level's slots begin; one more than there are levels.
     private let starts: UnsafeMutablePointer<Int>
+    /// The levels below L0, from the first that has a table. Levels fill from the bottom up.
+    let lowerLevels: Range<Int>
 
     init(_ levels: [[TableHandle]]) {
+        lowerLevels = (levels.dropFirst().firstIndex(where: { !$0.isEmpty }) ?? levels.count)..<levels.count
         slots = .allocate(capacity: levels.reduce(0) { $0 + $1.count })
         keys = .allocate(
             byteCount: levels.joined().reduce(0) { $0 + $1.file.smallestKey.count + $1.file.largestKey.count }, alignment: 8)

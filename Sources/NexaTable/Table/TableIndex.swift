@@ -18,6 +18,7 @@ package final class TableIndex: @unchecked Sendable {
         var prefix: UInt128 { UInt128(high) << 64 | UInt128(low) }
     }
 
+    /// `countBelow` relies on four quarters of four.
     private static var groupRowCount: Int { 16 }
 
     /// Data blocks.
@@ -89,7 +90,9 @@ package final class TableIndex: @unchecked Sendable {
         guard nexa_common_prefix(key.bytePointer, key.count, common.bytePointer, common.count) == common.count else {
             return compareKeys(key, common) < 0 ? 0 : count
         }
-        return ordinal(key, lsn, search(for: row(key).prefix))
+        let found: Search = search(for: row(key).prefix)
+        found.prefetch()
+        return ordinal(key, lsn, found)
     }
 
     /// A key's prefix and the group of rows that it belongs to.
@@ -125,7 +128,14 @@ package final class TableIndex: @unchecked Sendable {
     package func ordinal(_ key: UnsafeRawBufferPointer, _ lsn: LSN, _ search: Search) -> Int {
         var low = countBelow(search)
         guard rows[low].prefix == search.prefix else { return low }
-        var high = search.prefix == .max ? count : countBelow(self.search(for: search.prefix + 1))
+        var high: Int = count
+        if search.prefix != .max {
+            // The rows with this prefix mostly end in the same group.
+            var next: Search = search
+            next.prefix &+= 1
+            if rows[search.firstRow &+ Self.groupRowCount &- 1].prefix < next.prefix { next = self.search(for: next.prefix) }
+            high = countBelow(next)
+        }
         while low < high {
             let middle = (low + high) / 2
             let other = separator(middle)
@@ -141,21 +151,30 @@ package final class TableIndex: @unchecked Sendable {
         var (group, left) = (0, groupEnds.count)
         while left > 1 {
             let half = left &>> 1
-            group &+= half & (groupEnds[group &+ half &- 1] < prefix ? -1 : 0)
+            group &+= half & (0 &- Self.bit(groupEnds[group &+ half &- 1] < prefix))
             left &-= half
         }
         let firstRow: Int = group &* Self.groupRowCount
         return Search(prefix: prefix, firstRow: firstRow, group: UnsafeRawPointer(rows + firstRow))
     }
 
-    /// The number of blocks whose prefix is lower. No branch depends on a comparison.
+    /// The number of blocks whose prefix is lower. It finds the quarter of the group, then the row;
+    /// the last row of either is known not to be lower. No branch depends on a comparison.
     @inline(__always)
     private func countBelow(_ search: Search) -> Int {
-        let (prefix, first) = (search.prefix, search.firstRow)
-        var below = first
-        for place in 0..<Self.groupRowCount { below &+= rows[first &+ place].prefix < prefix ? 1 : 0 }
-        return below
+        let quarter: Int = search.firstRow &+ 4 &* countOfThree(below: search.prefix, from: rows + search.firstRow + 3, stride: 4)
+        return quarter &+ countOfThree(below: search.prefix, from: rows + quarter, stride: 1)
     }
+
+    @inline(__always)
+    private func countOfThree(below prefix: UInt128, from first: UnsafeMutablePointer<Row>, stride: Int) -> Int {
+        Self.bit(first[0].prefix < prefix) &+ Self.bit(first[stride].prefix < prefix)
+            &+ Self.bit(first[2 &* stride].prefix < prefix)
+    }
+
+    /// 1 or 0. The compiler turns `condition ? 1 : 0` into a branch.
+    @inline(__always)
+    private static func bit(_ condition: Bool) -> Int { Int(unsafeBitCast(condition, to: UInt8.self)) }
 
     @inline(__always)
     package func offset(_ ordinal: Int) -> UInt64 { rows[ordinal].offset }

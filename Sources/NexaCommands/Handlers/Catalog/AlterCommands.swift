@@ -33,7 +33,7 @@ extension Executor {
         case .renameCollection:
             let options: CollectionOptions = try CollectionOptions(fields, payload, known: ["to", "to_database", "drop_target"])
             let (target, replaces): (CollectionName, Bool) = try options.renameTarget(from: database)
-            if !session.isUnlimited { try access.authorize(call.type, session.principal?.user, in: [.database(target.database)]) }
+            if !session.isUnlimited { try access.authorize(call.type, session.principal?.user, in: .database(target.database)) }
             return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
                 try catalog.renameCollection(name, to: target, replacing: replaces, durability: node.durability, note: note)
             }
