@@ -30,12 +30,19 @@ let inlined =
             .when(configuration: .release))
     ]
 
-/// For code that never runs per request or per document: it compiles about five times faster.
-let unoptimised = optimised + [.unsafeFlags(["-Onone"])]
+/// For code that never runs per request or per document: it compiles in a third of the time. A
+/// separate job for the module's interface would check its declarations and expand its macros twice.
+let unoptimised =
+    optimised + [.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))]
 
 let cSettings: [CSetting] =
     [.define("_GNU_SOURCE"), .enableWarning("all"), .enableWarning("extra"), .disableWarning("unused-parameter")]
     + (isStrict ? [.treatAllWarnings(as: .error)] : [])
+    + (Context.environment["NEXA_OPTIMIZE_C"] != nil ? [.unsafeFlags(["-O2"])] : [])
+
+/// `make test` leaves out the client's conformance to `Service`, which no test uses and which
+/// brings in three packages.
+let hasServiceLifecycle = Context.environment["NEXA_WITHOUT_SERVICE_LIFECYCLE"] == nil
 
 /// A release build of a program is one file that includes the Swift runtime and exports no symbols.
 let staticRuntime: [LinkerSetting] = [
@@ -133,8 +140,8 @@ let engine: [Target] = [
 let documents: [Target] = [
     module("NexaText", ["CSupport", "CText"], inlined),
     module("NexaGeometry", []),
-    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaStorage", "NexaText", "NexaWire"], inlined),
-    module("NexaDocuments", ["NexaDocumentModel"], inlined),
+    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
+    module("NexaDocuments", ["NexaDocumentModel", "NexaStorage"], inlined),
     module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
     module("NexaQuery", ["NexaTextIndex"], inlined),
     module("NexaTextSearch", ["NexaQuery"]),
@@ -144,13 +151,13 @@ let documents: [Target] = [
 
 let server: [Target] = [
     module("NexaReplication", ["NexaStorage", "NexaWire"]),
-    module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging]),
+    module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging], unoptimised),
     module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
     module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
     module("NexaProfiling", ["NexaTracing"], inlined),
     module("NexaAccess", ["NexaCluster"]),
     module("NexaTransactions", ["NexaSettings"]),
-    module("NexaWitness", ["NexaSettings"]),
+    module("NexaWitness", ["NexaSettings"], unoptimised),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(
         "NexaCommands",
@@ -172,36 +179,47 @@ let client: [Target] = [
         [
             "NexaClientConfiguration", "NexaWire", logging, nio("NIOConcurrencyHelpers"), nio("NIOPosix"),
             .product(name: "Metrics", package: "swift-metrics"),
-            .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             .product(name: "Tracing", package: "swift-distributed-tracing"),
-        ], optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
+        ] + (hasServiceLifecycle ? [.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")] : []),
+        optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]
+            + (hasServiceLifecycle ? [.define("SERVICE_LIFECYCLE")] : [])),
     module("NexaClientTLS", ["NexaClient", "NexaTLS"]),
     .executableTarget(
         name: "client-quickstart", dependencies: ["NexaClient"], path: "clients/swift/examples", swiftSettings: unoptimised,
         linkerSettings: staticRuntime),
-    // `make bench-clients`.
-    .executableTarget(
-        name: "client-bench", dependencies: ["NexaClient"], path: "clients/bench/swift", swiftSettings: optimised,
-        linkerSettings: staticRuntime),
 ]
 
-/// The logic of the subcommands is in libraries, which tests can link and which are optimised.
+/// For `make bench-clients`, which sets NEXA_BENCHMARKS.
+let benchmarks: [Target] =
+    Context.environment["NEXA_BENCHMARKS"] == nil
+    ? []
+    : [
+        .executableTarget(
+            name: "client-bench", dependencies: ["NexaClient"], path: "clients/bench/swift", swiftSettings: optimised,
+            linkerSettings: staticRuntime)
+    ]
+
+/// What the subcommands do for each document is in the optimised modules.
 let tools: [Target] = [
     module("NexaBlockingClient", ["NexaTLS", "NexaWire"]),
-    module("NexaShell", ["NexaWire"]),
+    module("NexaShellText", ["NexaWire"]),
+    module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
     module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBlockingClient", "NexaSystem"]),
-    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"]),
+    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"], unoptimised),
     module("NexaBackup", ["NexaBlockingClient", "NexaDocuments", "NexaObjectStore", "NexaReplication"]),
     module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised),
     module(
         "NexaBench", ["NexaBlockingClient", "NexaVectorSearch", .product(name: "Histogram", package: "hdrhistogram-swift")]),
-    .executableTarget(
-        name: "nexadb",
-        dependencies: [
-            "CMachine", "CTerminal", "NexaBackupService", "NexaBench", "NexaClientConfiguration", "NexaDoctor", "NexaGateway",
+    module(
+        "NexaTools",
+        [
+            "CMachine", "CTerminal", "NexaAccess", "NexaBackup", "NexaBench", "NexaClientConfiguration", "NexaDoctor",
             "NexaShell", "NexaTransfer", "NexaWitness", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-        ], swiftSettings: unoptimised, linkerSettings: staticRuntime + commitNote),
+        ], unoptimised),
+    .executableTarget(
+        name: "nexadb", dependencies: ["NexaBackupService", "NexaGateway", "NexaTools"],
+        swiftSettings: unoptimised, linkerSettings: staticRuntime + commitNote),
 ]
 
 let allTests: [Target] = [
@@ -262,6 +280,6 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-collections.git", from: "1.1.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
-    targets: closingDependencies(of: [c, wire, engine, documents, server, client, tools, testing].flatMap { $0 }),
+    targets: closingDependencies(of: [c, wire, engine, documents, server, client, benchmarks, tools, testing].flatMap { $0 }),
     cLanguageStandard: .gnu17
 )

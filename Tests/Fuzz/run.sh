@@ -63,7 +63,7 @@ module NexaWAL Format/{EpochStartRecord,LogFileHeader,LogNote,LogRecord,LogRecor
     Recovery/DurableEvidence.swift Writer/LogOptions.swift
 module NexaStorage Manifest/{VersionEdit,VersionEdit+Coding,FieldCoding,ManifestState}.swift \
     Replication/{ReplicatedRecord,LogPoint,ContentHash}.swift Commit/BatchPayload.swift \
-    Snapshot/CheckpointManifest.swift Version/StoreLayout.swift Iterator/PrefixSuccessor.swift
+    Snapshot/CheckpointManifest.swift Version/StoreLayout.swift
 module NexaWire .
 module NexaText .
 module NexaGeometry .

@@ -80,7 +80,7 @@ example = '{"first_name": "Ann"}'
         "Sources/NexaWire/Frame/MessageType.swift": "case sayHello = 0x5F",
         "Sources/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop)',
         "Sources/NexaClient/Operation/Request+Builders.swift": "static func sayHello(firstName: String) -> Request",
-        "Sources/NexaShell/Output/RequestHelp.swift": "first_name: string",
+        "Sources/NexaShell/Help/RequestHelp.swift": "first_name: string",
         "clients/python/src/nexadb/_core/messages.py": "SAY_HELLO = 0x5F",
         "clients/python/src/nexadb/_core/requests.py": "def say_hello(options: SayHelloOptions) -> Message",
         "clients/javascript/src/wire/messages.js": "SAY_HELLO: 0x5f",

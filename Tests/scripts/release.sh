@@ -31,5 +31,7 @@ export NEXA_COMMIT=${NEXA_COMMIT:-${commit:-unknown}}
 allocator=$(clang -print-file-name=libjemalloc.so.2 2>/dev/null || true)
 if [ "$command" = build ] && [ -e "$allocator" ]; then export LD_PRELOAD=$allocator MALLOC_CONF=thp:always; fi
 # Line tables are what backtraces and profiles need; full debug information slows the build down.
+# The verifiers check the compiler's own output, for 4 % of its time.
 exec "${SWIFT:-swift}" "$command" -c release -Xswiftc -enforce-exclusivity=unchecked \
+    -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify -Xswiftc -Xfrontend -Xswiftc -sil-verify-none \
     -debug-info-format none -Xswiftc -gline-tables-only -Xcc -gline-tables-only "$@"

@@ -12,7 +12,6 @@
 /// If the host of a virtual machine stops it and lets it run on later, perhaps only `WallClock` shows that time has passed.
 
 import Glibc
-import NexaStorage
 import NexaSystem
 
 package struct WallClock: Sendable {

@@ -1,4 +1,3 @@
-import NexaStorage
 import NexaSystem
 import NexaWire
 

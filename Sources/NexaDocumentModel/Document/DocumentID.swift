@@ -1,4 +1,3 @@
-import NexaStorage
 import NexaSystem
 
 /// Makes the ids of documents that come without one: 16 characters that sort by the time of their making.

@@ -1,4 +1,3 @@
-import NexaStorage
 import NexaWire
 
 /// The bytes of the server's own fields in a stored document, written and found again:

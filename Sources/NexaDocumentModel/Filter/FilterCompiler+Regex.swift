@@ -2,7 +2,7 @@
 
 import CRegex
 import CSupport
-import NexaStorage
+import NexaSystem
 import NexaWire
 
 extension FilterCompiler {

@@ -14,7 +14,6 @@
 /// A note costs its own bytes and two more: three for an update of a document with up to eight fields. Readers ignore a note that
 /// they cannot decode.
 
-import NexaStorage
 import NexaSystem
 import NexaWire
 

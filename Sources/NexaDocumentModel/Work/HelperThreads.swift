@@ -1,5 +1,4 @@
 import Glibc
-import NexaStorage
 import NexaSystem
 
 /// Threads that take over parts of a scan while cores are idle. Any thread may call.

@@ -1,4 +1,3 @@
-import NexaStorage
 import NexaSystem
 import Synchronization
 
@@ -19,7 +18,7 @@ package final class MemoryAccountant: Sendable {
     package let policy: GrantPolicy
     /// The limit of all temporary files together.
     package let temporaryByteCountMax: Int
-    package let engine: Engine
+    package let host: any WorkHost
     private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var totals = Counters()
@@ -31,9 +30,9 @@ package final class MemoryAccountant: Sendable {
     let temporary = Atomic<Int>(0)
     let spilled = Atomic<Int>(0)
 
-    package init(_ engine: Engine, policy: GrantPolicy? = nil, temporaryByteCountMax: Int = .max) {
-        self.engine = engine
-        self.policy = policy ?? GrantPolicy(memoryByteCount: engine.options.memoryByteCount)
+    package init(_ host: any WorkHost, policy: GrantPolicy? = nil, temporaryByteCountMax: Int = .max) {
+        self.host = host
+        self.policy = policy ?? GrantPolicy(memoryByteCount: host.memoryByteCount)
         self.temporaryByteCountMax = temporaryByteCountMax
     }
 
@@ -52,12 +51,12 @@ package final class MemoryAccountant: Sendable {
             record(from: held, to: total)
             return true
         }
-        if isGranted { engine.lendCache(total - held) }
+        if isGranted { host.lendCache(total - held) }
         return isGranted
     }
 
     func shrink(from held: Int, to total: Int) {
-        engine.lendCache(total - held)
+        host.lendCache(total - held)
         serve { record(from: held, to: total) }
     }
 
@@ -116,7 +115,7 @@ package final class MemoryAccountant: Sendable {
             waiting.store(totals.waitingCount, ordering: .relaxed)
         }
         for waiter in served {
-            engine.lendCache(waiter.byteCount)
+            host.lendCache(waiter.byteCount)
             waiter.wake()
         }
     }

@@ -1,5 +1,4 @@
 import Glibc
-import NexaStorage
 import NexaSystem
 import NexaWire
 import Synchronization

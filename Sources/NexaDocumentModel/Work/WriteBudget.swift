@@ -1,4 +1,3 @@
-import NexaStorage
 import NexaWire
 
 /// The memory and time of one write, shared by all parts of a worker that build it.
@@ -39,12 +38,6 @@ package final class WriteBudget {
     private var checkCount: Int = 0
 
     package init(recordByteCountMax: Int = .max) { self.recordByteCountMax = recordByteCountMax }
-
-    /// A record exists at once in the batch, the log buffer and a memtable, beside the memtable of
-    /// the record before it. So it has an eighth of `memory` at most, but room for a full frame.
-    package static func recordByteCountMax(_ options: EngineOptions) -> Int {
-        min(options.batchByteCountMax, max(options.memoryByteCount / 8, 32 << 20))
-    }
 
     /// The write has needed more than a small one, so there may be scratch memory or a reservation to free.
     package private(set) var isLarge: Bool = false

@@ -68,7 +68,7 @@ package final class DocumentWorker {
         self.store = store
         let context: WorkContext = WorkContext(store.memory, .committed)
         self.context = context
-        let budget: WriteBudget = WriteBudget(recordByteCountMax: WriteBudget.recordByteCountMax(store.engine.options))
+        let budget: WriteBudget = WriteBudget(recordByteCountMax: store.engine.recordByteCountMax)
         budget.context = context
         self.budget = budget
         updateFields = UpdateFields(budget)

@@ -41,8 +41,8 @@ package final class SpillFile {
     /// `isCached`: pages stay in the page cache once they are written back, for a file that is read repeatedly and at random.
     package init(_ context: WorkContext, isCached: Bool = false) throws(DocumentError) {
         try context.beginSpill()
-        let engine = context.accountant.engine
-        let (fileSystem, path) = (engine.fileSystem, engine.layout.spillPath)
+        let host = context.accountant.host
+        let (fileSystem, path) = (host.fileSystem, host.spillPath)
         let opened: Result<any File, StorageError> = Self.creation.withLock {
             Result { () throws(StorageError) -> any File in
                 if fileSystem.exists(path) { try fileSystem.remove(path) }
@@ -119,8 +119,8 @@ package final class SpillFile {
     }
 
     private func checkFreeSpace() throws(DocumentError) {
-        let engine = context.accountant.engine
-        let free = engine.fileSystem.freeByteCount(engine.layout.directory)
+        let host = context.accountant.host
+        let free = host.fileSystem.freeByteCount(host.dataDirectory)
         guard free != 0, free <= Self.reserveByteCount + UInt64(2 * Self.dirtyByteCountMax) else { return }
         throw DocumentError(
             .resultTooLarge,

@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaDocuments
 import NexaTestKit
 import NexaWire
 import Synchronization

@@ -1,4 +1,4 @@
-import NexaStorage
+import NexaSystem
 import Testing
 
 struct PrefixSuccessorTests {

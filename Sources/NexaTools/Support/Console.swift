@@ -5,7 +5,7 @@ import NexaShell
 
 /// Prints messages on stderr and results on stdout. On a terminal, control characters are made visible, because the text can
 /// come from anywhere and could otherwise control the terminal.
-enum Console {
+package enum Console {
     /// Prints "nexadb: ..." on stderr.
     static func complain(_ message: String) { note("nexadb: " + message) }
 
@@ -14,7 +14,7 @@ enum Console {
 
     /// Prints a line on stdout. It is written at once, so that it is in the right order with the lines on stderr. If writing
     /// fails, the process ends, because otherwise results would be missing without notice.
-    static func say(_ message: String, end: String = "\n") {
+    package static func say(_ message: String, end: String = "\n") {
         let text = isOutputTerminal ? TerminalText.visible(message, keepsLineEnds: true) : message
         guard let number = Descriptor.write(text + end, to: 1) else { return }
         complain("cannot write the output: \(String(cString: strerror(number)))")

@@ -2,7 +2,6 @@
 
 import NexaAccess
 import NexaBlockingClient
-import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
 import NexaWire

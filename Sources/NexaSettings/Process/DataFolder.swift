@@ -2,7 +2,6 @@
 /// written might show only days later, in the middle of a write.
 
 import Glibc
-import NexaSettings
 import NexaStorage
 import NexaSystem
 

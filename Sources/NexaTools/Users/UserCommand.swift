@@ -1,8 +1,8 @@
 import ArgumentParser
+import NexaAccess
 import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
-import NexaServer
 
 /// `nexadb user`: manages the user accounts of a node.
 struct UserCommand: ParsableCommand {

@@ -13,7 +13,7 @@ package struct RelaxedJSON {
     /// The keys of the maps around the value that is being parsed, for errors.
     private var path: [String] = []
     /// Whether `{$oid: ...}` and its like keep their types.
-    var keepsTypes = false
+    package var keepsTypes = false
     private static let nestingMax = 100
 
     package init(_ text: String, position: Int = 0) {
@@ -57,7 +57,7 @@ package struct RelaxedJSON {
         }
     }
 
-    var isAtComment: Bool { next == UInt8(ascii: "#") || (next == UInt8(ascii: "/") && peek(1) == UInt8(ascii: "/")) }
+    package var isAtComment: Bool { next == UInt8(ascii: "#") || (next == UInt8(ascii: "/") && peek(1) == UInt8(ascii: "/")) }
 
     func peek(_ distance: Int) -> UInt8? { position + distance < bytes.count ? bytes[position + distance] : nil }
 

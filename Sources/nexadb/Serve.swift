@@ -7,6 +7,7 @@ import NexaBackupService
 import NexaGateway
 import NexaServer
 import NexaSettings
+import NexaTools
 
 struct Serve: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

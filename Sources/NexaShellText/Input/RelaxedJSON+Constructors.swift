@@ -74,7 +74,7 @@ extension RelaxedJSON {
 
     /// Skips a regular expression, whose brackets, quotes and `#` mean nothing outside it. A slash
     /// begins one only where a value may stand; elsewhere it is part of a path, as in `.read a/b`.
-    mutating func skipRegularExpression() -> Bool {
+    package mutating func skipRegularExpression() -> Bool {
         guard next == UInt8(ascii: "/") else { return false }
         let before: UInt8? = bytes[..<position].last { $0 > 32 }
         return (before.map { ":,([".utf8.contains($0) } ?? true) && (try? regularExpression()) != nil
