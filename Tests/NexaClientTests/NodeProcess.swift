@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import Synchronization
 
 /// The built binary as a process of its own, which can be killed: always on the same port and directory.
 final class NodeProcess: @unchecked Sendable {
@@ -52,13 +53,13 @@ final class NodeProcess: @unchecked Sendable {
     /// Until the port takes connections.
     func waitUntilListening() async throws {
         let deadline = ContinuousClock.now + .seconds(30)
-        while !isListening() {
+        while !Self.isListening(on: port) {
             guard ContinuousClock.now < deadline else { throw CocoaError(.executableLoad) }
             try await Task.sleep(for: .milliseconds(2))
         }
     }
 
-    private func isListening() -> Bool {
+    private static func isListening(on port: Int) -> Bool {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         defer { close(descriptor) }
         var address = sockaddr_in()
@@ -101,19 +102,20 @@ final class NodeProcess: @unchecked Sendable {
         try? FileManager.default.removeItem(atPath: directory)
     }
 
+    /// The runner of `make test` reserves a block for this process. The default lies between its
+    /// blocks and the ephemeral range, where no outgoing connection takes a port.
+    private static let ports: [Int] = {
+        let bounds = (ProcessInfo.processInfo.environment["NEXA_TEST_PORTS"] ?? "32000-32499").split(separator: "-")
+        return Array(Int(bounds[0])!...Int(bounds[1])!)
+    }()
+    private static let portsTried = Atomic(0)
+
+    /// The next port of the block on which nothing listens.
     static func freePort() -> Int {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { close(descriptor) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_addr.s_addr = in_addr_t(0x7F00_0001).bigEndian
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        return withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
-                _ = bind(descriptor, address, length)
-                getsockname(descriptor, address, &length)
-            }
-            return Int(UInt16(bigEndian: pointer.pointee.sin_port))
+        for _ in ports {
+            let port = ports[portsTried.add(1, ordering: .relaxed).oldValue % ports.count]
+            if !isListening(on: port) { return port }
         }
+        preconditionFailure("all ports from \(ports[0]) on are taken")
     }
 }

@@ -14,10 +14,9 @@ import tempfile
 from pathlib import Path
 
 import check_indexed
-from features import archive
-
 import node as nodes
 import wire
+from features import archive
 from node import Node, Report, extract, tool
 
 if len(sys.argv) != 3:

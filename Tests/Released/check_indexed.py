@@ -2,10 +2,9 @@
 import re
 from pathlib import Path
 
-from features import FEATURES, contains, text
-
 import node as nodes
 import wire
+from features import FEATURES, contains, text
 from make_indexed import VECTOR_INDEXES, VECTORS
 from node import Node, Report, tool
 

@@ -15,12 +15,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from features import archive as wal_archive
-from features import text
-
 import make_indexed
 import node as nodes
 import wire
+from features import archive as wal_archive
+from features import text
 from node import Node, tool
 from wire import Raw, pack
 

@@ -8,10 +8,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from features import FEATURES, Probed, between, catalog, collation, geo, text, transactions, typed
-
 import node as nodes
 import wire
+from features import FEATURES, Probed, between, catalog, collation, geo, text, transactions, typed
 from node import Node, tool
 
 CITIES = ["Oslo", "Rome", "Lima", "\u00c5re", "Kyiv"]

@@ -60,7 +60,7 @@ class Comparison:
         self.programs = {"nexadb": (peers.Nexa, options.nexadb)}
         if not set(options.parts) & set(WIRE_PARTS):
             return
-        if redis := peers.install("redis-server", "redis-server"):
+        if redis := peers.install("redis", "redis-server"):
             self.programs["redis"] = (peers.Redis, redis)
         if valkey := options.valkey_server or peers.valkey(self.output, may_install=not options.quick):
             self.programs["valkey"] = (peers.Valkey, valkey)

@@ -121,7 +121,7 @@ def main() -> None:
     parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench")
     options = parser.parse_args()
     wanted = options.peers.split(",")
-    redis = peers.install("redis-server", "redis-server") if "redis" in wanted else None
+    redis = peers.install("redis", "redis-server") if "redis" in wanted else None
     postgres = replicated.postgres_programs(True) if "postgres" in wanted else None
     # The server is set up to wait for a standby; here its own disk is what counts, as for the others.
     os.environ["PGOPTIONS"] = "-c synchronous_commit=local"

@@ -7,8 +7,13 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Sequence
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "Tests/e2e"))
+from rig import ports  # noqa: E402
 
 #: The conda-forge package of each peer. Versions are fixed, so that runs can be compared.
 #: Its MongoDB 8 is a debug build; 7.0 is its latest release build.
@@ -17,22 +22,13 @@ PACKAGES = {"valkey-server": "valkey-server=9.1.0", "mongod": "mongodb=8.3.7", "
 
 
 def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    return ports.free_ports(1)[0]
 
 
-def install(package: str, program: str) -> str | None:
-    """The path of `program`, installed with apt when it is missing; None when that is not possible."""
-    found = shutil.which(program)
-    if found:
-        return found
-    apt = ["apt-get"] if os.geteuid() == 0 else ["sudo", "-n", "apt-get"]
-    installing = [*apt, "install", "-y", "-q", "--no-install-recommends", package]
-    # A new machine has no lists of packages, or old ones.
-    for command in (installing, [*apt, "update", "-q"], installing):
-        if not shutil.which(program):
-            subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
+def install(group: str, program: str) -> str | None:
+    """The path of `program`, after setup.sh has installed its group; None when that is not possible."""
+    if not shutil.which(program):
+        subprocess.run([ROOT / "Tests/scripts/setup.sh", group], check=False)
     return shutil.which(program)
 
 
@@ -80,7 +76,7 @@ def skipped(title: str, name: str) -> str:
 
 def valkey(output: pathlib.Path, may_install: bool) -> str | None:
     """The path of valkey-server: as `find` has it, or by apt where the distribution has it."""
-    return find("valkey-server", output, may_install) or (install("valkey-server", "valkey-server") if may_install else None)
+    return find("valkey-server", output, may_install)
 
 
 def compile_c(name: str, directory: pathlib.Path, *flags: str) -> pathlib.Path:

@@ -242,7 +242,7 @@ class Mongo(Cluster):
 # PostgreSQL
 
 class PostgresNode(peers.Peer):
-    """One server; `program` lies in the directory of PostgreSQL's programs. Run as root, it runs as the user postgres. A directory that has
+    """One server; `program` lies in the directory of PostgreSQL's programs. Run as root, it runs as the user nobody. A directory that has
     data is opened as it is."""
 
     name = "postgres"
@@ -251,7 +251,7 @@ class PostgresNode(peers.Peer):
                  settings: dict[str, str] | None = None):
         self.port, self.programs, self.data = peers.free_port(), programs, directory / "data"
         directory.mkdir(parents=True, exist_ok=True)
-        self.user = pwd.getpwnam("postgres") if os.geteuid() == 0 else None
+        self.user = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
         if self.user:
             os.chown(directory, self.user.pw_uid, self.user.pw_gid)
         if upstream is None and not self.data.exists():
@@ -330,7 +330,7 @@ class Postgres(Cluster):
 def postgres_programs(may_install: bool) -> pathlib.Path | None:
     """The directory of initdb, postgres, pg_basebackup and pgbench."""
     def found() -> list[str]:
-        return sorted(glob.glob("/usr/lib/postgresql/*/bin/pgbench"))
+        return sorted(glob.glob("/usr/lib/postgresql/*/bin/pgbench")) or glob.glob(f"{peers.ROOT}/.build/servers/bin/pgbench")
     if not found() and may_install:
-        peers.install("postgresql", "pg_ctlcluster")
-    return pathlib.Path(found()[-1]).parent if found() else None
+        subprocess.run([peers.ROOT / "Tests/scripts/setup.sh", "postgresql"], check=False)
+    return pathlib.Path(found()[-1]).resolve().parent if found() else None

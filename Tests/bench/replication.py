@@ -47,7 +47,7 @@ class Run:
     def __init__(self, options: argparse.Namespace, data: pathlib.Path):
         self.options, self.data, self.quick, self.seconds = options, data, options.quick, options.seconds
         self.results: list[dict] = []
-        self.redis_program = peers.install("redis-server", "redis-server") if "redis" in options.peers else None
+        self.redis_program = peers.install("redis", "redis-server") if "redis" in options.peers else None
         self.postgres_programs = replicated.postgres_programs(not options.quick) if "postgres" in options.peers else None
         self.notes = [f"{NAMES[name]} is missing and could not be installed." for name, there in
                       (("redis", self.redis_program), ("postgres", self.postgres_programs)) if name in options.peers and not there]

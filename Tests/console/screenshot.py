@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes docs/using/console.png: .venv-e2e/bin/python Tests/console/screenshot.py
 
-It needs a built nexadb and Tests/console/setup.sh. The picture shows the fonts of Debian's packages
+It needs a built nexadb and `Tests/scripts/setup.sh browser`. The picture shows the fonts of Debian's packages
 fonts-inter and fonts-jetbrains-mono if they are installed.
 """
 import sys

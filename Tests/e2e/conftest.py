@@ -16,6 +16,7 @@ from rig import proxy as rig_proxy  # noqa: E402
 from rig.scale import IS_SOAK, scaled  # noqa: E402
 
 REPORT: list[str] = []
+CORE = {line for line in (Path(__file__).parent / "core.txt").read_text().splitlines() if line.startswith("test_")}
 # `make test` draws the same inputs every time, so its result depends on the change under test.
 SEED = scaled(1, time.time_ns() % 1_000_000_007, "NEXA_TEST_SEED")
 # The workers of pytest-xdist inherit it.
@@ -26,8 +27,17 @@ def pytest_addoption(parser):
     parser.addoption("--kill-rounds", type=int, default=scaled(6, 12, "NEXA_KILL_ROUNDS"), help="rounds of the random SIGKILL loop")
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    """Leaves out the tests marked `soak`, unless NEXA_SOAK is set or functions are selected by name."""
+    """Marks the cases of core.txt. Leaves out those marked `soak`, unless NEXA_SOAK is set or functions are selected by name."""
+    unmatched = set(CORE)
+    for item in items:
+        names = CORE.intersection((item.path.name, f"{item.path.name}::{item.originalname}", f"{item.path.name}::{item.name}"))
+        unmatched -= names
+        if names:
+            item.add_marker("core")
+    if config.option.markexpr == "core" and unmatched:
+        pytest.exit(f"core.txt names tests that do not exist: {', '.join(sorted(unmatched))}", returncode=2)
     if IS_SOAK or any("::" in argument for argument in config.args):
         return
     config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("soak")])

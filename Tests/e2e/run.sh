@@ -1,18 +1,26 @@
 #!/usr/bin/env bash
-# Runs the end-to-end suite: run.sh [--shared | --exclusive] [arguments of pytest]
+# Runs the end-to-end suite: run.sh [--core | --shared | --exclusive] [arguments of pytest]
 #
-# Most tests wait for timeouts, elections or the disk, so test files run on more workers than there
-# are cores. Tests marked `exclusive` run afterwards, one at a time. A flag selects one part.
+# A flag selects one part: the cases of core.txt, the others, or those that are marked `exclusive`
+# and run one at a time. Most tests wait for timeouts, elections or the disk, so test files run on
+# more workers than there are cores.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
-Tests/e2e/setup.sh >/dev/null || exit 1
 
-part=
-case ${1:-} in --shared | --exclusive) part=$1 && shift ;; esac
+parts=(--core --shared --exclusive)
+case ${1:-} in --core | --shared | --exclusive) parts=("$1") && shift ;; esac
+[ "${parts[*]}" = --core ] || Tests/scripts/setup.sh e2e || exit 1
 cores=$(nproc)
-workers=${NEXA_E2E_WORKERS:-$((cores < 8 ? cores + 1 : 8))}
-pytest=(.venv-e2e/bin/python -m pytest -q -rfEs Tests/e2e "$@")
+pytest=(.venv-e2e/bin/python -m pytest -q -rfEs "$@")
+workers=(-n "${NEXA_E2E_WORKERS:-$((cores < 8 ? cores + 1 : 8))}" --dist loadfile --no-loadscope-reorder)
+# Only their files are collected: the others import packages that `make test` does not install.
+mapfile -t core_files < <(grep -o '^test_\w*\.py' Tests/e2e/core.txt | awk '!seen[$0]++ { print "Tests/e2e/" $0 }')
 status=0
-[ "$part" = --exclusive ] || "${pytest[@]}" -m "not exclusive" -n "$workers" --dist loadfile --no-loadscope-reorder || status=$?
-[ "$part" = --shared ] || "${pytest[@]}" -m exclusive || status=$?
+for part in "${parts[@]}"; do
+    case $part in
+    --core) "${pytest[@]}" "${workers[@]}" -m core "${core_files[@]}" ;;
+    --shared) "${pytest[@]}" "${workers[@]}" -m "not core and not exclusive" Tests/e2e ;;
+    --exclusive) "${pytest[@]}" -m "not core and exclusive" Tests/e2e ;;
+    esac || status=$?
+done
 exit $status

@@ -22,7 +22,7 @@ def witness(tmp_path):
 @pytest.fixture
 def etcd(tmp_path):
     if not ETCD:
-        pytest.skip("no etcd: Tests/e2e/setup.sh installs etcd-server")
+        pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
     authority = Authority(tmp_path)
     with Etcd(tmp_path / "etcd", free_ports(3), authority) as started:
         yield started, ("--coordination-tls", "--coordination-tls-ca", str(authority.ca))

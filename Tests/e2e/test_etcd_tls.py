@@ -37,7 +37,7 @@ def coordination(node) -> str:
         return link.ask(wire.STATUS, {}).value["replication"]["coordination"]
 
 
-@pytest.mark.skipif(not ETCD, reason="no etcd: Tests/e2e/setup.sh installs etcd-server")
+@pytest.mark.skipif(not ETCD, reason="no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
 def test_etcd_with_users_takes_the_documented_certificate_and_explains_a_common_name(make_node, tmp_path):
     authority = Authority(tmp_path)
     recipe, = [block for block in blocks("TLS") if "openssl req" in block]

@@ -21,7 +21,7 @@ SOURCE = Path(__file__).resolve().parents[2] / ".venv-e2e/published/u-msgpack-py
 def published():
     """The module of test vectors, imported from the unpacked source."""
     if not SOURCE.exists():
-        pytest.fail(f"{SOURCE} is missing: run Tests/e2e/setup.sh")
+        pytest.fail(f"{SOURCE} is missing: run `Tests/scripts/setup.sh e2e`")
     sys.path.insert(0, str(SOURCE))
     try:
         spec = importlib.util.spec_from_file_location("published_vectors", SOURCE / "test_umsgpack.py")

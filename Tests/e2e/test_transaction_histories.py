@@ -1,6 +1,6 @@
 """List-append histories of the Python client have no anomaly, and those with a planted bug have one.
 
-`make test` injects each fault once. `make soak` repeats them until 100,000 transactions have
+`make test-all` injects each fault once. `make soak` repeats them until 100,000 transactions have
 committed, not counting plain writes.
 """
 import collections

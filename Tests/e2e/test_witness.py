@@ -131,7 +131,7 @@ def third_party(request, tmp_path, make_witness):
             "witness", "--password-file", str(tmp_path / "password"), "--tls-cert", str(certificate), "--tls-key", str(key)).start()
     else:
         if not ETCD:
-            pytest.skip("no etcd: Tests/e2e/setup.sh installs etcd-server")
+            pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
         store = Etcd(tmp_path / "etcd", free_ports(3), authority).start().secure("nexa")
         options += ["--coordination-user", "nexa"]
     yield store, ["--coordination", store.address, *options]
@@ -203,7 +203,7 @@ def test_without_the_third_party_nobody_goes_on_alone(cluster, third_party):
 def pair_and_etcd(tmp_path, network):
     """Two nodes and three members of etcd, on five hosts."""
     if not ETCD:
-        pytest.skip("no etcd: Tests/e2e/setup.sh installs etcd-server")
+        pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
     hosts = [network.add_host() for _ in range(3)]
     members = [EtcdMember(tmp_path / f"etcd-{host.address}", host, hosts) for host in hosts]
     endpoints = ",".join(f"{host.address}:2379" for host in hosts)

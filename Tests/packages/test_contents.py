@@ -1,4 +1,4 @@
-"""What lies in the Debian package and the portable archive: quick, and a part of `make test`."""
+"""What lies in the Debian package and the portable archive: quick, and a part of `make test-all`."""
 import gzip
 import json
 import re

@@ -3,14 +3,7 @@
 # Files are relative to clients/javascript. Ends with `N passed, M failed`.
 set -euo pipefail
 cd "$(dirname "$0")/../../clients/javascript"
-
-# The environment of test.sh, with which the tests compare MessagePack.
-venv=../../.venv-clients-javascript
-if ! cmp -s test/requirements.txt "$venv/.requirements"; then
-    python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check -r test/requirements.txt
-    cp test/requirements.txt "$venv/.requirements"
-fi
+../../Tests/scripts/setup.sh javascript
 
 # node takes options only before the first file.
 options=() files=()

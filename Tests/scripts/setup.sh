@@ -1,17 +1,176 @@
 #!/usr/bin/env bash
-# Installs what the build needs and this machine lacks, and what something else needs besides: "test" (the tests), "cluster" (a cluster on this
-# machine), "package" (packages of all kinds), "debian" (Debian packages, checked), "package-test" (machines on which packages are installed),
-# "arm" (C programs for 64-bit ARM, and an emulator for them), "browser" (the console's tests), "lint" (its type check),
-# "clients" (toolchains and libraries for Go, Java and Rust).
-# Does nothing when all is there.
+# Installs what the named groups need and this machine lacks: setup.sh [GROUP...], by default `build`.
+# The groups are the functions group_* below.
+#
+# Debian packages come from one run of apt, in the foreground, where sudo can ask for a password.
+# Without apt or root, the script lists them and fails if a required one is among them. Servers are
+# unpacked into .build/servers instead, because installing their packages starts system services.
+# Python packages go into virtual environments. A second run does nothing.
 set -euo pipefail
-want=${1:-build}
+cd "$(dirname "$0")/../.."
+PATH=$PATH:/usr/sbin:/sbin:$PWD/.build/servers/bin${SWIFT:+:$(dirname "$SWIFT")}
 
-swift=${SWIFT:-swift}
-needed=6.3
-version=$("$swift" --version 2>&1 | sed -n 's/.*Swift version \([0-9][0-9.]*\).*/\1/p' || true)
-if ! printf '%s\n' "$needed" "$version" | sort --version-sort --check=quiet; then
-    if ! command -v "$swift" >/dev/null; then
+required=() optional=() servers=() environments=()
+# need PACKAGE CHECK...: nothing works unless CHECK succeeds.
+need() { "${@:2}" &>/dev/null || [[ " ${required[*]} " == *" $1 "* ]] || required+=("$1"); }
+# want PACKAGE CHECK...: unless CHECK succeeds, some tests are skipped or a feature is missing.
+want() { "${@:2}" &>/dev/null || [[ " ${optional[*]} " == *" $1 "* ]] || optional+=("$1"); }
+# server PACKAGE CHECK...: as `want`, for a package that has a system service.
+server() { "${@:2}" &>/dev/null || [[ " ${servers[*]} " == *" $1 "* ]] || servers+=("$1"); }
+want_packages() { for name; do want "$name" is_installed "$name"; done; }
+# environment DIRECTORY REQUIREMENTS
+environment() {
+    need python3 command -v python3
+    need python3-venv python3 -c 'import importlib.util as u; assert u.find_spec("ensurepip")'
+    environments+=("$1" "$2")
+}
+
+is_installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1")" = installed ]; }
+has_library() { [[ $(ldconfig -p) == *"$1 "* ]]; }
+has_header() { clang -x c++ -M - <<<"#include <$1>"; }
+has_pgbench() { compgen -G '/usr/lib/postgresql/*/bin/pgbench' || command -v .build/servers/bin/pgbench; }
+
+group_build() {
+    check_swift
+    need git command -v git
+    want ca-certificates test -e /etc/ssl/certs/ca-certificates.crt -o -e /etc/pki/tls
+    need g++ has_header cstddef
+    need pkg-config command -v pkg-config
+    need liblz4-dev pkg-config --exists liblz4
+    need libxxhash-dev pkg-config --exists libxxhash
+    need libargon2-dev pkg-config --exists libargon2
+    need liburing-dev pkg-config --atleast-version=2.2 liburing
+    need libre2-dev pkg-config --exists re2
+    need libssl-dev pkg-config --atleast-version=3 openssl
+    need zlib1g-dev pkg-config --exists zlib
+    need libzstd-dev pkg-config --exists libzstd
+    need libminizip-dev pkg-config --exists minizip
+    need libexpat1-dev pkg-config --exists expat
+    need libbson-dev pkg-config --exists libbson-1.0
+    need libutf8proc-dev pkg-config --exists libutf8proc
+    need libstemmer-dev has_header libstemmer.h
+    need libintelrdfpmath-dev has_header bid_conf.h
+    # Loaded at run time: by the shell at a terminal, and for S3 repositories.
+    want libedit2 has_library libedit.so.2
+    want libcurl4 has_library libcurl.so.4
+    # For the compilers only: see release.sh.
+    want libjemalloc2 has_library libjemalloc.so.2
+}
+
+# `make test`.
+group_test() {
+    group_build
+    need libcurl4 has_library libcurl.so.4
+    need openssl command -v openssl
+    need tzdata test -e /usr/share/zoneinfo/Europe/Berlin
+    want strace command -v strace
+    environment .venv-e2e Tests/e2e/requirements-core.txt
+    group_python_client
+}
+
+group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
+
+# `make test-all`.
+group_all() { for group in test lint browser clients spark debian counts; do "group_$group"; done; }
+
+group_e2e() {
+    environment .venv-e2e Tests/e2e/requirements-core.txt
+    environment .venv-e2e Tests/e2e/requirements.txt
+    want strace command -v strace
+    want iproute2 command -v ip
+    want zstd command -v zstd
+    want curl command -v curl
+    want nodejs command -v node
+    want systemd command -v systemd-analyze
+    server etcd-server command -v etcd
+    server prometheus command -v promtool
+    for group in cluster redis postgresql; do "group_$group"; done
+}
+
+group_cluster() { server haproxy command -v haproxy; }
+group_redis() { server redis-server command -v redis-server; }
+group_postgresql() { server postgresql has_pgbench; }
+
+group_counts() {
+    want valgrind command -v valgrind
+    environment .venv-e2e Tests/e2e/requirements-core.txt
+}
+
+group_lint() {
+    want node-typescript command -v tsc
+    environment .venv-lint Tests/scripts/requirements-lint.txt
+    group_python_client
+    environment .venv-clients-python clients/python/requirements-lint.txt
+}
+
+group_browser() {
+    group_e2e
+    want chromium command -v chromium
+}
+
+group_javascript() {
+    want nodejs command -v node
+    want npm command -v npm
+    want node-typescript command -v tsc
+    environment .venv-clients-javascript clients/javascript/test/requirements.txt
+}
+
+group_spark() {
+    want openjdk-17-jdk-headless command -v javac
+    environment .venv-clients-spark clients/python/requirements-spark.txt
+}
+
+# The libraries serve where the clients' own registries cannot be reached.
+group_clients() {
+    group_javascript
+    environment .venv-e2e Tests/e2e/requirements-core.txt
+    want golang-go command -v go
+    want openjdk-17-jdk-headless command -v javac
+    want maven command -v mvn
+    command -v cargo >/dev/null || want_packages cargo-web rustc-web rust-web-clippy rustfmt-web
+    want_packages golang-github-vmihailenco-msgpack.v5-dev checkstyle junit4 \
+        lib{lz4,msgpack,hamcrest,jackson2-{core,databind,annotations}}-java \
+        librust-{bytes,futures-core,getrandom,log,openssl,rmp-serde,serde-derive,serde-json}-dev \
+        librust-{serde-path-to-error,tokio,tokio-macros,tokio-openssl}-dev
+    [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
+}
+
+# The Debian package, and its checks.
+group_debian() {
+    want debhelper command -v dh
+    want_packages build-essential
+    want lintian command -v lintian
+    environment .venv-e2e Tests/e2e/requirements-core.txt
+}
+
+group_package() {
+    group_debian
+    group_clients
+    need mmdebstrap command -v mmdebstrap
+    need buildah command -v buildah
+    want_packages junit5 libmaven-{compiler,install,jar,resources}-plugin-java
+}
+
+# The machines on which packages are installed.
+group_package_test() {
+    group_package
+    group_e2e
+    need systemd-container command -v systemd-nspawn
+}
+
+# C programs for 64-bit ARM, and an emulator for them.
+group_arm() {
+    need qemu-user command -v qemu-aarch64
+    need gcc-aarch64-linux-gnu command -v aarch64-linux-gnu-gcc
+    need libc6-dev-arm64-cross test -e /usr/aarch64-linux-gnu/lib/libc.a
+}
+
+check_swift() {
+    local swift=${SWIFT:-swift} needed=6.3 version problem
+    version=$("$swift" --version 2>&1 | sed -n 's/.*Swift version \([0-9][0-9.]*\).*/\1/p' || true)
+    if printf '%s\n' "$needed" "$version" | sort --version-sort --check=quiet; then
+        return
+    elif ! command -v "$swift" >/dev/null; then
         problem="\`$swift\` is not on PATH"
     elif [ -z "$version" ]; then
         problem="\`$swift --version\` does not report a Swift version"
@@ -29,92 +188,24 @@ Install it with swiftly, the Swift project's toolchain manager, then run make ag
 Tarballs and container images: https://www.swift.org/install/linux/
 END
     exit 1
-fi
+}
 
-packages=()
-unless_installed() {
-    local name
-    for name; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null)" = installed ] || packages+=("$name")
+. Tests/scripts/install.sh
+groups=("${@:-build}")
+collect() {
+    required=() optional=() servers=() environments=()
+    for each in "${groups[@]//-/_}"; do
+        declare -F "group_$each" >/dev/null || { echo "setup.sh: no group is named '$each'" >&2; exit 64; }
+        "group_$each"
     done
 }
-command -v pkg-config >/dev/null || packages+=(pkg-config)
-pkg-config --exists liblz4 2>/dev/null || packages+=(liblz4-dev)
-pkg-config --exists libxxhash 2>/dev/null || packages+=(libxxhash-dev)
-pkg-config --exists libargon2 2>/dev/null || packages+=(libargon2-dev)
-pkg-config --atleast-version=2.2 liburing 2>/dev/null || packages+=(liburing-dev)
-pkg-config --exists re2 2>/dev/null || packages+=(libre2-dev)
-pkg-config --atleast-version=3 openssl 2>/dev/null || packages+=(libssl-dev)
-pkg-config --exists zlib 2>/dev/null || packages+=(zlib1g-dev)
-pkg-config --exists libzstd 2>/dev/null || packages+=(libzstd-dev)
-pkg-config --exists minizip 2>/dev/null || packages+=(libminizip-dev)
-pkg-config --exists expat 2>/dev/null || packages+=(libexpat1-dev)
-pkg-config --exists libbson-1.0 2>/dev/null || packages+=(libbson-dev)
-pkg-config --exists libutf8proc 2>/dev/null || packages+=(libutf8proc-dev)
-[ -e /usr/include/libstemmer.h ] || packages+=(libstemmer-dev)
-[ -e /usr/include/bid_functions.h ] || packages+=(libintelrdfpmath-dev)
-# Loaded at run time by `nexadb shell` at a terminal, for arrow keys and history.
-PATH=$PATH:/sbin ldconfig -p | grep -q libedit.so.2 || packages+=(libedit2)
-# Loaded at run time for S3 repositories.
-PATH=$PATH:/sbin ldconfig -p | grep libcurl.so.4 >/dev/null || packages+=(libcurl4)
-# For the compilers only: see release.sh.
-PATH=$PATH:/sbin ldconfig -p | grep libjemalloc.so.2 >/dev/null || packages+=(libjemalloc2)
-if [ "$want" = test ] || [ "$want" = package ]; then
-    python3 -c 'import venv, ensurepip' 2>/dev/null || packages+=(python3-venv)
-fi
-if [ "$want" = test ]; then
-    command -v strace >/dev/null || packages+=(strace)
-    command -v zstd >/dev/null || packages+=(zstd)
-    command -v openssl >/dev/null || packages+=(openssl)
-    [ -e /usr/share/zoneinfo/Europe/Berlin ] || packages+=(tzdata)
-fi
-if [ "$want" = cluster ]; then
-    command -v haproxy >/dev/null || [ -x /usr/sbin/haproxy ] || packages+=(haproxy)
-fi
-if [ "$want" = package ] || [ "$want" = debian ] || [ "$want" = test ]; then
-    command -v dh >/dev/null || packages+=(debhelper)
-    dpkg-query -W build-essential >/dev/null 2>&1 || packages+=(build-essential)
-fi
-if [ "$want" = package ]; then
-    command -v mmdebstrap >/dev/null || packages+=(mmdebstrap)
-    command -v buildah >/dev/null || packages+=(buildah)
-    command -v npm >/dev/null || packages+=(npm)
-fi
-if [ "$want" = debian ] || [ "$want" = package-test ] || [ "$want" = test ]; then
-    command -v lintian >/dev/null || packages+=(lintian)
-fi
-if [ "$want" = package-test ]; then
-    command -v systemd-nspawn >/dev/null || packages+=(systemd-container)
-fi
-if [ "$want" = package-test ] || [ "$want" = lint ] || [ "$want" = test ]; then
-    command -v tsc >/dev/null || packages+=(node-typescript)
-fi
-if [ "$want" = browser ] || [ "$want" = test ]; then
-    command -v chromium >/dev/null || packages+=(chromium)
-fi
-if [ "$want" = arm ]; then
-    command -v qemu-aarch64 >/dev/null || packages+=(qemu-user)
-    command -v aarch64-linux-gnu-gcc >/dev/null || packages+=(gcc-aarch64-linux-gnu)
-    [ -e /usr/aarch64-linux-gnu/lib/libc.a ] || packages+=(libc6-dev-arm64-cross)
-fi
-# The clients for Go, Java and Rust build offline, from Debian's copies of their libraries.
-if [ "$want" = clients ] || [ "$want" = package ] || [ "$want" = test ]; then
-    command -v go >/dev/null || packages+=(golang-go)
-    command -v javac >/dev/null || packages+=(openjdk-17-jdk-headless)
-    command -v cargo >/dev/null || packages+=(cargo-web rustc-web rust-web-clippy rustfmt-web)
-    unless_installed golang-github-vmihailenco-msgpack.v5-dev checkstyle junit4 lib{lz4,msgpack}-java \
-        librust-{bytes,futures-core,getrandom,log,openssl,rmp-serde,serde-derive,serde-json}-dev \
-        librust-{serde-path-to-error,tokio,tokio-macros,tokio-openssl}-dev
-fi
-if [ "$want" = package ]; then
-    command -v mvn >/dev/null || packages+=(maven)
-    unless_installed libmaven-{install,resources}-plugin-java
-fi
-if [ "$want" = test ] && [ -n "${NEXA_SOAK:-}" ]; then unless_installed go-staticcheck; fi
-[ ${#packages[@]} -eq 0 ] && exit 0
 
-sudo=""
-[ "$(id -u)" -eq 0 ] || sudo=sudo
-echo "installing: ${packages[*]}"
-$sudo apt-get update -qq
-DEBIAN_FRONTEND=noninteractive $sudo apt-get install -y -qq "${packages[@]}" >/dev/null
+collect
+if [ -n "${required[*]}${optional[*]}${servers[*]}" ]; then
+    install_packages
+    collect
+    [ -z "${optional[*]}${servers[*]}" ] || echo "Optional and not installed: $(echo "${optional[@]}" "${servers[@]}")" >&2
+    [ -z "${required[*]}" ] || { report_missing >&2; exit 1; }
+fi
+install_environments "${environments[@]}"
+[[ ${environments[*]} != *Tests/e2e/requirements.txt* ]] || fetch_messagepack_vectors

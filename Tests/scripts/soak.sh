@@ -38,7 +38,7 @@ parts=("$@")
 for part in "${parts[@]}"; do
     [[ " ${all[*]} " == *" $part "* ]] || { echo "soak.sh: unknown part '$part'; parts: ${all[*]}" >&2; exit 64; }
 done
-Tests/scripts/setup.sh test && Tests/e2e/setup.sh >/dev/null || exit 1
+Tests/scripts/setup.sh all || exit 1
 
 status=0 summary=()
 for part in "${parts[@]}"; do

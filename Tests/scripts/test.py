@@ -1,216 +1,157 @@
 #!/usr/bin/env python3
-"""`make test`: sets up, builds once in release, runs every stage and ends with one summary.
+"""Runs stages by their dependencies and ends with one summary: test.py core|all|rest [NAME]
 
-A stage's output goes to .build/test-logs/STAGE.log and, where it fails, its end to the screen. The counts are read from each
-runner's own closing lines; a stage that closes without having run a test counts as failed.
-
-`test.py NAME` runs one stage or test (see selection.py), and builds only what that needs.
+`core` is `make test`, `all` is `make test-all`, and `rest` is their difference (see stages.py).
+NAME selects one stage or test instead (see selection.py), and only what it needs is built.
+A stage's output goes to .build/test-logs/STAGE.log and, if it fails, its end to the screen.
 """
+import contextlib
+import dataclasses
 import os
-import pathlib
-import re
-import resource
+import shutil
 import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
+import results
 import selection
+import stages
+from results import Result
+from stages import Stage
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-LOGS = ROOT / ".build" / "test-logs"
-# Several times what a stage takes on two slow cores: what takes longer hangs, and is ended with its last words on the screen.
-STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "2100"))
-COMPILED_CLIENTS = ("go", "java", "rust")
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "Tests/e2e"))
+from rig import ports  # noqa: E402
 
-
-def steps():
-    """The plan for two cores. Steps run one after the other; a step is a list of lanes that run
-    side by side, and a lane a list of (name, command). Each command prints a closing line that
-    `counts` knows. The first step needs no binary and runs beside the build."""
-    setup = ("Tests/scripts/setup.sh test && Tests/console/setup.sh && clients/python/setup.sh && "
-             "clients/python/test-spark.sh setup")
-    builds = " && ".join(f"clients/{client}/test.sh build" for client in COMPILED_CLIENTS)
-    yield [[("setup", ["bash", "-c", setup]), ("lint", ["Tests/scripts/lint.sh"]), ("client builds", ["bash", "-c", builds])]]
-    # The first lane mostly waits. Its stages restart nodes on ephemeral ports, so they take turns.
-    yield [[("swift", selection.SWIFT),
-            *((f"client {client}", [f"clients/{client}/test.sh"]) for client in ("python", "javascript", *COMPILED_CLIENTS))],
-           [("fuzz smoke", selection.RUNNERS["fuzz smoke"]),
-            ("packages", ["Tests/packages/quick.sh"]),
-            ("released", ["Tests/Released/check.sh"])],
-           [("console", ["Tests/console/run.sh"]), ("spark", ["clients/python/test-spark.sh"]),
-            ("debug build", ["bash", "-c", "nice Tests/scripts/debug.sh build && echo '1 passed, 0 failed'"])]]
-    # The debug tests use the time in which the end-to-end tests wait.
-    yield [[("end to end", ["Tests/e2e/run.sh", "--shared"])], [("swift debug", ["Tests/scripts/debug.sh"])]]
-    yield [[("exclusive", ["Tests/e2e/run.sh", "--exclusive"])]]
+LOGS = Path(".build/test-logs")
+#: Several times what a stage takes on two slow cores: one that takes longer hangs.
+STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "3600"))
+SUITES = {"core": stages.CORE, "rest": stages.REST, "all": stages.CORE + stages.REST}
 
 
-def build_arguments(stages):
-    """What `swift build` has to make for these stages; None for nothing."""
-    if "swift" in stages:
-        return ["--build-tests"]
-    if os.environ.get("NEXADB_BIN") or stages <= {"setup", "lint", "client builds", "fuzz smoke", "debug build", "swift debug"}:
-        return None
-    return ["--product", "nexadb"]
+class Run:
+    """A stage in a process group of its own, with a block of ports that no other stage uses."""
 
+    def __init__(self, stage: Stage) -> None:
+        print(f"--- {stage.name}", flush=True)
+        self.stage, self.started, self.log = stage, time.monotonic(), LOGS / f"{stage.name}.log"
+        self.port_lock, block = ports.lock_block()
+        with open(self.log, "wb") as log:
+            # Through a shell, which writes to the log why a command cannot be run.
+            self.process = subprocess.Popen(
+                ["sh", "-c", 'exec "$@"', "sh", *stage.command], stdin=subprocess.DEVNULL, stdout=log,
+                stderr=log, env={**os.environ, "NEXA_TEST_PORTS": f"{block[0]}-{block[-1]}"},
+                start_new_session=True)
 
-def counts(log):
-    """(passed, failed, skipped) as the runner's closing lines in the text `log` say."""
-    passed = failed = skipped = 0
-    for line in log.splitlines():
-        swift = re.search(r"Test run with (\d+) tests?.* (passed|failed) after", line)
-        if swift:
-            total = int(swift[1])
-            bad = 0
-            if swift[2] == "failed":
-                bad = max(1, len(re.findall(r"^\S+ Test .* failed after", log, re.M)))
-            passed, failed = passed + total - bad, failed + bad
-            continue
-        if re.match(r"^(=+ )?\d+ (passed|failed|skipped|error)", line):
-            for number, word in re.findall(r"(\d+) (passed|failed|errors?|skipped)\b", line):
-                if word == "passed":
-                    passed += int(number)
-                elif word == "skipped":
-                    skipped += int(number)
-                else:
-                    failed += int(number)
-    return passed, failed, skipped
+    def poll(self) -> Result | None:
+        """Returns the result once the stage has exited or has been stopped at its time limit."""
+        before, seconds = os.times(), time.monotonic() - self.started
+        if self.process.poll() is None and seconds < STAGE_SECONDS:
+            return None
+        is_late = self.process.returncode is None
+        self.stop()
+        after = os.times()
+        result = results.parse(self.stage.name, self.log.read_text(errors="replace"),
+                               is_late or self.process.returncode, self.stage.has_tests)
+        if is_late:
+            result.failures.insert(0, f"stopped after {STAGE_SECONDS:.0f} s (NEXA_STAGE_SECONDS)")
+        result.seconds, result.cpu_seconds = seconds, sum(after[2:4]) - sum(before[2:4])
+        return result
 
-
-def failures(log):
-    """What failed in the text `log`, a line each, as the runners name it: they are shown beside the summary, which is read first."""
-    # Swift Testing puts the comment of an issue on the line after it.
-    lines = log.replace("\n↳ ", " ↳ ").splitlines()
-    named = (line[:500] for line in lines if re.match(r"(FAILED|ERROR) \S+::|\S+ Test .* (failed after|recorded an issue)|not ok \d", line))
-    return list(dict.fromkeys(named))
-
-
-class Interrupted(BaseException):
-    """SIGTERM: whoever started this run gives it no more time."""
-
-
-def interrupt(*_):
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise Interrupted
-
-
-class Stage:
-    """One stage in a session of its own, so that nothing it started outlives it."""
-
-    def __init__(self, name, command):
-        print(f"--- {name}", flush=True)
-        self.name, self.started = name, time.monotonic()
-        self.path = LOGS / (name.replace(" ", "-") + ".log")
-        with open(self.path, "wb") as log:
-            # By a shell, which says so in the log when the command cannot be run.
-            self.process = subprocess.Popen(["sh", "-c", 'exec "$@"', "sh", *command], stdout=log, stderr=subprocess.STDOUT,
-                                            stdin=subprocess.DEVNULL, cwd=ROOT, start_new_session=True)
-        self.cpu_seconds = 0.0
-
-    def is_over(self):
-        """Also ends it when its time is up."""
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        if self.process.poll() is not None:
-            after = resource.getrusage(resource.RUSAGE_CHILDREN)
-            self.cpu_seconds += after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-        elif time.monotonic() - self.started > STAGE_SECONDS:
-            self.end()
-            with open(self.path, "a") as log:
-                log.write(f"\nended after {STAGE_SECONDS:.0f} s without coming to its end\n")
-            self.process.returncode = 124
-        return self.process.returncode is not None
-
-    def end(self):
-        """SIGTERM, then SIGKILL."""
-        if self.process.poll() is not None:
-            return
-        os.killpg(self.process.pid, signal.SIGTERM)
-        try:
+    def stop(self) -> None:
+        """Also kills what a stage that has exited left running."""
+        with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            os.killpg(self.process.pid, signal.SIGTERM)
             self.process.wait(10)
-        except subprocess.TimeoutExpired:
+        with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait()
+        self.process.wait()
+        os.close(self.port_lock)
 
-    def show_last_lines(self):
-        print("\n".join(self.path.read_text(errors="replace").splitlines()[-80:]), flush=True)
-
-    def row(self, is_verbose):
-        """Its line of the summary, once it is over."""
-        text = self.path.read_text(errors="replace")
-        if self.name == "build":
-            if self.process.returncode != 0:
-                lines = text.splitlines()
-                print("\n".join([line for line in lines if "error:" in line][:40] + lines[-20:]), flush=True)
-            return self.name, 0, int(self.process.returncode != 0), 0, time.monotonic() - self.started, [], self.cpu_seconds
-        passed, failed, skipped = counts(text)
-        if failed == 0 and (self.process.returncode != 0 or passed == 0):
-            failed = 1
-        if failed or is_verbose:
-            self.show_last_lines()
-        return self.name, passed, failed, skipped, time.monotonic() - self.started, failures(text), self.cpu_seconds
+    def show_log(self) -> None:
+        lines = self.log.read_text(errors="replace").splitlines()
+        errors = [] if self.stage.has_tests else [line for line in lines[:-80] if "error:" in line]
+        print("\n".join(errors[:40] + lines[-80:]), flush=True)
 
 
-def run(lanes, is_verbose):
-    """Runs one step and gives the rows of its stages."""
-    rows, running = [], []
+def not_run(stage: Stage, reason: str) -> Result:
+    """In CI every stage must run."""
+    if os.environ.get("CI"):
+        return Result(stage.name, failed=1, failures=[reason])
+    return Result(stage.name, skipped=1, skips=[reason])
+
+
+def run(plan: list[Stage], is_verbose: bool) -> list[Result]:
+    done: list[Result] = []
+    pending: list[Stage] = []
+    running: list[Run] = []
+    passed: set[str] = set()
+    for stage in plan:
+        if missing := [name for name in stage.programs if not shutil.which(name)]:
+            done.append(not_run(stage, f"not installed: {', '.join(missing)}"))
+        else:
+            pending.append(stage)
     try:
-        for lane in lanes:
-            running.append((Stage(*lane[0]), lane[1:]))
-        while running:
+        while True:
+            free_slots = stages.SLOTS - sum(each.stage.slots for each in running)
+            if ready := stages.next_stage(pending, passed, free_slots):
+                pending.remove(ready)
+                running.append(Run(ready))
+                continue
+            if not running:
+                break
             time.sleep(0.2)
-            for stage, rest in [each for each in running if each[0].is_over()]:
-                running.remove((stage, rest))
-                rows.append(stage.row(is_verbose))
-                if rest:
-                    running.append((Stage(*rest[0]), rest[1:]))
-    except (Interrupted, KeyboardInterrupt):
-        for stage, _ in running:
-            stage.end()
-            stage.show_last_lines()
-        raise
-    return rows
+            for each in running[:]:
+                if result := each.poll():
+                    running.remove(each)
+                    done.append(result)
+                    if not result.failed:
+                        passed.add(result.name)
+                    if result.failed or (is_verbose and each.stage.has_tests):
+                        each.show_log()
+    finally:
+        for each in running:
+            each.stop()
+            each.show_log()
+    return done + [not_run(stage, f"needs {', '.join(sorted(set(stage.needs) - passed))}") for stage in pending]
 
 
-def main(only=None):
+def with_cheapest_build(plan: list[Stage]) -> list[Stage]:
+    """Without Swift tests only the node is built, and nothing if NEXADB_BIN names one."""
+    if any(".xctest" in word for stage in plan for word in stage.command):
+        return plan
+    command = ("true",) if os.environ.get("NEXADB_BIN") else stages.BUILD_NODE
+    return [dataclasses.replace(stage, command=command) if stage is stages.BUILD else stage for stage in plan]
+
+
+def main(suite: str, only: str = "") -> int:
     if os.environ.get("NEXADB_BIN"):  # some stages change the directory
         os.environ["NEXADB_BIN"] = os.path.abspath(os.environ["NEXADB_BIN"])
     os.chdir(ROOT)
-    signal.signal(signal.SIGTERM, interrupt)
-    plan = list(steps())
-    stages = dict(stage for lanes in plan for lane in lanes for stage in lane)
-    if only:
-        try:
-            stages = dict(selection.select(only, stages))
-        except LookupError as error:
-            print(error, file=sys.stderr)
-            return 2
-        plan = [[], *([[stage]] for stage in stages.items())]
-    # In a whole run the stage `setup` installs the rest, beside the build.
-    if subprocess.run(["Tests/scripts/setup.sh", "test" if only else "build"]).returncode != 0:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        plan = with_cheapest_build(stages.with_needs(selection.select(only) if only else SUITES[suite]))
+    except LookupError as error:
+        print(error, file=sys.stderr)
+        return 2
+    if subprocess.run(["Tests/scripts/setup.sh", *sorted({stage.setup for stage in plan})]).returncode:
         return 1
     LOGS.mkdir(parents=True, exist_ok=True)
-    rows, started = [], time.monotonic()
-    if arguments := build_arguments(stages.keys()):
-        plan[0].insert(0, [("build", ["env", f"NEXA_TEST_TARGETS={selection.release_targets()}",
-                                      "Tests/scripts/release.sh", "build", *arguments])])
-    for lanes in plan:
-        rows += run(lanes, is_verbose=bool(only))
-        if any(name == "build" and failed for name, _, failed, *_ in rows):
-            break
-    print(f"\nSummary of {only}" if only else "\nSummary")
-    for name, passed, failed, skipped, seconds, _, cpu_seconds in rows:
-        print(f"{name:<20} {passed:>6} passed {failed:>4} failed {skipped:>4} skipped {seconds:>6.0f} s {cpu_seconds:>6.0f} s of CPU")
-    print(f"{'elapsed':<20} {time.monotonic() - started:>45.0f} s")
-    passed, failed, skipped = (sum(row[i] for row in rows) for i in (1, 2, 3))
-    if failed:
-        print("\n".join(line for row in rows for line in row[5][:8]))
-        print(f"failed: {', '.join(row[0] for row in rows if row[2])} (logs in {LOGS.relative_to(ROOT)})")
-    print(f"{passed} passed, {failed} failed, {skipped} skipped")
-    return 1 if failed else 0
+    print(f"The output of each stage is in {LOGS}.", flush=True)
+    started = time.monotonic()
+    done = run(plan, is_verbose=bool(only))
+    print("\n".join(["", "Summary", *results.summary(done, time.monotonic() - started), ""]))
+    if suite == "core" and not only:
+        print(f"`make test-all` also runs: {', '.join(stage.name for stage in stages.REST if stage.has_tests)}")
+    print(results.totals(done))
+    return int(any(result.failed for result in done))
 
 
-try:
-    sys.exit(main(*sys.argv[1:2]))
-except (Interrupted, KeyboardInterrupt):
-    print("interrupted\n0 passed, 1 failed", flush=True)
-    sys.exit(1)
+if __name__ == "__main__":
+    try:
+        sys.exit(main(*sys.argv[1:]))
+    except KeyboardInterrupt:
+        print("interrupted\n0 passed, 1 failed", flush=True)
+        sys.exit(1)

@@ -4,7 +4,7 @@
     python_bench.py [--seconds N] [--port PORT]     starts .build/release/nexadb (or NEXADB_BIN) itself unless a port is given
 
 Rows: gets by asyncio with 64 in flight, creates and batches, sequential gets, and the same sequential gets with the PyPI client `nexaclient`
-where it is installed (Tests/e2e/setup.sh does that; its interpreter is used for it). Best and median of ten windows, since a machine is rarely
+where it is installed (`Tests/scripts/setup.sh e2e` does that; its interpreter is used for it). Best and median of ten windows, since a machine is rarely
 alone.
 """
 import argparse

@@ -16,16 +16,13 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "Tests/e2e"))
+from rig.ports import free_ports  # noqa: E402
+
 # Removed from the environment, where a node would take it for a setting.
 NODE = pathlib.Path(os.environ.pop("NEXADB_BIN", ROOT / ".build" / "release" / "nexadb"))
 # Several times the usual duration of the program.
 PROGRAM_SECONDS = 300
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 class Node:
@@ -33,7 +30,7 @@ class Node:
 
     def __enter__(self):
         self.directory = tempfile.mkdtemp(prefix="nexa-bench-")
-        self.port = free_port()
+        self.port = free_ports(1)[0]
         self.process = subprocess.Popen(
             [NODE, "serve", "--data-dir", self.directory, "--port", str(self.port), "--admin-port", "off"],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

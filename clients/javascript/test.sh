@@ -1,29 +1,17 @@
 #!/usr/bin/env bash
 # Tests the JavaScript client: units, the shared conformance cases, a real node, types, and the package as a user installs it.
-# Installs what is missing (tsc from Debian, deno and Python's msgpack into .venv-clients-javascript). Ends with `N passed, M failed`.
+# Ends with `N passed, M failed`.
 set -euo pipefail
 here="$(cd "$(dirname "$0")" && pwd)"
 root="$(cd "$here/../.." && pwd)"
 # The same random inputs in every run; `make soak` draws new ones.
 export NEXA_TEST_SEED="${NEXA_TEST_SEED:-1}"
 venv="$root/.venv-clients-javascript"
-requirements="$here/test/requirements.txt"
 export NEXADB_BIN="${NEXADB_BIN:-$root/.build/release/nexadb}"
 
+"$root/Tests/scripts/setup.sh" javascript
 command -v node >/dev/null || { echo "test.sh: node 18 or newer is needed and not on PATH: see https://nodejs.org" >&2; echo "0 passed, 1 failed"; exit 1; }
 [ -x "$NEXADB_BIN" ] || { echo "test.sh: $NEXADB_BIN is missing: make build, or name another by NEXADB_BIN" >&2; echo "0 passed, 1 failed"; exit 1; }
-
-if ! cmp -s "$requirements" "$venv/.requirements"; then
-    rm -rf "$venv"
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
-    cp "$requirements" "$venv/.requirements"
-fi
-if ! command -v tsc >/dev/null; then
-    sudo=""
-    [ "$(id -u)" -eq 0 ] || sudo=sudo
-    $sudo apt-get install -y -qq node-typescript >/dev/null 2>&1 || { $sudo apt-get update -qq && $sudo apt-get install -y -qq node-typescript >/dev/null; }
-fi
 
 passed=0
 failed=0

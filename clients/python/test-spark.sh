@@ -3,28 +3,13 @@
 # Needs Java 17 or later, and .build/release/nexadb or NEXADB_BIN. NEXA_SOAK=1 copies five million
 # documents and runs further jobs. The last line is `N passed, M failed`.
 #
-# usage: test-spark.sh [setup | PYTEST-ARGUMENT...]    `setup` only installs .venv-clients-spark
+# usage: test-spark.sh [PYTEST-ARGUMENT...]
 set -uo pipefail
 here="$(cd "$(dirname "$0")" && pwd)"
 venv="$(cd "$here/../.." && pwd)/.venv-clients-spark"
 cd "$here"
 
-install() {
-    cmp -s requirements-spark.txt "$venv/.requirements" && return
-    rm -rf "$venv"
-    python3 -m venv "$venv" \
-        && "$venv/bin/pip" install --quiet --disable-pip-version-check -r requirements-spark.txt \
-        && cp requirements-spark.txt "$venv/.requirements"
-}
-
-if ! install; then
-    echo "0 passed, 1 failed"
-    exit 1
-fi
-if [ "${1:-}" = setup ]; then
-    echo "1 passed, 0 failed"
-    exit 0
-fi
+../../Tests/scripts/setup.sh spark || exit 1
 
 # Spark's Python workers inherit this environment.
 export PYTHONPATH="$here/src:$here/tests/spark" PYTHONDONTWRITEBYTECODE=1 NEXA_TEST_SEED="${NEXA_TEST_SEED:-1}"

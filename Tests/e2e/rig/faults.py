@@ -13,7 +13,7 @@ MIB = 1 << 20
 def strace_works() -> str | None:
     """None, or why not."""
     if not shutil.which("strace"):
-        return "strace is not installed (Tests/e2e/setup.sh installs it)"
+        return "strace is not installed (`Tests/scripts/setup.sh e2e` installs it)"
     tried = subprocess.run(["strace", "-f", "-o", "/dev/null", "true"], capture_output=True, text=True)
     return None if tried.returncode == 0 else f"strace cannot run here: {tried.stderr.strip()[:200]}"
 

@@ -52,7 +52,7 @@ class Network:
 
     def __enter__(self):
         if not shutil.which("ip"):
-            pytest.skip("no ip: Tests/e2e/setup.sh installs iproute2")
+            pytest.skip("no ip: `Tests/scripts/setup.sh e2e` installs iproute2")
         self.hosts: list[Host] = []
         self.rules: list[str] = []
         self.outside = present_namespace()

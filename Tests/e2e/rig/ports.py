@@ -14,21 +14,30 @@ from collections.abc import Iterator
 FIRST_PORT, LAST_PORT, BLOCK_SIZE = 20_000, 32_000, 500
 
 
-@functools.cache
-def own_block() -> Iterator[int]:
-    """Cycles through the ports of this process. The kernel releases the lock when it exits."""
+def lock_block() -> tuple[int, range]:
+    """Returns a block of ports, and the file descriptor that holds its lock until it is closed."""
     for first in range(FIRST_PORT, LAST_PORT, BLOCK_SIZE):
         try:
             lock = os.open(f"/tmp/nexadb-test-ports-{first}.lock", os.O_RDONLY | os.O_CREAT, 0o644)
         except PermissionError:
-            continue
+            # fs.protected_regular refuses O_CREAT on the file of another user.
+            try:
+                lock = os.open(f"/tmp/nexadb-test-ports-{first}.lock", os.O_RDONLY)
+            except PermissionError:
+                continue
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             os.close(lock)
             continue
-        return itertools.cycle(range(first, first + BLOCK_SIZE))
+        return lock, range(first, first + BLOCK_SIZE)
     raise AssertionError(f"other test processes hold all ports from {FIRST_PORT} to {LAST_PORT}")
+
+
+@functools.cache
+def own_block() -> Iterator[int]:
+    """Cycles through the ports of this process. The kernel releases the lock when it exits."""
+    return itertools.cycle(lock_block()[1])
 
 
 def is_free(port: int) -> bool:

@@ -21,9 +21,8 @@ INTERVAL = "250ms"
 
 
 def program(name: str) -> str:
-    """setup.sh puts it into the virtual environment unless the system has it."""
-    found = shutil.which(name) or shutil.which(name, path=ROOT / ".venv-e2e/bin")
-    assert found, f"{name} is not installed: run Tests/e2e/setup.sh"
+    found = shutil.which(name)
+    assert found, f"{name} is not installed: run `Tests/scripts/setup.sh e2e`"
     return found
 
 

@@ -4,7 +4,7 @@
 set -euo pipefail
 root="$(cd "$(dirname "$0")/../../.." && pwd)"
 out="$root/.build/clients/java/bench"
-libraries=/usr/share/java/msgpack-core.jar:/usr/share/java/lz4-java.jar
+. "$root/clients/java/libraries.sh"
 cd "$root/clients"
 
 if [ ! -f "$out/ReadBench.class" ] || [ -n "$(find java/src/main bench/java -newer "$out/ReadBench.class")" ]; then

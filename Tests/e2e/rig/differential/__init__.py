@@ -2,7 +2,7 @@
 
     cd Tests/e2e
     python -m rig.differential queries --seed 1 --count 5000    # live: shrinks and groups differences
-    python -m rig.differential --record                         # the sample that `make test` replays
+    python -m rig.differential --record                         # the sample that `make test-all` replays
 
 A case is documents, indexes and one operation. MongoDB runs it once. NexaDB runs it without the
 indexes, with them, with a hint for each, and a sort also in pages, and must always return the same.

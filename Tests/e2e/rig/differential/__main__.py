@@ -43,7 +43,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=time.time_ns() % 1_000_000)
     parser.add_argument("--count", type=int, default=3000, help="random cases, divided among the families (default 3000)")
     parser.add_argument("--shrink", type=int, default=20, help="differences to shrink and print for each family (default 20)")
-    parser.add_argument("--record", action="store_true", help="record MongoDB's responses as the sample that `make test` replays")
+    parser.add_argument("--record", action="store_true", help="record MongoDB's responses as the sample that `make test-all` replays")
     options = parser.parse_args()
     chosen = {options.family: known[options.family]} if options.family else known
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))

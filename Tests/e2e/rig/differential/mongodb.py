@@ -12,6 +12,7 @@ from msgpack import ExtType, Timestamp
 
 from .. import typed
 from ..node import ROOT
+from ..ports import free_ports
 from ..waiting import ticks
 from . import NEW_KEY, Case, pipeline_differences
 
@@ -111,9 +112,7 @@ class Refused(Exception):
 class MongoDB:
     def __init__(self, directory: Path):
         directory.mkdir()
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
+        port, = free_ports(1)
         self.process = subprocess.Popen(
             [program(), "--dbpath", str(directory), "--bind_ip", "127.0.0.1", "--port", str(port), "--nounixsocket", "--quiet",
              "--wiredTigerCacheSizeGB", "0.25", "--setParameter", "diagnosticDataCollectionEnabled=false",

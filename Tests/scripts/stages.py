@@ -1,0 +1,100 @@
+"""The stages of `make test` and `make test-all`, and the decision of which to start."""
+import os
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+
+CORES = len(os.sched_getaffinity(0))
+#: One more than there are cores, because most tests also wait for nodes and disks.
+SLOTS = min(CORES + 1, 8)
+
+
+@dataclass(frozen=True)
+class Stage:
+    name: str
+    command: tuple[str, ...]
+    #: Stages that must have passed.
+    needs: tuple[str, ...] = ("build",)
+    #: Its group in setup.sh.
+    setup: str = "test"
+    #: Without one of these programs the stage is skipped.
+    programs: tuple[str, ...] = ()
+    #: How many of the SLOTS it takes while it runs.
+    slots: int = 1
+    #: False for a build, which passes by its exit status and reports no tests.
+    has_tests: bool = True
+
+
+def swift(*arguments: str) -> tuple[str, ...]:
+    """Not through `swift test`, which would lock .build against other builds."""
+    scale = os.environ.get("NEXA_TEST_SCALE", "small")
+    return ("env", f"NEXA_TEST_SCALE={scale}", ".build/release/nexadbPackageTests.xctest",
+            "--testing-library", "swift-testing", "--no-parallel", *arguments)
+
+
+def client(name: str, *programs: str) -> list[Stage]:
+    script, build = f"clients/{name}/test.sh", f"client-{name}-build"
+    return [Stage(build, (script, "build"), (), "clients", programs),
+            Stage(f"client-{name}", (script,), ("build", build), "clients", programs)]
+
+
+SIMULATIONS = r"^(Crash|Simulation)Tests\."
+#: These spend minutes on generating vectors and searching them by brute force.
+VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
+#: No test uses XCTest, whose discovery of tests is what needs the index store.
+BUILD = Stage("build", ("env", "NEXA_WITHOUT_SERVICE_LIFECYCLE=1", "Tests/scripts/release.sh", "build",
+                        "--build-tests", "--disable-xctest", "--disable-index-store"),
+              (), "build", slots=SLOTS - 1, has_tests=False)
+BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
+
+# Stages start in this order as slots become free, so long ones come first.
+
+#: `make test`: these need only Swift, the C libraries and Python.
+CORE = [
+    BUILD,
+    Stage("swift", swift("--skip", SIMULATIONS, "--skip", VECTOR_SUITES)),
+    Stage("end-to-end-core", ("Tests/e2e/run.sh", "--core")),
+    Stage("client-python", ("clients/python/test.sh",)),
+    Stage("simulations", swift("--filter", SIMULATIONS)),
+    Stage("released-data", ("Tests/Released/check.sh", "data")),
+]
+
+#: What `make test-all` adds.
+REST = [
+    Stage("end-to-end", ("Tests/e2e/run.sh", "--shared"), setup="e2e", slots=SLOTS - 1),
+    *client("rust", "cargo"),
+    Stage("fuzz-smoke", ("Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "2")), (), "build"),
+    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", VECTOR_SUITES), (), "build"),
+    *client("java", "javac"),
+    *client("go", "go"),
+    Stage("lint", ("Tests/scripts/lint.sh",), (), "lint", ("tsc",)),
+    Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
+    Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
+    Stage("released-programs", ("Tests/Released/check.sh", "programs"),
+          ("build", "client-go-build", "client-java-build", "client-rust-build"), "clients", ("npm",)),
+    Stage("client-javascript", ("clients/javascript/test.sh",), setup="javascript",
+          programs=("npm", "tsc")),
+    Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
+    Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
+    Stage("benchmark-build", ("env", "NEXA_BENCHMARKS=1", *BUILD_NODE[:-1], "client-bench"),
+          has_tests=False),
+    Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive"), setup="e2e", slots=SLOTS),
+]
+
+ALL = {stage.name: stage for stage in CORE + REST}
+
+
+def with_needs(stages: Iterable[Stage]) -> list[Stage]:
+    """Returns the stages, each after those that it needs."""
+    found: dict[str, Stage] = {}
+    for stage in stages:
+        for needed in with_needs(ALL[name] for name in stage.needs):
+            found.setdefault(needed.name, needed)
+        found[stage.name] = stage
+    return list(found.values())
+
+
+def next_stage(pending: Iterable[Stage], passed: Collection[str], free_slots: int) -> Stage | None:
+    """The first stage whose needs have passed, unless it has to wait for slots. No later stage
+    overtakes it then, so a stage that takes many slots is not left to run last and alone."""
+    ready = next((stage for stage in pending if all(name in passed for name in stage.needs)), None)
+    return ready if ready and ready.slots <= free_slots else None
