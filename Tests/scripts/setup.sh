@@ -71,7 +71,7 @@ group_test() {
 group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
 
 # `make test-all`.
-group_all() { for group in test lint browser clients spark debian counts; do "group_$group"; done; }
+group_all() { for group in test lint browser clients spark debian; do "group_$group"; done; }
 
 group_e2e() {
     environment .venv-e2e Tests/e2e/requirements-core.txt
@@ -92,7 +92,7 @@ group_redis() { server redis-server command -v redis-server; }
 group_postgresql() { server postgresql has_pgbench; }
 
 group_counts() {
-    want valgrind command -v valgrind
+    need valgrind command -v valgrind
     environment .venv-e2e Tests/e2e/requirements-core.txt
 }
 

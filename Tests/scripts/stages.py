@@ -40,10 +40,8 @@ def client(name: str, *programs: str) -> list[Stage]:
 SIMULATIONS = r"^(Crash|Simulation)Tests\."
 #: These spend minutes on generating vectors and searching them by brute force.
 VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
-#: No test uses XCTest, whose discovery of tests is what needs the index store.
 BUILD = Stage("build", ("env", "NEXA_WITHOUT_SERVICE_LIFECYCLE=1", "Tests/scripts/release.sh", "build",
-                        "--build-tests", "--disable-xctest", "--disable-index-store"),
-              (), "build", slots=SLOTS - 1, has_tests=False)
+                        "--build-tests"), (), "build", slots=SLOTS - 1, has_tests=False)
 BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
 
 # Stages start in this order as slots become free, so long ones come first.
@@ -63,10 +61,11 @@ REST = [
     Stage("end-to-end", ("Tests/e2e/run.sh", "--shared"), setup="e2e", slots=SLOTS - 1),
     *client("rust", "cargo"),
     Stage("fuzz-smoke", ("Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "2")), (), "build"),
-    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", VECTOR_SUITES), (), "build"),
     *client("java", "javac"),
     *client("go", "go"),
     Stage("lint", ("Tests/scripts/lint.sh",), (), "lint", ("tsc",)),
+    # After the others that need no build: it waits for SwiftPM's lock while the release build runs.
+    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", VECTOR_SUITES), (), "build"),
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
