@@ -37,6 +37,7 @@ def client(name: str, *programs: str) -> list[Stage]:
             Stage(f"client-{name}", (script,), ("build", build), "clients", programs)]
 
 
+SERVER_TESTS = r"^Nexa(Server|Client)Tests\."
 SIMULATIONS = r"^(Crash|Simulation)Tests\."
 #: These spend minutes on generating vectors and searching them by brute force.
 VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
@@ -49,8 +50,9 @@ BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
 #: `make test`: these need only Swift, the C libraries and Python.
 CORE = [
     BUILD,
-    Stage("swift", swift("--skip", SIMULATIONS, "--skip", VECTOR_SUITES)),
+    Stage("swift-server", swift("--filter", SERVER_TESTS)),
     Stage("end-to-end-core", ("Tests/e2e/run.sh", "--core")),
+    Stage("swift", swift("--skip", SERVER_TESTS, "--skip", SIMULATIONS, "--skip", VECTOR_SUITES)),
     Stage("client-python", ("clients/python/test.sh",)),
     Stage("simulations", swift("--filter", SIMULATIONS)),
     Stage("released-data", ("Tests/Released/check.sh", "data")),
