@@ -22,7 +22,7 @@ check() {
 mapfile -t programs < <(git grep -lE '^#!.*python' -- ':!*.py' ':!clients/python')
 check "swift format" "${SWIFT:-swift}" format lint --strict --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples
 check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.toml --exclude clients/python . "${programs[@]}"
-check "mypy" "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
+check "mypy" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
     Tests/scripts/{layers,results,selection,stages,test}.py Tests/bench/counts.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
 # Debian's ESLint 6 cannot parse ES2020.
 check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/NexaConsole/Assets
