@@ -11,15 +11,17 @@ from rig import wire
 from rig.node import tool
 
 ORDERS = 24_000
+# One batch alone makes a table that is large enough for a dictionary, wherever flushes fall.
+BATCH = 6_000
 
 
 def fill(node) -> None:
     noise = random.Random(1)
     with node.wire(timeout=60) as link:
-        for start in range(0, ORDERS, 1000):
+        for start in range(0, ORDERS, BATCH):
             batch = [{"_id": f"{n:06}", "customer_number": noise.randrange(10**6), "delivery_state": noise.choice(["paid", "open"]),
                       "shipping_address": {"postal_code": noise.randrange(10**5), "street": f"{noise.randrange(500)} Long Street"},
-                      "reference": noise.randbytes(8).hex()} for n in range(start, start + 1000)]
+                      "reference": noise.randbytes(8).hex()} for n in range(start, start + BATCH)]
             assert link.ask(wire.BATCH_WRITE, {"collection": "orders", "documents": batch}).type == wire.SUCCESS
 
 
