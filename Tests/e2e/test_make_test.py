@@ -11,7 +11,7 @@ from rig.node import ROOT
 sys.path.append(str(ROOT / "Tests/scripts"))
 import results  # noqa: E402
 import selection  # noqa: E402
-import stages  # noqa: E402
+import stage_table as stages  # noqa: E402
 
 
 class Machine:

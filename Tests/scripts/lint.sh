@@ -23,7 +23,7 @@ mapfile -t programs < <(git grep -lE '^#!.*python' -- ':!*.py' ':!clients/python
 check "swift format" "${SWIFT:-swift}" format lint --strict --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples
 check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.toml --exclude clients/python . "${programs[@]}"
 check "mypy" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
-    Tests/scripts/{layers,results,selection,stages,test}.py Tests/bench/counts.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
+    Tests/scripts/{layers,results,selection,stage_table,test}.py Tests/bench/counts.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
 # Debian's ESLint 6 cannot parse ES2020.
 check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/NexaConsole/Assets
 check "tsc" tsc --project Tests/console

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-import stages
-from stages import Stage
+import stage_table as stages
+from stage_table import Stage
 
 ROOT = Path(__file__).resolve().parents[2]
 #: Single tests of these targets run in the debug build, which is incremental by file.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs stages by their dependencies and ends with one summary: test.py core|all|rest [NAME]
 
-`core` is `make test`, `all` is `make test-all`, and `rest` is their difference (see stages.py).
+`core` is `make test`, `all` is `make test-all`, and `rest` is their difference (see stage_table.py).
 NAME selects one stage or test instead (see selection.py), and only what it needs is built.
 A stage's output goes to .build/test-logs/STAGE.log and, if it fails, its end to the screen.
 """
@@ -17,9 +17,9 @@ from pathlib import Path
 
 import results
 import selection
-import stages
+import stage_table as stages
 from results import Result
-from stages import Stage
+from stage_table import Stage
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "Tests/e2e"))
