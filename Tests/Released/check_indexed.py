@@ -64,6 +64,8 @@ def check(report: Report, binary: str, data: Path, release: str, content: dict) 
             check_probes(report, link, content["indexed"], name)
             nodes.wait(lambda: {*due} <= {*built(running)}, "retraining", 120)
             report.equal(rebuilt(running, link), due, f"{name}: rebuilt indexes")
+            if due:  # A retrained index has no cached partitions until it is searched.
+                check_probes(report, link, content["indexed"], f"{name}, rebuilt")
             # Searches use sketches only for the partitions that earlier ones had cached.
             nodes.wait(lambda: re.search(CACHED, running.http("/metrics")[1]), "cached partitions")
             check_probes(report, link, content["indexed"], f"{name}, second pass")
