@@ -68,6 +68,28 @@ struct ArchiveTests {
         }
     }
 
+    /// The leader's position is read before the listing, and its clients keep writing in between.
+    @Test func aRolledBackLeaderIsRefusedThoughItsNewWritesReachTheEndOfTheArchive() throws {
+        let disk = CrashFileSystem()
+        let repository = try BackupRepository.openOrCreate("/repo", fileSystem: CrashFileSystem())
+        let owner = try Engine.open(directory: "/data", fileSystem: disk, options: options)
+        defer { try? owner.close() }
+        var stale = position(owner, try owner.writeDurably { $0.put("a", "both") })
+        stale.leads = true
+        let archiver = try Archiver(owner, repository, at: stale)
+        try drain(archiver, stale)
+        let copy = try Engine.open(directory: "/data", fileSystem: disk.crashClone(keepUnsynced: 1, seed: 1), options: options)
+        defer { try? copy.close() }
+        try drain(archiver, position(owner, try owner.writeDurably { $0.put("b", "owner") }))
+
+        #expect(try Archiver(owner, repository, at: stale).next == stale.committed + 1)
+        for _ in 0..<3 {
+            let error = #expect(throws: BackupError.self) { try Archiver(copy, repository, at: stale) }
+            #expect(error?.description.contains("rolled back") == true)
+            try copy.writeDurably { $0.put("b", "copy") }
+        }
+    }
+
     /// One record a second. A moment is restorable if a backup precedes it and every record between them is kept.
     @Test func retentionKeepsEveryMomentSinceTheCutoffAndLittleElse() {
         let seed = SeededGenerator.seed(default: UInt64.random(in: 0 ... .max))

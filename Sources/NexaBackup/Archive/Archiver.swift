@@ -86,8 +86,14 @@ package final class Archiver {
     /// Moves `next` over the listed segments that continue this node's committed log.
     private func adopt(_ position: Position) throws(BackupError) {
         let history: EpochHistory = history
-        if position.leads, let name = ahead.first(where: { $0.epoch == engine.epoch && $0.last > engine.reservedLSN }) {
-            throw diverged(name)
+        if position.leads, let name = ahead.filter({ $0.epoch == engine.epoch }).max(by: { $0.last < $1.last }),
+            name.last > position.committed
+        {
+            // Either a follower archived it after `position` was read, or this node's directory was
+            // rolled back. In that case new writes may have reached the same LSNs by now.
+            guard name.last <= engine.reservedLSN else { throw diverged(name) }
+            try BackupError.storing { () throws(StorageError) in try engine.syncLog() }
+            try check(name)
         }
         let (before, oldest): (SegmentName?, LSN) = (previous, engine.oldestLogLSN ?? position.committed + 1)
         for name in ahead where name.first <= position.committed {
