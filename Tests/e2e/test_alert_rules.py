@@ -113,6 +113,7 @@ CASES = {
     "Unhealthy": [
         fires("an I/O error", disk(50 * GIB, 0) | {"b/db1 nexadb_damaged_tables": 1}),
         silent("healthy", disk(50 * GIB)),
+        silent("a stopping node", disk(50 * GIB, "1x5 0 1x20")),
         silent("a full disk", disk(MIB, 0)),
         silent("a damaged table", disk(50 * GIB, 0) | {"nexadb_damaged_tables": 1})],
     "RequestErrors": [

@@ -66,12 +66,13 @@ class Site:
             node.admin_port = port
             node.options += ["--admin-port", str(port), *(["--http-port", "0"] if node in self.shop.nodes else [])]
             stack.callback(node.kill)
-        self.prometheus = Prometheus(directory / "prometheus",
-                                     {name: [node.admin_port for node in nodes] for name, nodes in self.clusters.items()})
-        stack.callback(self.prometheus.kill)
+        # Before Prometheus: until the first backup, its absence is rightly pending as an alert.
         self.shop.start()
         for node in self.shop.nodes:
             wait_restorable(node)
+        self.prometheus = Prometheus(directory / "prometheus",
+                                     {name: [node.admin_port for node in nodes] for name, nodes in self.clusters.items()})
+        stack.callback(self.prometheus.kill)
         for each in (self.pair, self.secure, self.cramped):
             each.start()
         self.prometheus.wait_ready()
@@ -83,6 +84,10 @@ class Site:
                     for alert in self.prometheus.alerts() for labels in [alert["labels"]]}
         wanted = {("firing", f"NexaDB{name}", cluster, who if isinstance(who, str) else instance(who)) for name, cluster, who in expected}
         wait_until(lambda: active() == wanted, lambda: f"the alerts {wanted}, not {active()}", every=0.1)
+
+    def past_alerts(self, excluding):
+        """Those that have been pending or firing since Prometheus found its targets."""
+        return self.prometheus.query(f'count_over_time(ALERTS{{alertname!~"NexaDBNotScraped|{excluding}"}}[1h])')
 
     def wait_evaluated(self):
         """Until every node was scraped, and then every rule was evaluated."""
@@ -171,14 +176,18 @@ def check_dashboard(site):
     wait_until(all_have_data, lambda: f"data for {[target['expr'] for target in empty]}", every=0.25)
 
 
-def restart_in_turn(shop):
+def restart_in_turn(site):
     """The rolling restart of the manual. It ends with n2 as the leader."""
+    shop = site.shop
     for node in (shop[2], shop[1], shop[0]):
         if node is shop[0]:
             shop.switchover()
         assert node.stop() == 0
         node.start()
         shop.settle(shop.wait_leader())
+        # A node reports no backup until it has read the repository.
+        wait_restorable(node)
+        site.wait_evaluated()
 
 
 def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
@@ -192,10 +201,11 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     site.wait_evaluated()
     site.wait_alerts()
     check_dashboard(site)
-    restart_in_turn(shop)
-    site.wait_evaluated()
+    assert site.past_alerts(excluding=TRANSIENT) == []
+    restart_in_turn(site)
     site.wait_alerts()
-    assert prometheus.query(f'count_over_time(ALERTS{{alertname!~"NexaDBNotScraped|{TRANSIENT}"}}[1h])') == []
+    # A scrape can meet a stopping node after it has closed its engine.
+    assert site.past_alerts(excluding=f"{TRANSIENT}|NexaDBUnhealthy") == []
     check_selectors_of_rules(site)
 
     # A fault in each cluster. The member repairs itself, and must do so before the follower dies.

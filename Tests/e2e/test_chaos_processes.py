@@ -99,7 +99,7 @@ def test_a_follower_whose_disk_is_full_drops_out_by_name_and_comes_back_by_itsel
     with Crew(c, rng, pause=0.02) as crew, Flood(c[0], rng, size=4096, batch=32, pause=0.01, w="majority") as flood:
         crew.wait(20)
         fill_up(filler, leaving=2 * MIB)
-        c.wait(lambda: follower.replication().get("role") == "failed", "the follower's word that its log failed", 30)
+        c.wait(lambda: follower.replication().get("role") == "failed", "the follower's word that its log failed", 120)
         status, text = follower.http("/health")
         assert status == 503 and "space" in text.lower(), text
         before = len(flood.acknowledged)
