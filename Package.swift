@@ -71,7 +71,7 @@ func module(
 
 /// Tests are not optimised unless their own code is a hot loop. The code that they call is.
 func tests(_ name: String, _ dependencies: [Target.Dependency], _ settings: [SwiftSetting] = unoptimised) -> Target {
-    .testTarget(name: name, dependencies: dependencies, swiftSettings: settings)
+    .testTarget(name: name, dependencies: dependencies + ["CSerialTests"], swiftSettings: settings)
 }
 
 /// A library that pkg-config finds. SwiftPM names the Debian package if it is missing.
@@ -240,7 +240,10 @@ let allTests: [Target] = [
 /// leaves out the others and with them the modules that only they need.
 let selected: [Substring]? = Context.environment["NEXA_TEST_TARGETS"]?.split(separator: ",")
 let testing: [Target] =
-    [module("NexaTestKit", ["NexaReplication"])] + allTests.filter { selected?.contains($0.name[...]) ?? true }
+    [
+        .target(name: "CSerialTests", path: "Tests/CSerialTests", publicHeadersPath: ".", cSettings: cSettings),
+        module("NexaTestKit", ["NexaReplication"]),
+    ] + allTests.filter { selected?.contains($0.name[...]) ?? true }
 
 /// Makes every indirect dependency a direct one; `targets` are in bottom-up order. SwiftPM recompiles
 /// a module only when a direct dependency changes, which would leave stale code in incremental builds.

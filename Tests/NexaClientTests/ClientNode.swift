@@ -19,8 +19,12 @@ enum ClientNode {
     }
 }
 
-/// Whether the long tests are to be short: under sanitizers, docs/internals/testing.md.
-let isScaleSmall = ProcessInfo.processInfo.environment["NEXA_TEST_SCALE"] == "small"
+/// As `TestScale.isSmall`, which these tests cannot import without the engine.
+#if DEBUG
+    let isScaleSmall = ProcessInfo.processInfo.environment["NEXA_TEST_SCALE"] != "full"
+#else
+    let isScaleSmall = ProcessInfo.processInfo.environment["NEXA_TEST_SCALE"] == "small"
+#endif
 
 /// A small generator whose sequence depends on the seed alone (SplitMix64).
 struct SeededGenerator: RandomNumberGenerator {
