@@ -60,9 +60,9 @@ package enum ConfigurationSources {
     /// Names the configuration file itself, in place of `--config`.
     package static let configVariable = "NEXADB_CONFIG"
 
-    /// Variables that are no settings of a node: the file's name, and what only the tools read.
+    /// Variables that are no settings of a node: the file's name, and what only the tools and scripts read.
     private static let otherVariables: Set<String> = [
-        configVariable, "NEXADB_HISTORY", "NEXADB_USER", "NEXADB_PASSWORD", "NEXADB_TLS", "NEXADB_TLS_AUTHORITY",
+        configVariable, "NEXADB_BIN", "NEXADB_HISTORY", "NEXADB_USER", "NEXADB_PASSWORD", "NEXADB_TLS", "NEXADB_TLS_AUTHORITY",
     ]
 
     /// All settings as a file that `merge` reads back.
