@@ -6,6 +6,8 @@ SETUP  := Tests/scripts/setup.sh
 BUILD  := Tests/scripts/release.sh build
 NEXADB := .build/release/nexadb
 DATA   ?= ./data
+# test.py installs what its stages need, but it needs Python 3.11 itself.
+TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests/scripts/test.py
 # ONLY as one word for the shell, whatever it contains.
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
@@ -32,18 +34,17 @@ cluster: build ## A leader and two followers on this machine, with HAProxy and a
 failover: build ## The same nodes under writes, kill -9 for the leader, and a line a second
 	@$(SETUP) test && .venv-e2e/bin/python cluster/failover.py
 
-# setup.sh comes first because it installs Python.
 test: ## One build, the Swift tests, simulations, released data, the Python client, core end-to-end cases (ONLY=stage or test)
-	@$(SETUP) test && Tests/scripts/test.py core $(only)
+	@$(TEST) core $(only)
 
 test-all: ## The same and all the rest: linters, the debug build, fuzzers, other clients, the console, packages
-	@$(SETUP) all && Tests/scripts/test.py all $(only)
+	@$(TEST) all $(only)
 
 test-rest: ## What test-all adds to test
-	@$(SETUP) all && Tests/scripts/test.py rest
+	@$(TEST) rest
 
 e2e: ## Only the end-to-end tests (Python, real clients)
-	@$(SETUP) test e2e && Tests/scripts/test.py all e2e
+	@$(TEST) all e2e
 
 bench-counts: build ## Instructions, allocations and system calls per request, against the baseline (ARGS="--help")
 	@$(SETUP) counts && .venv-e2e/bin/python Tests/bench/counts.py $(ARGS)

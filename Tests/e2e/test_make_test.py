@@ -20,8 +20,12 @@ class Machine:
     def __init__(self, directory, uid):
         self.directory, self.calls = directory, directory / "calls"
         self.calls.touch()
-        for name in ("bash", "cat", "dirname", "env", "sed", "sort"):
+        for name in ("bash", "cat", "dirname", "env", "flock", "mkdir", "rm", "sed", "sort"):
             (directory / name).symlink_to(shutil.which(name))
+        self.checkout = directory / "checkout"
+        (self.checkout / "Tests/scripts").mkdir(parents=True)
+        for name in ("setup.sh", "install.sh"):
+            shutil.copy(ROOT / "Tests/scripts" / name, self.checkout / "Tests/scripts")
         for name in ("git", "clang"):
             self.program(name, "true")
         self.program("swift", "echo Swift version 6.3.1")
@@ -36,9 +40,9 @@ class Machine:
     def add_apt(self):
         self.program("apt-get", f'echo "$*" >>{self.calls}')
 
-    def setup(self):
-        return subprocess.run([ROOT / "Tests/scripts/setup.sh"], env={"PATH": str(self.directory)}, capture_output=True,
-                              stdin=subprocess.DEVNULL, text=True, timeout=60)
+    def setup(self, *groups):
+        return subprocess.run([self.checkout / "Tests/scripts/setup.sh", *groups], env={"PATH": str(self.directory)},
+                              capture_output=True, stdin=subprocess.DEVNULL, text=True, timeout=60)
 
     def installations(self):
         return [[word for word in call.split() if word.endswith("-dev")]
@@ -84,6 +88,29 @@ def test_a_package_that_stays_missing_is_reported(tmp_path):
     machine.program("pkg-config", '[ "$2" != liburing ]')
     ran = machine.setup()
     assert ran.returncode == 1 and "suitable version:\n\n  liburing-dev\n" in ran.stderr
+
+
+def test_what_contains_the_path_is_made_again_after_a_move(tmp_path):
+    machine = Machine(tmp_path, uid=0)
+    for name in ("cmp", "cp"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+    machine.program("pkg-config", "true")
+    machine.program("pip", "true")
+    machine.program("python3", f'[ "$2" != venv ] || {{ echo venv >>{machine.calls}; mkdir -p "$4/bin"; cp {tmp_path}/pip "$4/bin"; }}')
+    for file in ("clients/python/requirements-test.txt", ".build/linux/release/ModuleCache/Glibc.pcm"):
+        (machine.checkout / file).parent.mkdir(parents=True)
+        (machine.checkout / file).touch()
+    for made, is_cached in ((1, True), (2, False)):
+        assert [machine.setup("build", "python-client").returncode for _ in range(2)] == [0, 0]
+        assert machine.calls.read_text() == "venv\n" * made
+        assert (machine.checkout / ".build/linux/release/ModuleCache").exists() == is_cached
+        machine.checkout = machine.checkout.rename(tmp_path / f"moved {made}")
+
+
+def test_a_core_case_installs_no_more_than_make_test():
+    for name in ("test_kill_loop.py", "test_witness.py::test_nothing_answered_is_forgotten"):
+        assert [stage.setup for stage in selection.select(name)] == ["test"]
+    assert [stage.setup for stage in selection.select("test_alerts.py")] == ["e2e"]
 
 
 def test_a_stage_waits_for_its_needs_and_slots_only():

@@ -35,6 +35,8 @@ parts() {
     esac
 }
 
+libraries() { dependencies $(parts "$1") | sed -n '/^libjs-\|-perl$/d; /^lib/p'; }
+
 install_packages() {
     find_apt
     if [ -z "$obstacle" ]; then
@@ -42,7 +44,7 @@ install_packages() {
         "${apt[@]}" update >&2 || true
         local packages=("${required[@]}" "${optional[@]}") name
         for name in "${servers[@]}"; do
-            packages+=($(dependencies $(parts "$name") | sed -n '/^libjs-\|-perl$/d; /^lib/p'))
+            packages+=($(libraries "$name"))
         done
         apt-get install --simulate -qq "${packages[@]}" &>/dev/null || packages=($(available "${packages[@]}"))
         [ -z "${required[*]}${optional[*]}" ] || echo "Installing: $(echo "${required[@]}" "${optional[@]}")" >&2
@@ -53,17 +55,40 @@ install_packages() {
     for name in "${servers[@]}"; do unpack "$name" >&2 || true; done
 }
 
-# Links the programs of a server into .build/servers/bin. Needs no root.
+# Links the programs of a server into .build/servers/bin, those whose libraries are installed.
 unpack() (
-    echo "Unpacking: $1"
-    local program place=$PWD/.build/servers
-    rm -rf "${place:?}/$1" && mkdir -p "$place/$1" "$place/bin" && cd "$place/$1" &&
+    local program missing place=$PWD/.build/servers
+    mkdir -p "$place/$1" "$place/bin" && cd "$place/$1" || exit
+    if [ ! -e .unpacked ]; then
+        echo "Unpacking: $1"
         apt-get download -qq -o APT::Sandbox::User=root $(parts "$1") || exit
-    for archive in *.deb; do dpkg-deb --extract "$archive" . && rm "$archive" || exit; done
+        for archive in *.deb; do dpkg-deb --extract "$archive" . && rm "$archive" || exit; done
+        touch .unpacked
+    fi
     for program in usr/{bin,sbin,lib/postgresql/*/bin}/*; do
-        [ ! -x "$program" ] || [[ $(ldd "$program" 2>&1) == *"not found"* ]] || ln -sf "../$1/$program" ../bin/
+        [ -x "$program" ] || continue
+        [[ $(ldd "$program" 2>&1) == *"not found"* ]] && missing=1 || ln -sf "../$1/$program" ../bin/
     done
+    [ -z "${missing:-}" ] || echo "$1 lacks libraries. As root, run: apt-get install $(echo $(libraries "$1"))"
 )
+
+# Virtual environments and Clang's module caches contain the path of the checkout.
+# has_moved DIRECTORY: also true if it was never completed by `record_location`.
+has_moved() { [ ! -e "$1/.location" ] || [ "$(<"$1/.location")" != "$(pwd -P)" ]; }
+record_location() { pwd -P >"$1/.location"; }
+
+check_checkout() {
+    local directory
+    for directory in . .build .build/* .venv-*; do
+        [ ! -d "$directory" ] || [ -w "$directory" ] ||
+            { echo "$directory belongs to another user. Run: sudo chown -R $(id -un) $(printf %q "$PWD")" >&2; exit 1; }
+    done
+    mkdir -p .build
+    if has_moved .build; then
+        [ ! -e .build/.location ] || rm -rf .build/*/{debug,release}/ModuleCache* .build/plugins
+        record_location .build
+    fi
+}
 
 report_missing() {
     cat <<END
@@ -82,7 +107,7 @@ install_environments() {
     local -A files
     local directory jobs=() job status=0
     while [ $# -gt 0 ]; do
-        cmp -s "$2" "$1/.${2##*/}" || [[ " ${files[$1]:-} " == *" $2 "* ]] || files[$1]+=" $2"
+        { cmp -s "$2" "$1/.${2##*/}" && ! has_moved "$1"; } || [[ " ${files[$1]:-} " == *" $2 "* ]] || files[$1]+=" $2"
         shift 2
     done
     for directory in "${!files[@]}"; do
@@ -100,7 +125,10 @@ install_environment() {
     python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' ||
         { echo "The tests need Python 3.11 or newer, but python3 is $(python3 --version)." >&2; return 1; }
     echo "Installing into $directory: $*" >&2
-    [ -x "$directory/bin/pip" ] || python3 -m venv --clear "$directory"
+    if has_moved "$directory"; then
+        python3 -m venv --clear "$directory"
+        record_location "$directory"
+    fi
     "$directory/bin/pip" install --quiet --no-compile --disable-pip-version-check "${@/#/--requirement=}" >&2
     for file; do cp "$file" "$directory/.${file##*/}"; done
 }

@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
+[ -e .git ] || { echo "The linters check the files that git tracks, and this is no git checkout." >&2; exit 1; }
 Tests/scripts/setup.sh lint
 ruff=.venv-lint/bin/ruff
 mypy=.venv-lint/bin/mypy

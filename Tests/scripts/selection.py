@@ -18,6 +18,7 @@ PYTEST = (".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs")
 COMMANDS = {
     "swift": stages.swift(),
     "swift-debug": ("Tests/scripts/debug.sh",),
+    "end-to-end-core": PYTEST,
     "end-to-end": PYTEST,
     "console": PYTEST,
     "client-javascript": ("Tests/scripts/javascript.sh",),
@@ -67,6 +68,14 @@ def python_tests(stage: str, folder: str, start: Path) -> Iterator[Test]:
             yield Test(stage, (function, *qualified), (f"{file}::{function}",))
 
 
+def end_to_end_tests() -> Iterator[Test]:
+    """Those of core.txt belong to its stage, which installs much less."""
+    core = {f"Tests/e2e/{line}" for line in (ROOT / "Tests/e2e/core.txt").read_text().splitlines()}
+    for test in python_tests("end-to-end", "Tests/e2e", ROOT):
+        is_core = core & {test.selector[0], test.selector[0].partition("::")[0]}
+        yield test._replace(stage="end-to-end-core") if is_core else test
+
+
 def javascript_tests() -> Iterator[Test]:
     for path in sorted(ROOT.glob("clients/javascript/test/*.test.js")):
         file = f"test/{path.name}"
@@ -79,7 +88,7 @@ def javascript_tests() -> Iterator[Test]:
 def all_tests() -> list[Test]:
     fuzzers = [*ROOT.glob("Tests/Fuzz/fuzz_*.c"), *ROOT.glob("Tests/Fuzz/*Fuzz.swift")]
     return [*swift_tests(), *(Test("fuzz-smoke", (path.stem,), (path.stem,)) for path in fuzzers),
-            *python_tests("end-to-end", "Tests/e2e", ROOT),
+            *end_to_end_tests(),
             *python_tests("console", "Tests/console", ROOT),
             *python_tests("client-python", "clients/python/tests", ROOT / "clients/python"),
             *javascript_tests()]

@@ -200,6 +200,9 @@ collect() {
     done
 }
 
+# Concurrent runs take turns.
+exec 9<Tests/scripts/setup.sh && flock 9
+check_checkout
 collect
 if [ -n "${required[*]}${optional[*]}${servers[*]}" ]; then
     install_packages

@@ -114,6 +114,8 @@ def run(plan: list[Stage], is_verbose: bool) -> list[Result]:
     finally:
         for each in running:
             each.stop()
+        # Only now: printing fails after a hangup.
+        for each in running:
             each.show_log()
     return done + [not_run(stage, f"needs {', '.join(sorted(set(stage.needs) - passed))}") for stage in pending]
 
@@ -130,7 +132,9 @@ def main(suite: str, only: str = "") -> int:
     if os.environ.get("NEXADB_BIN"):  # some stages change the directory
         os.environ["NEXADB_BIN"] = os.path.abspath(os.environ["NEXADB_BIN"])
     os.chdir(ROOT)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+            signal.signal(number, signal.default_int_handler)
     try:
         plan = with_cheapest_build(stages.with_needs(selection.select(only) if only else SUITES[suite]))
     except LookupError as error:

@@ -102,7 +102,7 @@ make_image() {
 
 make_python() {
     [ -x "$work/venv/bin/pip" ] || python3 -m venv --clear "$work/venv"
-    "$work/venv/bin/pip" install --quiet --disable-pip-version-check build==1.6.1
+    "$work/venv/bin/python" -m pip install --quiet --disable-pip-version-check build==1.6.1
     rm -f "$out"/nexadb-*.whl "$out"/nexadb-+([0-9.]).tar.gz
     "$work/venv/bin/python" -m build --outdir "$out" clients/python >"$work/python.log" 2>&1 || { cat "$work/python.log" >&2; return 1; }
 }
