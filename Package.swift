@@ -40,9 +40,8 @@ let cSettings: [CSetting] =
     + (isStrict ? [.treatAllWarnings(as: .error)] : [])
     + (Context.environment["NEXA_OPTIMIZE_C"] != nil ? [.unsafeFlags(["-O2"])] : [])
 
-/// `make test` leaves out the client's conformance to `Service`, which no test uses and which
-/// brings in three packages.
-let hasServiceLifecycle = Context.environment["NEXA_WITHOUT_SERVICE_LIFECYCLE"] == nil
+/// `make test` leaves out the Swift client and the packages that only it uses.
+let hasClient = Context.environment["NEXA_WITHOUT_CLIENT"] == nil
 
 /// A release build of a program is one file that includes the Swift runtime and exports no symbols.
 let staticRuntime: [LinkerSetting] = [
@@ -69,9 +68,10 @@ func module(
     .target(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
 }
 
-/// Tests are not optimised unless their own code is a hot loop. The code that they call is.
-func tests(_ name: String, _ dependencies: [Target.Dependency], _ settings: [SwiftSetting] = unoptimised) -> Target {
-    .testTarget(name: name, dependencies: dependencies + ["CSerialTests"], swiftSettings: settings)
+/// Tests are not optimised; the code that they call is. Test discovery reads only their own index.
+func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    let index: SwiftSetting = .unsafeFlags(["-index-ignore-system-modules"], .when(configuration: .release))
+    return .testTarget(name: name, dependencies: dependencies + ["CSerialTests"], swiftSettings: unoptimised + [index])
 }
 
 /// A library that pkg-config finds. SwiftPM names the Debian package if it is missing.
@@ -127,6 +127,8 @@ let c: [Target] = [
 let wire: [Target] = [
     module("NexaWire", ["CSupport"], exclude: ["Table"]),
     module("NexaTLS", ["COpenSSL", nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]),
+    // Separate from the client, so that `nexadb shell` parses addresses without building it.
+    module("NexaClientConfiguration", [nio("NIOCore")]),
 ]
 
 let engine: [Target] = [
@@ -172,24 +174,21 @@ let server: [Target] = [
 ]
 
 let client: [Target] = [
-    // Separate from the client, so that `nexadb shell` parses addresses without building it.
-    module("NexaClientConfiguration", [nio("NIOCore")]),
     module(
         "NexaClient",
         [
             "NexaClientConfiguration", "NexaWire", logging, nio("NIOConcurrencyHelpers"), nio("NIOPosix"),
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "Tracing", package: "swift-distributed-tracing"),
-        ] + (hasServiceLifecycle ? [.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")] : []),
-        optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]
-            + (hasServiceLifecycle ? [.define("SERVICE_LIFECYCLE")] : [])),
+            .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        ], optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
     module("NexaClientTLS", ["NexaClient", "NexaTLS"]),
     .executableTarget(
         name: "client-quickstart", dependencies: ["NexaClient"], path: "clients/swift/examples", swiftSettings: unoptimised,
         linkerSettings: staticRuntime),
 ]
 
-/// For `make bench-clients`, which sets NEXA_BENCHMARKS.
+/// `make bench-clients` and `make test-all` set NEXA_BENCHMARKS.
 let benchmarks: [Target] =
     Context.environment["NEXA_BENCHMARKS"] == nil
     ? []
@@ -222,7 +221,7 @@ let tools: [Target] = [
         swiftSettings: unoptimised, linkerSettings: staticRuntime + commitNote),
 ]
 
-let allTests: [Target] = [
+let nodeTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
@@ -233,8 +232,8 @@ let allTests: [Target] = [
     tests("NexaServerTests", ["NexaServer", "NexaTestKit", "NexaWitness"]),
     tests("NexaGatewayTests", ["NexaGateway", "NexaTestKit"]),
     tests("NexaToolsTests", ["NexaBackup", "NexaDoctor", "NexaShell", "NexaTestKit", "NexaTransfer"]),
-    tests("NexaClientTests", ["NexaClientTLS"]),
 ]
+let clientTests: [Target] = hasClient ? [tests("NexaClientTests", ["NexaClientTLS"])] : []
 
 /// SwiftPM builds all test targets into one program. NEXA_TEST_TARGETS, a comma-separated list,
 /// leaves out the others and with them the modules that only they need.
@@ -243,7 +242,7 @@ let testing: [Target] =
     [
         .target(name: "CSerialTests", path: "Tests/CSerialTests", publicHeadersPath: ".", cSettings: cSettings),
         module("NexaTestKit", ["NexaReplication"]),
-    ] + allTests.filter { selected?.contains($0.name[...]) ?? true }
+    ] + (nodeTests + clientTests).filter { selected?.contains($0.name[...]) ?? true }
 
 /// Makes every indirect dependency a direct one; `targets` are in bottom-up order. SwiftPM recompiles
 /// a module only when a direct dependency changes, which would leave stale code in incremental builds.
@@ -266,11 +265,8 @@ func closingDependencies(of targets: [Target]) -> [Target] {
 
 let package = Package(
     name: "nexadb",
-    products: [
-        .executable(name: "nexadb", targets: ["nexadb"]),
-        .library(name: "NexaClient", targets: ["NexaClient"]),
-        .library(name: "NexaClientTLS", targets: ["NexaClientTLS"]),
-    ],
+    products: [.executable(name: "nexadb", targets: ["nexadb"])]
+        + (hasClient ? ["NexaClient", "NexaClientTLS"] : []).map { .library(name: $0, targets: [$0]) },
     dependencies: [
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -283,6 +279,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-collections.git", from: "1.1.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
-    targets: closingDependencies(of: [c, wire, engine, documents, server, client, benchmarks, tools, testing].flatMap { $0 }),
+    targets: closingDependencies(
+        of: [c, wire, engine, documents, server, hasClient ? client + benchmarks : [], tools, testing].flatMap { $0 }),
     cLanguageStandard: .gnu17
 )

@@ -3,6 +3,7 @@ import NIOCore
 import NIOPosix
 @_exported import NexaClientConfiguration
 import NexaWire
+import ServiceLifecycle
 
 /// A client of a NexaDB node or cluster.
 ///
@@ -17,7 +18,7 @@ import NexaWire
 /// reconnects after failures, and finds the leader and follows a change of leader. It tries operations again where that is
 /// safe: reads once, writes with an operation id, by which the node executes them only once. Every operation has one time
 /// limit. At the end call `close()`, or run the client in a `ServiceGroup`, or release it.
-public final class NexaClient: Sendable {
+public final class NexaClient: Service, Sendable {
     /// A W3C trace context that the node's spans continue. It takes precedence over the current span
     /// of swift-distributed-tracing. The node ignores a malformed value.
     ///
@@ -123,6 +124,14 @@ public final class NexaClient: Sendable {
     }
 
     deinit { if scope == nil { topology.close() } }
+
+    /// Connects before the first operation, waits until the service group shuts down or the task is cancelled, and closes the
+    /// client. An application without a service group need not call it.
+    public func run() async throws {
+        topology.start()
+        try? await gracefulShutdown()
+        close()
+    }
 
     /// Closes all connections. Operations in progress and later ones fail.
     public func close() { topology.close() }

@@ -17,6 +17,7 @@ PYTEST = (".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs")
 #: The commands for single tests that differ from their stage's. Selectors are appended.
 COMMANDS = {
     "swift": stages.swift(),
+    "client-swift": stages.swift(),
     "swift-debug": ("Tests/scripts/debug.sh",),
     "end-to-end-core": PYTEST,
     "end-to-end": PYTEST,
@@ -46,7 +47,7 @@ def swift_tests() -> Iterator[Test]:
     """`--filter` takes a regular expression over `Module.Suite/function(arguments)`."""
     for module in sorted(ROOT.glob("Tests/*Tests")):
         is_debug = module.name in DEBUG_TARGETS
-        stage = "swift-debug" if is_debug else "swift"
+        stage = "swift-debug" if is_debug else "client-swift" if module.name == "NexaClientTests" else "swift"
         target = ("--target", module.name) if is_debug else ()
         yield Test(stage, (module.name,), (*target, "--filter", rf"^{module.name}\."))
         for path in sorted(module.rglob("*.swift")):

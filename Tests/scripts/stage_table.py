@@ -37,13 +37,15 @@ def client(name: str, *programs: str) -> list[Stage]:
             Stage(f"client-{name}", (script,), ("build", build), "clients", programs)]
 
 
-SERVER_TESTS = r"^Nexa(Server|Client)Tests\."
+SERVER_TESTS = r"^NexaServerTests\."
+CLIENT_TESTS = r"^NexaClientTests\."
 SIMULATIONS = r"^(Crash|Simulation)Tests\."
 #: These spend minutes on generating vectors and searching them by brute force.
 VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
-BUILD = Stage("build", ("env", "NEXA_WITHOUT_SERVICE_LIFECYCLE=1", "Tests/scripts/release.sh", "build",
-                        "--build-tests"), (), "build", slots=SLOTS - 1, has_tests=False)
 BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
+BUILD_TESTS = ("Tests/scripts/release.sh", "build", "--build-tests")
+#: Its command depends on the other stages: see `build_command`.
+BUILD = Stage("build", BUILD_NODE, (), "build", slots=SLOTS - 1, has_tests=False)
 
 # Stages start in this order as slots become free, so long ones come first.
 
@@ -52,7 +54,7 @@ CORE = [
     BUILD,
     Stage("swift-server", swift("--filter", SERVER_TESTS)),
     Stage("end-to-end-core", ("Tests/e2e/run.sh", "--core")),
-    Stage("swift", swift("--skip", SERVER_TESTS, "--skip", SIMULATIONS, "--skip", VECTOR_SUITES)),
+    Stage("swift", swift("--skip", "|".join((SERVER_TESTS, CLIENT_TESTS, SIMULATIONS, VECTOR_SUITES)))),
     Stage("client-python", ("clients/python/test.sh",)),
     Stage("simulations", swift("--filter", SIMULATIONS)),
     Stage("released-data", ("Tests/Released/check.sh", "data")),
@@ -76,8 +78,7 @@ REST = [
           programs=("npm", "tsc")),
     Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
     Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
-    Stage("benchmark-build", ("env", "NEXA_BENCHMARKS=1", *BUILD_NODE[:-1], "client-bench"),
-          has_tests=False),
+    Stage("client-swift", swift("--filter", CLIENT_TESTS)),
     Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive"), setup="e2e", slots=SLOTS),
 ]
 
@@ -92,6 +93,15 @@ def with_needs(stages: Iterable[Stage]) -> list[Stage]:
             found.setdefault(needed.name, needed)
         found[stage.name] = stage
     return list(found.values())
+
+
+def build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
+    """The cheapest build that serves these stages."""
+    if any(stage.name == "client-swift" for stage in plan):
+        return ("env", "NEXA_BENCHMARKS=1", *BUILD_TESTS)
+    if any(".xctest" in word for stage in plan for word in stage.command):
+        return ("env", "NEXA_WITHOUT_CLIENT=1", *BUILD_TESTS)
+    return ("true",) if has_node else BUILD_NODE
 
 
 def next_stage(pending: Iterable[Stage], passed: Collection[str], free_slots: int) -> Stage | None:

@@ -121,10 +121,7 @@ def run(plan: list[Stage], is_verbose: bool) -> list[Result]:
 
 
 def with_cheapest_build(plan: list[Stage]) -> list[Stage]:
-    """Without Swift tests only the node is built, and nothing if NEXADB_BIN names one."""
-    if any(".xctest" in word for stage in plan for word in stage.command):
-        return plan
-    command = ("true",) if os.environ.get("NEXADB_BIN") else stages.BUILD_NODE
+    command = stages.build_command(plan, has_node=bool(os.environ.get("NEXADB_BIN")))
     return [dataclasses.replace(stage, command=command) if stage is stages.BUILD else stage for stage in plan]
 
 
