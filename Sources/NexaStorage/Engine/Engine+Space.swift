@@ -9,6 +9,9 @@ extension Engine {
     /// Whether a write to the WAL, or to another file that the node depends on, ran out of space.
     package var isDiskFull: Bool { log.isDiskFull.load(ordering: .relaxed) }
 
+    /// Whether writes that add data are refused for lack of space. Takes no lock and does no I/O.
+    package var isLowOnSpace: Bool { isDiskFull }
+
     /// The error of the last flush, if it failed. Writes are refused with it once the memtables are
     /// full.
     package var flushFailure: StorageError? { background.lastFlushFailure }
