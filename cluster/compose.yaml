@@ -23,16 +23,16 @@ services:
       context: ..
       dockerfile: cluster/container/Containerfile
     # The first node founds the cluster. After the loss of its volume it rejoins the others.
-    command: ["--admin-host", "0.0.0.0", "--node-name", "n1", "--advertise", "n1:6970", "--members", *members]
+    command: ["--admin-host", "0.0.0.0", "--node-name", "n1", "--advertise", "n1:6970", "--http-allowed-hosts", "haproxy,n1", "--members", *members]
     volumes: ["n1:/var/lib/nexadb"]
   n2:
     <<: *node
-    command: ["--admin-host", "0.0.0.0", "--node-name", "n2", "--advertise", "n2:6970", "--members", *members, "--follow", "n1:6970"]
+    command: ["--admin-host", "0.0.0.0", "--node-name", "n2", "--advertise", "n2:6970", "--http-allowed-hosts", "haproxy,n2", "--members", *members, "--follow", "n1:6970"]
     volumes: ["n2:/var/lib/nexadb"]
     depends_on: [n1]
   n3:
     <<: *node
-    command: ["--admin-host", "0.0.0.0", "--node-name", "n3", "--advertise", "n3:6970", "--members", *members, "--follow", "n1:6970"]
+    command: ["--admin-host", "0.0.0.0", "--node-name", "n3", "--advertise", "n3:6970", "--http-allowed-hosts", "haproxy,n3", "--members", *members, "--follow", "n1:6970"]
     volumes: ["n3:/var/lib/nexadb"]
     depends_on: [n1]
 

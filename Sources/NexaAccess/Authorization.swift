@@ -55,11 +55,6 @@ package enum Authorization {
         }
         return .allowed
     }
-
-    /// Whether a list of databases shows this one to the user.
-    package static func shows(_ database: String, to user: User) -> Bool {
-        user.databases.isEmpty || user.databases[database] != nil
-    }
 }
 
 extension Role {

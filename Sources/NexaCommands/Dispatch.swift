@@ -55,7 +55,9 @@ extension Executor {
         case .connect: return try connect(call, as: principal, &session, output)
         case .bind: return try bind(call, &session, output)
         case .disconnect: return disconnect(call, session, output)
-        case .status: return respond(StatusReport(node: node, engine: engine.metrics()).reply, call, session, output)
+        case .status:
+            let report = StatusReport(node: node, engine: engine.metrics(), visibility: session.visibility)
+            return respond(report.reply, call, session, output)
         case .listOperations: return respond(operations.list(session), call, session, output)
         case .killOperation: return respond(try operations.kill(payload, session), call, session, output)
         case .slowQueries: return respond(try profiles.slowQueries(session), call, session, output)

@@ -160,6 +160,27 @@ package final class Executor {
         if !mayBlock, case .pool = messages.place(of: call.type) { throw .wouldBlock }
     }
 
+    /// Grows with every change of a user or of a collection's name. The catalog advances the two
+    /// counters one after the other, so neither is enough alone.
+    var accessVersion: UInt64 { catalog.version &+ catalog.usersVersion }
+
+    /// Authorizes a running request again when `accessVersion` has grown. Throws NO_SUCH_COLLECTION
+    /// if its collection has been moved to a database in which the user may not run it.
+    func reauthorize(
+        _ type: MessageType, _ payload: Bytes, _ session: inout Session, collectionID: UInt32
+    ) throws(DocumentError) {
+        session.refresh(node.authenticator)
+        if session.isUnlimited { return }
+        try access.authenticate(type, &session, countsAnonymous: false)
+        try parse(payload, type, acceptsCompact: session.features.contains(.compact), isValidated: true)
+        try access.authorize(type, session)
+        guard let database = catalog.view.collection(id: collectionID)?.database,
+            Authorization.decide(session.principal?.user, type, needs: type.need, in: .database(database)) != .allowed
+        else { return }
+        let names = fields.requestedNames(session)
+        throw Catalog.noSuchCollection(names.collection, database: names.database)
+    }
+
     /// Refuses `filters`, `if_match` and `upsert` on a type of request that does not take them.
     @inline(__always)
     private func checkConditions(_ type: MessageType) throws(DocumentError) {

@@ -97,7 +97,7 @@ struct Gateway: Sendable {
 
     private func judge(_ request: Request, _ channel: any Channel, _ admission: inout Admission) throws(Problem) {
         guard hosts.accepts(request.head.authority) else {
-            throw Problem(.misdirected, "The Host header must be a loopback name (http-allowed-hosts adds others)")
+            throw Problem(.misdirected, "The Host header must be a loopback name or be listed in http-allowed-hosts")
         }
         if node.isDraining { throw Self.stopping }
         let path = request.path

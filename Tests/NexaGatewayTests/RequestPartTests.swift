@@ -70,8 +70,8 @@ import Testing
         for text in ["", "!", "bg", "bi0x", String(repeating: "a", count: 3_000)] { #expect(PageCursor(text) == nil, "\(text)") }
     }
 
-    @Test func loopbackAnswersToItsOwnNamesAlone() {
-        let check = HostCheck(listensOn: "127.0.0.1", allowedHosts: ["db.local"])
+    @Test(arguments: ["127.0.0.1", "0.0.0.0"]) func onlyLoopbackAndAllowedHostsAreAccepted(address: String) {
+        let check = HostCheck(listensOn: address, allowedHosts: ["db.local"])
         for host in ["localhost", "LocalHost:6969", "127.0.0.1:1", "[::1]:6969", "[::1]", "db.local:80"] {
             #expect(check.accepts(host))
         }

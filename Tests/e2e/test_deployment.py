@@ -207,6 +207,7 @@ def test_the_compose_file_starts_three_members_and_a_proxy():
         settings = accepts([*entry_point(), *compose["services"][name]["command"]])
         assert settings["node-name"] == name and settings["advertise"] == f"{name}:6970"
         assert settings["follow"] == ("off" if name == "n1" else "n1:6970")
+        assert settings["http-allowed-hosts"] == f"haproxy,{name}"
         assert members in (None, settings["members"])
         members = settings["members"]
         assert compose["services"][name]["volumes"] == [f"{name}:/var/lib/nexadb"]
@@ -309,7 +310,7 @@ def pod_command(manifests: dict) -> list[str]:
 
 def pod_variables(directory: Path, pod: str, flags: list[str]) -> dict[str, str]:
     (directory / "nexadb").symlink_to(BINARY.resolve())
-    return {"PATH": f"{directory}:{os.environ['PATH']}", "NODE": pod, "MORE": " ".join(flags)}
+    return {"PATH": f"{directory}:{os.environ['PATH']}", "NODE": pod, "NAMESPACE": "shop", "MORE": " ".join(flags)}
 
 
 @pytest.mark.parametrize("pod, follows", [("nexadb-0", "off"), ("nexadb-1", "nexadb-0.nexadb:6970")])
@@ -321,6 +322,7 @@ def test_a_pod_becomes_the_node_of_its_name(manifests, tmp_path, pod, follows):
     assert settings["follow"] == follows
     assert f"{settings['node-name']}={settings['advertise']}" in settings["members"].split(",")
     assert settings["node-name"] == pod and settings["host"] == settings["admin-host"] == "0.0.0.0"
+    assert {"nexadb-leader", "nexadb-leader.shop.svc.cluster.local", f"{pod}.nexadb"} <= set(settings["http-allowed-hosts"].split(","))
 
 
 def test_the_first_pod_with_a_new_volume_rejoins_while_a_peer_is_down(manifests, cluster, tmp_path):

@@ -248,6 +248,10 @@ def test_a_single_node_says_what_is_affected(make_node, finder):
     assert node.http("/health")[0] == 503, "it is known from the start"
     with node.wire() as link:
         assert link.ask(wire.READ, {"collection": "intact", "key": "a"}).type == wire.SUCCESS
+        for user in ({"username": "ann", "role": "admin"}, {"username": "bob", "databases": {"shop": "read"}}):
+            assert link.ask(wire.CREATE_USER, {**user, "password": "made-up"}).type == wire.SUCCESS
+            link.connect(username=user["username"], password="made-up")
+        assert link.ask(wire.STATUS, {}).value["integrity"]["damage"]["collections"] == [], "hidden from a restricted user"
 
 
 def test_the_shell_leaves_a_leader_whose_damage_it_has_found(cluster):

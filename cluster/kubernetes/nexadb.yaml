@@ -69,13 +69,21 @@ spec:
             - |
               follow=nexadb-0.nexadb:6970
               if [ "$NODE" = nexadb-0 ]; then follow=off; fi
+              hosts=localhost
+              for name in nexadb-leader nexadb "$NODE.nexadb"; do
+                  hosts="$hosts,$name,$name.$NAMESPACE,$name.$NAMESPACE.svc,$name.$NAMESPACE.svc.cluster.local"
+              done
               exec nexadb serve --data-dir /var/lib/nexadb --host 0.0.0.0 --insecure --admin-host 0.0.0.0 \
+                  --http-allowed-hosts "$hosts" \
                   --node-name "$NODE" --advertise "$NODE.nexadb:6970" --follow "$follow" --memory 1GiB --log-format json \
                   --members nexadb-0=nexadb-0.nexadb:6970,nexadb-1=nexadb-1.nexadb:6970,nexadb-2=nexadb-2.nexadb:6970 $MORE
           env:
             - name: NODE
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
             # More flags of `nexadb serve`.
             - {name: MORE, value: ""}
           ports:

@@ -5,6 +5,7 @@
 /// `@unchecked Sendable`: it is owned by its event loop or, while `isOffloaded`, by the pool thread
 /// that reads files for it. `submit` and `EventLoop.execute` hand it over.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaResources
@@ -13,6 +14,7 @@ import NexaStorage
 import NexaSystem
 import NexaWAL
 import NexaWire
+import Synchronization
 
 package final class ChangeSubscription: @unchecked Sendable {
     /// The result of a turn that writes events.
@@ -60,6 +62,8 @@ package final class ChangeSubscription: @unchecked Sendable {
     package var outcome = Outcome.caughtUp
     private(set) var eventCount = 0
     private var tail: LogTail?
+    /// Updated by the event loop, also while a pool thread has the subscription.
+    package let visibility: Mutex<DatabaseVisibility>
 
     package init(
         number: UInt64, requestID: UInt32?, _ request: SubscriptionRequest, session: Session, node: NodeContext, now: UInt64
@@ -74,6 +78,7 @@ package final class ChangeSubscription: @unchecked Sendable {
         sent = request.position
         isPlaced = request.isPlaced
         sentAt = now
+        visibility = Mutex(session.visibility)
     }
 
     package var filter: ChangeFilter { decoder.filter }
@@ -181,6 +186,8 @@ package final class ChangeSubscription: @unchecked Sendable {
     /// fit are omitted.
     private func append(_ change: Change, _ sent: ChangePosition, to output: OutputBytes) {
         let now = TimeOfDay.now().fractionalSeconds
+        var change = change
+        if case .renameCollection = change.kind { change = change.hidingDatabases(unless: visibility.withLock { $0 }.shows) }
         for parts in Change.Parts.bySize {
             let mark = output.beginFrame(.changeEvent, requestID: requestID)
             change.append(to: output, subscription: number, shape: shape, told: sent, now: now, parts: parts)

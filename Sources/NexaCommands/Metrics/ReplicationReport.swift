@@ -1,5 +1,6 @@
 // Replication as people read it: the section of STATUS, the lines of `/metrics` (names: docs/operating/monitoring.md).
 
+import NexaAccess
 import NexaCluster
 import NexaReplication
 import NexaSettings
@@ -34,12 +35,12 @@ struct ReplicationReport {
     /// A leader leads the epoch that it promised itself, from before the first record of that epoch is in its log.
     private var epoch: Epoch { isFollower ? status.history.lastEpoch : max(status.votedEpoch, status.history.lastEpoch) }
 
-    var value: MessagePackValue {
+    func value(for visibility: DatabaseVisibility) -> MessagePackValue {
         .map([
             .init("name", .string(status.name)),
             .init("role", .string(status.role)),
             .init("cluster_id", .string(Hex.string(status.clusterID.high) + Hex.string(status.clusterID.low))),
-            .init("healthProblem", node.healthProblem().map { .string($0) } ?? .null),
+            .init("healthProblem", node.healthProblem(for: visibility).map { .string($0) } ?? .null),
             .init("streaming", .bool(status.isStreaming)),
             .init("catching_up", .bool(status.isNewcomer)),
             .init("epoch", .uint(epoch)),

@@ -1,5 +1,6 @@
 // Describes damaged tables to an operator: the files, the collections that they affect, and what to do.
 
+import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
@@ -17,11 +18,13 @@ package struct DamageReport: CustomStringConvertible {
     let tables: [TableDamage]
     /// `database.collection` of each collection whose documents or index entries may be unreadable.
     let collections: [String]
+    /// The number of further ones, in databases that are hidden from the reader.
+    private let hiddenCount: Int
     /// The catalog or the remembered `op_id`s may be unreadable.
     let affectsCatalog: Bool
     let isReplicated: Bool
 
-    init(_ tables: [TableDamage], catalog: CatalogView, isReplicated: Bool) {
+    init(_ tables: [TableDamage], catalog: CatalogView, isReplicated: Bool, visibility: DatabaseVisibility = .all) {
         self.tables = tables
         self.isReplicated = isReplicated
         // Every key begins with the id of its collection or index, big-endian. A bound may be shorter than an id.
@@ -29,18 +32,20 @@ package struct DamageReport: CustomStringConvertible {
         let bounds = tables.map { (lower: prefix($0.smallestKey), upper: prefix($0.largestKey)) }
         func isAffected(_ id: UInt32) -> Bool { bounds.contains { $0.lower <= id && id <= $0.upper } }
         affectsCatalog = isAffected(0)
-        collections = catalog.databaseNames.flatMap { catalog.collections(of: $0) ?? [] }
+        let all = catalog.databaseNames.flatMap { catalog.collections(of: $0) ?? [] }
             .filter { collection in
                 isAffected(collection.id) || collection.indexes.contains { isAffected($0.id) }
                     || collection.vectorIndexes.contains { $0.current.map { isAffected($0.id) } ?? false }
                     || collection.textIndex.map { isAffected($0.id) } ?? false
             }
-            .map { "\($0.database).\($0.name)" }
+        collections = all.filter { visibility.shows($0.database) }.map { "\($0.database).\($0.name)" }
+        hiddenCount = all.count - collections.count
     }
 
     var affected: String {
         var names = (affectsCatalog ? ["the catalog"] : []) + collections.prefix(Self.nameCountMax)
         if collections.count > Self.nameCountMax { names.append("\(collections.count - Self.nameCountMax) more collections") }
+        if hiddenCount > 0 { names.append("\(hiddenCount) hidden collections") }
         return names.isEmpty ? "no existing collection" : names.joined(separator: ", ")
     }
 
@@ -90,15 +95,18 @@ package struct DamageReport: CustomStringConvertible {
 
 extension NodeContext {
     /// Nil while no table is known to be damaged.
-    var damageReport: DamageReport? {
+    var damageReport: DamageReport? { damageReport(for: .all) }
+
+    func damageReport(for visibility: DatabaseVisibility) -> DamageReport? {
         let tables = engine.damagedTables
-        return tables.isEmpty ? nil : DamageReport(tables, catalog: store.catalog.view, isReplicated: replication != nil)
+        guard !tables.isEmpty else { return nil }
+        return DamageReport(tables, catalog: store.catalog.view, isReplicated: replication != nil, visibility: visibility)
     }
 
     /// The section `integrity` of STATUS.
-    var integrityStatus: MessagePackValue {
+    func integrityStatus(for visibility: DatabaseVisibility) -> MessagePackValue {
         .map([
-            .init("damage", damageReport?.value ?? .null),
+            .init("damage", damageReport(for: visibility)?.value ?? .null),
             .init("scrub_passes", .uint(scrubber.passCount.load(ordering: .relaxed))),
             .init("resync_pending", .bool(replication?.counters.repairs.isRequested ?? false)),
             .init("repairs", .uint(replication?.counters.repairs.count ?? 0)),

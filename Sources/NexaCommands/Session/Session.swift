@@ -3,6 +3,7 @@
 
 import NexaAccess
 import NexaDocumentModel
+import NexaDocuments
 import NexaTransactions
 
 /// The layout of responses (docs/reference/protocol.md, "Two dialects, one server").
@@ -74,6 +75,16 @@ package struct Session: Sendable {
     /// Brings the principal and its rights up to date with the current users.
     package mutating func refresh(_ authenticator: Authenticator) {
         (principal, isUnlimited, usersVersion) = authenticator.renew(principal)
+    }
+
+    package var visibility: DatabaseVisibility { DatabaseVisibility(principal?.user, isUnlimited: isUnlimited) }
+
+    /// Whether it may see a running or logged request of `user`: an admin sees all, other users
+    /// their own in the databases that are visible to them now.
+    func owns(_ user: String?, in database: String?) -> Bool {
+        if isUnlimited { return true }
+        guard let user, user == principal?.user.name else { return false }
+        return database.map { $0.isEmpty || visibility.shows($0) } ?? true
     }
 
     var writer: ResponseWriter { ResponseWriter(dialect) }

@@ -80,6 +80,8 @@ package final class PoolTask: @unchecked Sendable {
     /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
     private var pinGeneration: UInt64?
     private var sliceCount: Int = 0
+    /// `Executor.accessVersion` before the request was last authorized.
+    private var authorizedVersion: UInt64 = 0
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
     /// When it first went to the pool, in `MonotonicClock`: its time limit counts from then.
     package var submittedAt: UInt64 = 0
@@ -246,7 +248,8 @@ package final class PoolTask: @unchecked Sendable {
         while true {
             let frameStart = output.byteCount
             do throws(DocumentError) {
-                if let error = endingError {
+                let revoked = try revocation(executor)
+                if let error = endingError ?? revoked {
                     guard case .responded(let hold, let count)? = work?.cancelled(executor, call, session, output) else {
                         throw error
                     }
@@ -287,6 +290,22 @@ package final class PoolTask: @unchecked Sendable {
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
         }
+    }
+
+    /// The error of long work whose user has lost the right to it; checked before every slice. It
+    /// ends the work like a cancellation, so a change by filter reports its progress.
+    private func revocation(_ executor: Executor) throws(DocumentError) -> DocumentError? {
+        let version = executor.accessVersion
+        guard work != nil, version != authorizedVersion else { return nil }
+        do throws(DocumentError) {
+            try executor.reauthorize(type, payload, &session, collectionID: meter.collectionID)
+        } catch {
+            // A report of progress would give the new name of a moved collection.
+            if error.code == .noSuchCollection { throw error }
+            return error
+        }
+        authorizedVersion = version
+        return nil
     }
 
     /// Neither a paused request nor the thread that ran it may pin a flushed memtable or a large
@@ -352,6 +371,7 @@ package final class PoolTask: @unchecked Sendable {
     /// Executes the request; nil when it continues as `work`.
     private func begin(_ executor: Executor) -> Turn? {
         var pending: PendingConcern?
+        authorizedVersion = executor.accessVersion
         let outcome = executor.execute(
             type: type, requestID: requestID, wantsToken: wantsToken, payload: payload,
             isValidated: isValidated, session: &session, floor: floor, wait: wait, task: operation == nil ? nil : self,

@@ -1,15 +1,16 @@
-/// Decides whether a gateway on loopback accepts the name in `Host`. A web page can make a browser send requests to 127.0.0.1
-/// under a host name of its own ("DNS rebinding"), but it cannot remove that name from `Host`.
+/// Decides whether the gateway accepts the name in `Host`. A web page can make a browser send
+/// requests to any address under a host name of its own ("DNS rebinding"), but it cannot remove
+/// that name from `Host`.
 
 import NexaSettings
 
 package struct HostCheck: Sendable {
-    /// The gateway listens beyond loopback, where `Host` may be any name that the network has for this machine.
+    /// The gateway listens beyond loopback and was not told its names, so it cannot check them.
     let answersAnyHost: Bool
     let allowedHosts: [String]
 
     package init(listensOn host: String, allowedHosts: [String]) {
-        answersAnyHost = !ServerConfiguration.isLoopback(host)
+        answersAnyHost = !ServerConfiguration.isLoopback(host) && allowedHosts.isEmpty
         self.allowedHosts = allowedHosts
     }
 

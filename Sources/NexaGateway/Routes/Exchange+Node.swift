@@ -2,6 +2,7 @@
 
 import HTTPTypes
 import NIOCore
+import NexaAccess
 import NexaCommands
 import NexaServer
 import NexaSettings
@@ -31,7 +32,7 @@ extension Exchange {
     }
 
     func health() -> Answer {
-        let healthProblem = node.healthProblem()
+        let healthProblem = node.healthProblem(for: node.authenticator.isRequired ? .only([:]) : .all)
         return Answer(
             status: healthProblem == nil ? 200 : 503,
             value: .map(
@@ -70,8 +71,9 @@ extension Exchange {
 
     /// The metrics in Prometheus text format; requires log-in if the node does.
     func metrics() async throws(Problem) -> Answer {
-        try await withNode { _ throws(Problem) in }
-        return Answer(text: node.metricsText(), type: "text/plain; version=0.0.4; charset=utf-8")
+        let account = try await withNode { connection throws(Problem) in await connection.client.account() }
+        let visibility = DatabaseVisibility(account.user, isUnlimited: account.isUnlimited)
+        return Answer(text: node.metricsText(for: visibility), type: "text/plain; version=0.0.4; charset=utf-8")
     }
 
     var role: String { node.roleInCluster }

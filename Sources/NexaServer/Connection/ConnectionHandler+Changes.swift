@@ -23,6 +23,7 @@ import NexaSettings
 import NexaStorage
 import NexaSystem
 import NexaWire
+import Synchronization
 
 extension ConnectionHandler {
     /// No events are written while this many bytes or more wait to be handed to the socket.
@@ -53,6 +54,7 @@ extension ConnectionHandler {
             number: takeSubscriptionNumber(), requestID: requestID, request, session: session, node: node, now: loop.now)
         if subscriptions.isEmpty { loop.watch(self) }
         subscriptions.append(subscription)
+        subscriptionsUsersVersion = 0
         loop.metrics.add(to: .subscriptionsOpened)
         respondToSubscribe(subscription)
     }
@@ -151,6 +153,7 @@ extension ConnectionHandler {
         guard !subscriptions.isEmpty, machine.phase == .open else { return }
         let shown = loop.node.changes.shownLSN
         let before = machine.responses.byteCount
+        guard checkAccess() else { return }
         var (hasMore, hasTaken) = (false, false)
         for subscription in subscriptions where !subscription.isOffloaded && subscription.claim?.isPending != true {
             if !takesEvents(subscription) {
@@ -198,6 +201,7 @@ extension ConnectionHandler {
         switch feed.look(subscription.nextLSN) {
         case .behind: offload(subscription)
         case .ahead: feed.fill(from: subscription.nextLSN, loop.pools.work)
+        case .chunks where !isAccessCurrent: loop.pumpLater(self)
         case .chunks(let chunks):
             let start = machine.responses.byteCount
             let outcome = subscription.writeEvents(chunks, into: machine.responses.bytes)
@@ -308,30 +312,38 @@ extension ConnectionHandler {
     /// none.
     var oldestChange: LSN? { subscriptions.lazy.filter { !$0.isOffloaded }.map(\.nextLSN).min() }
 
-    // MARK: Time
+    // MARK: Access
 
-    /// Ends the subscriptions that this connection's user is no longer authorised to read.
-    private func checkAccess() {
-        let node = loop.node
-        guard session.usersVersion != node.store.catalog.usersVersion else { return }
-        // The user may be changing their own password (see `passwordChanged`). The next tick
-        // rechecks.
-        if tasks.contains(where: { Self.changesAccount($0.type) }) { return }
-        session.refresh(node.authenticator)
-        if session.isUnlimited { return }
+    /// Whether the subscriptions were authorized against the current users. A change of a user is
+    /// in the catalog before it is acknowledged, and on a follower before later records are
+    /// visible. So records that were read before this returns true precede any revocation.
+    private var isAccessCurrent: Bool { subscriptionsUsersVersion == loop.node.store.catalog.usersVersion }
+
+    /// Ends the subscriptions that this connection's user is no longer authorized to read. Returns
+    /// false while the user is not known.
+    private func checkAccess() -> Bool {
+        if isAccessCurrent { return true }
+        // The user may be logging in, or changing their own password (see `passwordChanged`).
+        if logIn != nil || tasks.contains(where: { Self.changesAccount($0.type) }) { return false }
+        subscriptionsUsersVersion = loop.node.store.catalog.usersVersion
+        session.refresh(loop.node.authenticator)
         for subscription in subscriptions {
+            subscription.visibility.withLock { [visibility = session.visibility] in $0 = visibility }
+            if session.isUnlimited { continue }
             let scope = subscription.filter.database.map { Scope.database($0) } ?? .node
             let user = session.principal?.user
             let mayHearAll = subscription.filter.database != nil || user?.databases.isEmpty == true
             let decision = Authorization.decide(user, .subscribeChanges, needs: MessageType.subscribeChanges.need, in: scope)
             if decision != .allowed || !mayHearAll { end(subscription, .forbidden) }
         }
+        return true
     }
+
+    // MARK: Time
 
     /// On each tick: sends heartbeats, and ends subscriptions whose next record has left the WAL.
     func tickChanges(_ now: UInt64) {
         guard !subscriptions.isEmpty, machine.phase == .open else { return }
-        checkAccess()
         let oldest = loop.node.engine.oldestLogLSN ?? 0
         for subscription in subscriptions where !subscription.isOffloaded {
             if subscription.nextLSN < oldest {

@@ -214,6 +214,7 @@ extension ConnectionHandler {
     /// Called after the response to CONNECT, whether success or error.
     func connected() {
         session.transactions?.client = peer
+        subscriptionsUsersVersion = 0
         if session.features.contains(.lz4) { machine.acceptCompressedRequests() }
         if session.isUnlimited || session.principal != nil { machine.loggedIn() }
     }

@@ -43,6 +43,8 @@ final class ConnectionHandler {
     /// A CONNECT whose credentials are being checked.
     var logIn: LogInAttempt?
     var subscriptions: [ChangeSubscription] = []
+    /// The `Catalog.usersVersion` at which they were last authorized; 0: they have to be again.
+    var subscriptionsUsersVersion: UInt64 = 0
     /// The ERROR that ends the subscription without a request id. It is sent when the stream that
     /// holds the connection has ended.
     var pendingError: DocumentError?

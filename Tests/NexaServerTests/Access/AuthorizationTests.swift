@@ -83,7 +83,9 @@ import Testing
         #expect(!isAllowed(confined, .create, in: .database("archive")))
         #expect(!isAllowed(confined, .read, in: .database("default")))
         #expect(isAllowed(confined, .listDatabases, in: .node))
-        #expect(Authorization.shows("shop", to: confined) && !Authorization.shows("default", to: confined))
+        let visibility = DatabaseVisibility(confined, isUnlimited: false)
+        #expect(visibility.shows("shop") && !visibility.shows("default"))
+        #expect(!DatabaseVisibility(nil, isUnlimited: false).shows("default"))
         #expect(!isAllowed(user(.read, ["shop": .write]), .create, in: .database("shop")))
     }
 

@@ -83,10 +83,7 @@ extension RunningOperation {
     /// Names are listed before the request has validated them, so they can have any length.
     static let textByteCountMax: Int = 200
 
-    /// Admins see all operations, other users their own.
-    fileprivate func isVisible(to session: Session) -> Bool {
-        session.isUnlimited || (user != nil && user == session.principal?.user.name)
-    }
+    fileprivate func isVisible(to session: Session) -> Bool { session.owns(user, in: status.database) }
 
     fileprivate func entry(at now: UInt64) -> MessagePackValue {
         let (status, deadline) = (status, context.deadline)

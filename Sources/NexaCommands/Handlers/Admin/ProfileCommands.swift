@@ -13,13 +13,10 @@ struct ProfileCommands {
 
     private static let collectionCountMax: Int = 1_000
 
-    /// Admins see all entries, other users their own.
     func slowQueries(_ session: Session) throws(DocumentError) -> Reply {
         let limit: Int = try fields.count(.limit) ?? 100
         let (log, catalog): (SlowQueryLog, CatalogView) = (node.profiler.slowQueries, node.store.catalog.view)
-        func isVisible(_ profile: RequestProfile) -> Bool {
-            session.isUnlimited || (profile.user != nil && profile.user == session.principal?.user.name)
-        }
+        func isVisible(_ profile: RequestProfile) -> Bool { session.owns(profile.user, in: profile.database) }
         func missing(_ advice: IndexAdvice?, _ profile: RequestProfile) -> IndexAdvice? {
             guard advice != nil, let database = profile.database, let name = profile.collection else { return nil }
             return catalog.collection(database: database, name: name)?.unlessIndexed(advice)

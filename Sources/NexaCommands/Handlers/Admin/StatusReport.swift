@@ -1,5 +1,6 @@
 /// STATUS: the node at one moment, as a map that `nexadb status` prints and scripts read.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
@@ -22,6 +23,7 @@ extension DiskUsage {
 struct StatusReport {
     let node: NodeContext
     let engine: EngineMetrics
+    let visibility: DatabaseVisibility
 
     var reply: Reply { Reply(value, at: engine.visibleLSN) }
 
@@ -30,7 +32,7 @@ struct StatusReport {
         let catalog = node.store.catalog.view
         let replication = ReplicationReport(node)
         var optional: [MessagePackValue.Entry] = []
-        if let replication { optional.append(.init("replication", replication.value)) }
+        if let replication { optional.append(.init("replication", replication.value(for: visibility))) }
         if let backups = node.backups.withLock({ $0 }) { optional.append(.init("backup", backups.value)) }
         return .map(
             [
@@ -55,7 +57,7 @@ struct StatusReport {
                 .init("work_memory", workMemoryValue),
                 .init("engine", engineValue),
                 .init("disk", engine.disk.value),
-                .init("integrity", node.integrityStatus),
+                .init("integrity", node.integrityStatus(for: visibility)),
             ] + optional)
     }
 

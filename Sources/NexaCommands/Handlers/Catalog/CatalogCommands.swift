@@ -24,8 +24,7 @@ extension Executor {
         _ = try readPosition(&call)
         let view = node.store.catalog.view
         if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .wouldBlock }
-        var names = view.databaseNames
-        if !session.isUnlimited, let user = session.principal?.user { names.removeAll { !Authorization.shows($0, to: user) } }
+        let names = view.databaseNames.filter(session.visibility.shows)
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(2)
         output.writeString("databases")
