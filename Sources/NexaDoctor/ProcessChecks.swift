@@ -3,11 +3,11 @@
 package enum OpenFilesCheck {
     /// - Parameters:
     ///   - limit: the hard limit, to which a node raises its soft limit.
-    ///   - reserve: the part of it that the node keeps for its log and tables.
+    ///   - reserve: the part of it that the node keeps from clients.
     ///   - connectionCountMax: the limits of the protocol and of HTTP together.
     package static func finding(limit: Int, reserve: Int, connectionCountMax: Int) -> Finding {
         let free = max(0, limit - reserve)
-        let found = "at most \(limit), \(reserve) of them for the log and the tables"
+        let found = "at most \(limit), \(reserve) of them reserved"
         guard free < connectionCountMax else { return .good("open files", found) }
         return .remark(
             "open files", "\(found): \(free) connections, where the settings allow \(connectionCountMax)",

@@ -53,7 +53,10 @@ struct ConnectionAcceptor {
     }
 
     private func admit(isMember: Bool) -> Bool {
-        switch ConnectionAdmission.decide(isMember: isMember, among: accepted, draining: connections.drainingCount) {
+        switch ConnectionAdmission.decide(
+            isMember: isMember, among: accepted, draining: connections.drainingCount,
+            affordableCount: DescriptorBudget().nonMemberCount)
+        {
         case .admit: return true
         case .refuse: return false
         case .replace(let session):

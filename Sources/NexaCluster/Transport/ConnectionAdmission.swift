@@ -42,7 +42,10 @@ package enum ConnectionAdmission {
     }
 
     /// `draining` connections are closed but still sending. They count as non-members.
-    package static func decide(isMember: Bool, among entries: [Entry], draining: Int) -> Decision {
+    /// `affordableCount` lowers `nonMemberCountMax` to what the limit on open files allows.
+    package static func decide(isMember: Bool, among entries: [Entry], draining: Int, affordableCount: Int = .max) -> Decision {
+        let nonMemberCountMax = min(nonMemberCountMax, affordableCount)
+        let countMax = nonMemberCountMax + min(countMax - Self.nonMemberCountMax, 2 * nonMemberCountMax)
         let count = entries.count + draining
         let nonMemberCount = entries.count { !$0.isMember } + draining
         guard count >= countMax || !isMember && nonMemberCount >= nonMemberCountMax else { return .admit }

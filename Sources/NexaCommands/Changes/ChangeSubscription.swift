@@ -252,7 +252,8 @@ package final class ChangeSubscription: @unchecked Sendable {
         outcome = .more
         checkpoint = decoder
         var recordByteCountMax = 0
-        defer { if recordByteCountMax > Self.keptRecordByteCountMax { tail = nil } }
+        // Thousands of subscriptions may be catching up, and must not use up the descriptors.
+        defer { if recordByteCountMax > Self.keptRecordByteCountMax || DescriptorBudget().isExhausted { tail = nil } }
         let deadline = MonotonicClock.nanoseconds() &+ Self.turnNanoseconds
         let limit = feed.shownLSN
         let expander = PayloadExpander()

@@ -29,7 +29,7 @@ final class AcceptedConnections: ChannelDuplexHandler {
     func read(context: ChannelHandlerContext) {
         guard open.count >= countMax else { return context.read() }
         isPaused = true
-        // Takes the socket out of the event loop's set, as `AcceptPause` does.
+        // Takes the socket out of the event loop's set, as `AcceptGate` does.
         try? context.channel.syncOptions?.setOption(.autoRead, value: false)
     }
 

@@ -7,6 +7,7 @@ import Logging
 import NIOCore
 import NIOHTTP1
 import NexaCommands
+import NexaServer
 import NexaSettings
 import NexaTLS
 
@@ -33,12 +34,23 @@ struct GatewayChannel: Sendable {
         self.executors = executors
     }
 
-    func setUp(_ channel: any Channel) -> EventLoopFuture<PendingConnection> {
+    /// The result is nil for a connection that is only refused.
+    func setUp(_ channel: any Channel) -> EventLoopFuture<PendingConnection?> {
         node.http.connectionOpened()
         channel.closeFuture.whenComplete { [http = node.http] _ in http.connectionClosed() }
         return channel.eventLoop.makeCompletedFuture {
+            let slot = try ConnectionSlot.of(channel)
             try node.tls?.addHandlers(to: channel, plaintext: Self.plaintextGuard(node, channel.remoteAddress))
             let pipeline = channel.pipeline.syncOperations
+            if let limit = slot.limit {
+                try pipeline.addHandler(OverflowHandler(limit))
+                slot.watch(channel) { channel.close(promise: nil) }
+                return nil
+            }
+            let review = channel.eventLoop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in
+                if slot.takeExcess() != nil { channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent()) }
+            }
+            channel.closeFuture.whenComplete { _ in review.cancel() }
             let limits = node.limits
             try pipeline.addHandler(SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds)))
             try pipeline.configureHTTPServerPipeline(

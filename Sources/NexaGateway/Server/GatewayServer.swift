@@ -50,16 +50,16 @@ package final class GatewayServer: NodeGateway {
         let gateway = try await Gateway(node, listensOn: host)
         let channels = GatewayChannel(gateway, node.eventLoops)
         let (logger, countMax) = (node.context.logger, node.context.configuration.httpConnectionCountMax)
-        let listener: NIOAsyncChannel<PendingConnection, Never>
+        let listener: NIOAsyncChannel<PendingConnection?, Never>
         do {
             listener = try await ServerBootstrap(group: node.eventLoops)
                 .keepingAlive()
-                .serverChannelOption(.backlog, value: 1_024)
+                .serverChannelOption(.backlog, value: AcceptGate.backlog)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .serverChannelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
                         try channel.pipeline.syncOperations.addHandlers([
-                            AcceptPause(listener: "http-port", logger: logger), AcceptedConnections(countMax: countMax),
+                            AcceptGate(node.slots, .http), AcceptedConnections(countMax: countMax),
                         ])
                     }
                 }
@@ -73,7 +73,7 @@ package final class GatewayServer: NodeGateway {
             await withDiscardingTaskGroup { group in
                 do {
                     try await listener.executeThenClose { accepted in
-                        for try await pending in accepted { group.addTask { await channels.serve(pending.take()) } }
+                        for try await case let pending? in accepted { group.addTask { await channels.serve(pending.take()) } }
                     }
                 } catch {
                     logger.error("the HTTP port accepts no more connections", metadata: ["error": "\(error)"])

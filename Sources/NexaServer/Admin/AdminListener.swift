@@ -1,10 +1,9 @@
 /// The admin port: `/metrics` for Prometheus, `/health` and `/readyz` for supervisors, `/leader` and `/replica` for
 /// load balancers. GET and HEAD only, and loopback only unless `admin-host` says otherwise.
 ///
-/// Bounded: 64 connections, no request body, one answer at a time, ten seconds of silence end a connection. On loopback the
+/// Bounded: a pool of `ConnectionSlots`, no request body, one answer at a time, ten seconds of silence end a connection. On loopback the
 /// `Host` header must name loopback, so a web page that resolves its own name to 127.0.0.1 reads nothing.
 
-import Logging
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -34,26 +33,24 @@ package struct AdminListener {
     package var port: Int { channel.localAddress?.port ?? 0 }
 
     package static func start(
-        host: String, port: Int, group: any EventLoopGroup, source: any AdminSource, logger: Logger
+        host: String, port: Int, group: any EventLoopGroup, source: any AdminSource, slots: ConnectionSlots
     ) async throws -> AdminListener {
         let answersAnyHost = !ServerConfiguration.isLoopback(host)
-        let count = AdminConnectionCount()
         let channel = try await ServerBootstrap(group: group)
-            .serverChannelOption(.backlog, value: 64)
+            .serverChannelOption(.backlog, value: AcceptGate.backlog)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(
-                        AcceptPause(listener: "admin-port", logger: logger, isForWatchers: true))
+                    try channel.pipeline.syncOperations.addHandler(AcceptGate(slots, .admin))
                 }
             }
             .childChannelInitializer { child in
                 child.eventLoop.makeCompletedFuture {
-                    guard count.enter() else { throw ChannelError.connectPending }
-                    child.closeFuture.whenComplete { _ in count.leave() }
+                    let slot = try ConnectionSlot.of(child)
                     try child.pipeline.syncOperations.addHandler(IdleStateHandler(allTimeout: .seconds(10)))
                     try child.pipeline.syncOperations.configureHTTPServerPipeline(withErrorHandling: true)
                     try child.pipeline.syncOperations.addHandler(AdminHandler(source: source, answersAnyHost: answersAnyHost))
+                    slot.watch(child) { child.close(promise: nil) }
                 }
             }
             .bind(host: host, port: port).get()

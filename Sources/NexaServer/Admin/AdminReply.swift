@@ -1,7 +1,6 @@
 /// What the admin port answers to a request: a pure decision over method, path and `Host`.
 
 import NexaSettings
-import Synchronization
 
 package struct AdminReply: Equatable {
     package var status: Int
@@ -81,17 +80,4 @@ package struct AdminReply: Equatable {
         }
         return ServerConfiguration.isLoopback(name.lowercased())
     }
-}
-
-/// At most 64 admin connections at a time.
-final class AdminConnectionCount: Sendable {
-    private let count = Atomic<Int>(0)
-
-    func enter() -> Bool {
-        if count.wrappingAdd(1, ordering: .relaxed).newValue <= 64 { return true }
-        leave()
-        return false
-    }
-
-    func leave() { count.wrappingSubtract(1, ordering: .relaxed) }
 }

@@ -9,6 +9,7 @@ import NIOCore
 import NexaAccess
 import NexaCommands
 import NexaDocumentModel
+import NexaDocuments
 import NexaWire
 
 /// `Sendable`: it travels to the log-in thread and back.
@@ -51,10 +52,16 @@ extension ConnectionHandler {
     private func conclude(_ attempt: LogInAttempt, _ verdict: Authenticator.Verdict) {
         guard machine.phase != .closed else { return }
         switch verdict {
+        // Clients with a stale password must not keep members waiting for reserved slots.
+        case .wait where isReserved && slot?.isContended == true: conclude(attempt, .refused(Self.tooManyLogIns))
         case .wait(let until): wait(attempt, until)
         case .refused(let error):
             end(attempt)
             refuse(error, requestID: attempt.requestID)
+            if isReserved { drain() }
+        case .accepted(let principal) where isReserved && !ReserveClaim.admits(principal.user.role):
+            end(attempt)
+            refuseConnection()
         case .accepted(let principal):
             end(attempt)
             connect(attempt, principal)

@@ -83,6 +83,7 @@ extension ConnectionHandler {
     }
 
     private func serve(_ bytes: UnsafeRawBufferPointer) -> Int {
+        if isInOverflow, !leaveOverflow(bytes) { return machine.phase == .open ? 0 : bytes.count }
         var offset = 0
         var isPartial = false
         /// The documents of the requests before this offset are being prefetched into the CPU
@@ -217,6 +218,7 @@ extension ConnectionHandler {
         subscriptionsUsersVersion = 0
         if session.features.contains(.lz4) { machine.acceptCompressedRequests() }
         if session.isUnlimited || session.principal != nil { machine.loggedIn() }
+        if isReserved, loop.executor.errorCode != nil { drain() }
     }
 
     // MARK: Refusals

@@ -51,6 +51,10 @@ final class ConnectionHandler {
     /// Index in the loop's list of connections; -1: not in it.
     var place = -1
     private(set) var outlet: ConnectionOutlet?
+    /// Nil for an in-process caller.
+    let slot: ConnectionSlot?
+    /// It is beyond the clients' limit, and its first request has not been accepted.
+    var isInOverflow: Bool
     /// Unconsumed input: a partial frame, or frames that cannot execute yet.
     var inbound: ByteBuffer?
     /// When the burst of requests that is being served arrived, in `MonotonicClock`.
@@ -99,8 +103,10 @@ final class ConnectionHandler {
     private var nextStreamID: UInt64 = 1
     private var nextSubscriptionNumber: UInt64 = 1
 
-    init(loop: LoopContext) {
+    init(loop: LoopContext, slot: ConnectionSlot? = nil) {
         self.loop = loop
+        self.slot = slot
+        isInOverflow = slot?.pool == .overflow
         machine = ConnectionMachine(limits: loop.node.limits, now: loop.now)
     }
 
@@ -111,6 +117,7 @@ final class ConnectionHandler {
         isActive = true
         peer = outlet?.address
         readOn()
+        if isInOverflow { watchOverflow() }
     }
 
     /// Serves the requests that `bytes` complete. The caller calls `served` afterwards.
@@ -145,6 +152,10 @@ final class ConnectionHandler {
     func open(_ outlet: ConnectionOutlet) {
         self.outlet = outlet
         place = loop.add(self)
+        if outlet.isRemote {
+            loop.metrics.add(to: .connectionsAccepted)
+            loop.node.connectionCount.wrappingAdd(1, ordering: .relaxed)
+        }
         if loop.node.authenticator.isRequired { machine.awaitLogIn() }
     }
 
@@ -171,6 +182,7 @@ final class ConnectionHandler {
             loop.metrics.add(to: .connectionsClosed)
             loop.node.connectionCount.wrappingSubtract(1, ordering: .relaxed)
         }
+        slot?.release()
         outlet = nil
     }
 
@@ -181,7 +193,7 @@ final class ConnectionHandler {
     var isAtRest: Bool {
         inbound == nil && machine.responses.byteCount == 0 && tasks.isEmpty && subscriptions.isEmpty && logIn == nil && !isWaiting
             && !isResumeScheduled && pendingConcernCheckCount == 0 && machine.phase == .open && !machine.inputHasEnded
-            && !isWatchingDisconnect && largeFrame == nil
+            && !isWatchingDisconnect && largeFrame == nil && !isInOverflow
     }
 
     func leaveLoop() {
@@ -291,7 +303,7 @@ final class ConnectionHandler {
         } else {
             machine.clock.taken(Int64(machine.responses.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
-        if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) { return }
+        if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) || yieldDescriptor() { return }
         expireStreams(now)
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
         spoolIdleStreams(now)

@@ -17,10 +17,10 @@ final class ChannelConnection: ChannelInboundHandler, RemovableChannelHandler {
     /// The TLS handshake is not done: nothing can be sent to the client yet.
     private(set) var awaitsHandshake: Bool
 
-    init(loop: LoopContext) {
+    init(loop: LoopContext, slot: ConnectionSlot) {
         self.loop = loop
         awaitsHandshake = loop.node.tls != nil
-        handler = ConnectionHandler(loop: loop)
+        handler = ConnectionHandler(loop: loop, slot: slot)
     }
 
     // MARK: Channel events

@@ -28,10 +28,10 @@ final class SocketConnection: PolledDescriptor {
     private var moveDecision: UInt32 = 0
 
     /// Takes over the descriptor. Nil when it could not be registered; it is closed then.
-    init?(descriptor: Int32, loop: SocketLoop, context: LoopContext) {
+    init?(descriptor: Int32, slot: ConnectionSlot, loop: SocketLoop, context: LoopContext) {
         self.descriptor = descriptor
         self.loop = loop
-        handler = ConnectionHandler(loop: context)
+        handler = ConnectionHandler(loop: context, slot: slot)
         guard let token = loop.watch(descriptor, self) else {
             Glibc.close(descriptor)
             return nil

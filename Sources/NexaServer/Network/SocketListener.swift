@@ -1,19 +1,14 @@
 /// Accepts plain TCP connections on the first `SocketLoop`, which serves them until `LoopBalancer` gives some to others.
 ///
-/// Above `max-connections` a client gets one ERROR frame and is closed. While the process is short of file descriptors, new connections wait
-/// in the system's queue.
+/// It stops accepting while `ConnectionSlots` has no slot, and for a while when the process has no
+/// descriptor.
 
 import CSupport
 import Glibc
 import NIOCore
-import NexaCommands
 import NexaSettings
-import NexaWire
-import Synchronization
 
 final class SocketListener: PolledDescriptor, @unchecked Sendable {
-    /// As long as the system allows (`net.core.somaxconn`).
-    private static let queueLength: Int32 = 4_096
     /// How many clients are accepted before other sockets are served.
     private static let acceptCountMax = 64
 
@@ -21,6 +16,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
     private let descriptor: Int32
     private let loop: SocketLoop
     private let context: NIOLoopBound<LoopContext>
+    private let slots: ConnectionSlots
     private var token: UInt32 = 0
     private var shortage: DescriptorShortage
     private var isClosed = false
@@ -30,13 +26,14 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
     private static let pauseTimeMin = TimeAmount.milliseconds(10)
 
     /// Listens, and accepts as soon as `start` is called. Throws an `IOError` or `SocketAddressError`.
-    init(host: String, port: Int, node: NodeContext, loop: SocketLoop, context: NIOLoopBound<LoopContext>) throws {
+    init(host: String, port: Int, slots: ConnectionSlots, loop: SocketLoop, context: NIOLoopBound<LoopContext>) throws {
         let wanted = try SocketAddress.makeAddressResolvingHost(host, port: port)
         descriptor = try Self.listen(at: wanted)
         address = SocketAddress(of: descriptor) ?? wanted
         self.loop = loop
         self.context = context
-        shortage = DescriptorShortage(listener: "port", logger: node.logger)
+        self.slots = slots
+        shortage = DescriptorShortage(listener: "port", logger: slots.logger)
     }
 
     private static func listen(at address: SocketAddress) throws -> Int32 {
@@ -49,7 +46,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
             setsockopt(descriptor, option.level, option.name, &value, socklen_t(MemoryLayout<Int32>.size))
         }
         let status = address.withSockAddr { address, length in bind(descriptor, address, socklen_t(length)) }
-        guard status == 0, Glibc.listen(descriptor, queueLength) == 0 else {
+        guard status == 0, Glibc.listen(descriptor, AcceptGate.backlog) == 0 else {
             let code = errno
             Glibc.close(descriptor)
             throw IOError(errnoCode: code, reason: "bind")
@@ -78,11 +75,13 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
 
     func becameReady(_ ready: UInt32) {
         for _ in 0..<Self.acceptCountMax {
-            if shortage.isNow { return pause() }
+            if slots.mustPause(.nexa, resume: { self.loop.post { self.resume() } }) {
+                return loop.change(descriptor, token, interests: 0)
+            }
             let accepted = nexa_os_accept(descriptor)
             if accepted >= 0 {
                 pauseTime = Self.pauseTimeMin
-                context.value.adopt(accepted)
+                _ = SocketConnection(descriptor: accepted, slot: slots.admit(on: .nexa), loop: loop, context: context.value)
             } else if DescriptorShortage.isMeant(by: -accepted) {
                 return pause()
             } else if accepted != -ECONNABORTED && accepted != -EINTR {
@@ -96,27 +95,10 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         shortage.note()
         loop.change(descriptor, token, interests: 0)
         defer { pauseTime = min(pauseTime * 2, DescriptorShortage.pause) }
-        _ = loop.scheduleTask(in: pauseTime) {
-            if !self.isClosed { self.loop.change(self.descriptor, self.token, interests: NEXA_POLL_READABLE) }
-        }
+        _ = loop.scheduleTask(in: pauseTime) { self.resume() }
     }
 
-}
-
-extension LoopContext {
-    /// Serves a socket that was accepted.
-    fileprivate func adopt(_ descriptor: Int32) {
-        guard let loop = eventLoop as? SocketLoop else { preconditionFailure("sockets are served by socket loops") }
-        metrics.add(to: .connectionsAccepted)
-        let count = node.connectionCount.wrappingAdd(1, ordering: .relaxed).newValue
-        let limit = node.configuration.connectionCountMax
-        if count > limit || SocketConnection(descriptor: descriptor, loop: loop, context: self) == nil {
-            node.connectionCount.wrappingSubtract(1, ordering: .relaxed)
-        }
-        guard count > limit else { return }
-        metrics.add(to: .connectionsRefused)
-        let refusal = Listener.refusal(limit: limit)
-        _ = refusal.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
-        close(descriptor)
+    private func resume() {
+        if !isClosed { loop.change(descriptor, token, interests: NEXA_POLL_READABLE) }
     }
 }

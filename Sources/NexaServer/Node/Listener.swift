@@ -1,7 +1,5 @@
 /// Where clients of the NEXA protocol come in: plain TCP by `SocketListener`, TLS by a channel of SwiftNIO, which chooses the loop.
-///
-/// Above `max-connections` a client gets one ERROR frame and is closed. While the process is short of file descriptors, new connections
-/// wait (`DescriptorShortage`).
+/// `ConnectionSlots` decides which connections are served.
 
 import Logging
 import NIOCore
@@ -10,7 +8,6 @@ import NexaCommands
 import NexaSettings
 import NexaTLS
 import NexaWire
-import Synchronization
 
 enum Listener: Sendable {
     case sockets(SocketListener)
@@ -36,14 +33,14 @@ enum Listener: Sendable {
     /// Accepts on `sockets` where there are any, else on `group`; `loops` are the contexts of either.
     static func start(
         _ configuration: ServerConfiguration, group: MultiThreadedEventLoopGroup, sockets: [SocketLoop], context: NodeContext,
-        loops: [NIOLoopBound<LoopContext>]
+        loops: [NIOLoopBound<LoopContext>], slots: ConnectionSlots
     ) async throws -> Listener {
         do {
             guard let first = sockets.first else {
-                return .channel(try await listen(configuration, group: group, context: context, loops: loops))
+                return .channel(try await listen(configuration, group: group, context: context, loops: loops, slots: slots))
             }
             let listener = try SocketListener(
-                host: configuration.host, port: configuration.port, node: context, loop: first, context: loops[0])
+                host: configuration.host, port: configuration.port, slots: slots, loop: first, context: loops[0])
             listener.start()
             return .sockets(listener)
         } catch {
@@ -54,16 +51,16 @@ enum Listener: Sendable {
 
     private static func listen(
         _ configuration: ServerConfiguration, group: MultiThreadedEventLoopGroup, context: NodeContext,
-        loops: [NIOLoopBound<LoopContext>]
+        loops: [NIOLoopBound<LoopContext>], slots: ConnectionSlots
     ) async throws -> any Channel {
         let loopOf = Dictionary(uniqueKeysWithValues: loops.map { (ObjectIdentifier($0.eventLoop), $0) })
         let bootstrap = ServerBootstrap(group: group)
             .keepingAlive()
-            .serverChannelOption(.backlog, value: 1_024)
+            .serverChannelOption(.backlog, value: AcceptGate.backlog)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(AcceptPause(listener: "port", logger: context.logger))
+                    try channel.pipeline.syncOperations.addHandler(AcceptGate(slots, .nexa))
                 }
             }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
@@ -80,27 +77,12 @@ enum Listener: Sendable {
                     guard let loop = loopOf[ObjectIdentifier(channel.eventLoop)]?.value else {
                         throw ChannelError.ioOnClosedChannel
                     }
-                    loop.metrics.add(to: .connectionsAccepted)
-                    let count = context.connectionCount.wrappingAdd(1, ordering: .relaxed).newValue
-                    if count > context.configuration.connectionCountMax {
-                        try channel.pipeline.syncOperations.addHandler(RefusalHandler(loop: loop))
-                    } else {
-                        try context.tls?.addHandlers(to: channel, plaintext: plaintextGuard(loop, channel.remoteAddress))
-                        try channel.pipeline.syncOperations.addHandler(ChannelConnection(loop: loop))
-                    }
+                    let connection = ChannelConnection(loop: loop, slot: try ConnectionSlot.of(channel))
+                    try context.tls?.addHandlers(to: channel, plaintext: plaintextGuard(loop, channel.remoteAddress))
+                    try channel.pipeline.syncOperations.addHandler(connection)
                 }
             }
         return try await bootstrap.bind(host: configuration.host, port: configuration.port).get()
-    }
-
-    /// What a client gets that is one too many.
-    static func refusal(limit: Int) -> [UInt8] {
-        let output = OutputBytes(capacity: 256)
-        output.writeErrorFrame(
-            WireError(
-                .overloaded, "This node serves at most \(limit) connections (max-connections)",
-                details: [.init("limit", .int(Int64(limit)))]))
-        return Array(output.bytes)
     }
 }
 
@@ -114,35 +96,5 @@ extension Listener {
             loop.node.logger.notice(
                 "plaintext on the TLS port", metadata: ["address": "\(address?.ipAddress ?? "unknown")"])
         }
-    }
-}
-
-/// Says that the node is full, and closes.
-private final class RefusalHandler: ChannelInboundHandler {
-    typealias InboundIn = ByteBuffer
-    typealias OutboundOut = ByteBuffer
-
-    private let loop: LoopContext
-    private var isCounted = true
-
-    init(loop: LoopContext) { self.loop = loop }
-
-    func channelActive(context: ChannelHandlerContext) {
-        loop.metrics.add(to: .connectionsRefused)
-        let refusal = Listener.refusal(limit: loop.node.configuration.connectionCountMax)
-        let bound = NIOLoopBound(context, eventLoop: context.eventLoop)
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer(bytes: refusal))).whenComplete { _ in
-            bound.value.close(promise: nil)
-        }
-    }
-
-    func channelInactive(context: ChannelHandlerContext) { leave() }
-    func handlerRemoved(context: ChannelHandlerContext) { leave() }
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
-
-    private func leave() {
-        guard isCounted else { return }
-        isCounted = false
-        loop.node.connectionCount.wrappingSubtract(1, ordering: .relaxed)
     }
 }

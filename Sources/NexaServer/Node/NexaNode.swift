@@ -24,6 +24,7 @@ import Synchronization
 
 package final class NexaNode: Sendable {
     package let context: NodeContext
+    package let slots: ConnectionSlots
     private let group: MultiThreadedEventLoopGroup
     private let pools: RequestPools
     /// Of `group`: callers in this process, and TLS.
@@ -48,7 +49,7 @@ package final class NexaNode: Sendable {
 
     private init(
         context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, loops: [NIOLoopBound<LoopContext>],
-        sockets: SocketLoops, listener: Listener, admin: AdminListener?, observer: ObserverToken
+        sockets: SocketLoops, listener: Listener, admin: AdminListener?, observer: ObserverToken, slots: ConnectionSlots
     ) {
         self.context = context
         self.group = group
@@ -58,6 +59,7 @@ package final class NexaNode: Sendable {
         self.listener = listener
         self.admin = admin
         self.observer = observer
+        self.slots = slots
     }
 
     // MARK: Start
@@ -114,10 +116,12 @@ package final class NexaNode: Sendable {
                 context.noteLog(failed: error != nil)
                 for port in ports { port.logMoved() }
             }
-            let admin = try await startAdmin(configuration, group, context)
+            let slots = ConnectionSlots(context)
+            group.next().scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in slots.review() }
+            let admin = try await startAdmin(configuration, group, context, slots)
             let listener = try await Listener.start(
                 configuration, group: group, sockets: sockets.loops, context: context,
-                loops: sockets.loops.isEmpty ? loops : sockets.contexts)
+                loops: sockets.loops.isEmpty ? loops : sockets.contexts, slots: slots)
             try await context.replication?.start(port: listener.port ?? configuration.port) { [ports] in
                 for port in ports { port.logMoved() }
             }
@@ -131,7 +135,7 @@ package final class NexaNode: Sendable {
             context.space.start()
             return NexaNode(
                 context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
-                observer: observer)
+                observer: observer, slots: slots)
         } catch {
             await context.replication?.stop()
             pools.stop()
@@ -217,12 +221,13 @@ package final class NexaNode: Sendable {
     }
 
     private static func startAdmin(
-        _ configuration: ServerConfiguration, _ group: MultiThreadedEventLoopGroup, _ context: NodeContext
+        _ configuration: ServerConfiguration, _ group: MultiThreadedEventLoopGroup, _ context: NodeContext,
+        _ slots: ConnectionSlots
     ) async throws -> AdminListener? {
         guard let port = configuration.adminPort else { return nil }
         do {
             return try await AdminListener.start(
-                host: configuration.adminHost, port: port, group: group, source: context, logger: context.logger)
+                host: configuration.adminHost, port: port, group: group, source: context, slots: slots)
         } catch {
             throw BindFailure.error(
                 error, host: configuration.adminHost, port: port, hostSetting: "admin-host", portSetting: "admin-port",

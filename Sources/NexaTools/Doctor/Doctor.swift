@@ -61,7 +61,7 @@ struct Doctor: ParsableCommand {
         let limit = MachineFacts.openFilesLimit(process)
         var findings = [
             OpenFilesCheck.finding(
-                limit: limit, reserve: DescriptorShortage.reserve(of: limit),
+                limit: limit, reserve: DescriptorBudget(limit: limit).reservedCount(settings),
                 connectionCountMax: settings.connectionCountMax
                     + (settings.httpAddress == nil ? 0 : settings.httpConnectionCountMax))
         ]
