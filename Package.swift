@@ -200,7 +200,7 @@ let benchmarks: [Target] =
 
 /// What the subcommands do for each document is in the optimised modules.
 let tools: [Target] = [
-    module("NexaBlockingClient", ["NexaTLS", "NexaWire"]),
+    module("NexaBlockingClient", ["NexaClientConfiguration", "NexaTLS", "NexaWire"]),
     module("NexaShellText", ["NexaWire"]),
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),

@@ -47,9 +47,7 @@ package final class FailoverConnection {
     /// Sends a request whose response is one frame.
     package func request(_ type: MessageType, _ payload: MessagePackValue = .map([])) throws(ClientError) -> Reply {
         let payload: MessagePackValue = addingOperationID(type, payload)
-        return try retrying(
-            isRead: !type.isWrite, hasOperationID: payload["op_id"] != nil, concernDeadline: Self.concernDeadline(payload)
-        ) { connection throws(ClientError) in
+        return try retrying(payload, isRead: !type.isWrite) { connection throws(ClientError) in
             if type == .batchWrite { try Self.checkGuards(payload, connection) }
             return try connection.request(type, payload)
         }
@@ -69,7 +67,7 @@ package final class FailoverConnection {
         _ payload: MessagePackValue, type: MessageType = .query, _ body: (MessagePackValue) -> Void
     ) throws(ClientError) -> Int {
         var count: Int = 0
-        return try retrying(isRead: true, hasOutput: count > 0) { connection throws(ClientError) in
+        return try retrying(payload, isRead: true, hasOutput: count > 0) { connection throws(ClientError) in
             try connection.query(payload, type: type) { document in
                 count += 1
                 body(document)
@@ -96,11 +94,11 @@ package final class FailoverConnection {
 
     /// - Parameter hasOutput: Whether a part of the result was delivered, so that the request cannot start again.
     private func retrying<R>(
-        isRead: Bool, hasOperationID: Bool = false, concernDeadline: ContinuousClock.Instant? = nil,
-        hasOutput: @autoclosure () -> Bool = false,
+        _ payload: MessagePackValue, isRead: Bool, hasOutput: @autoclosure () -> Bool = false,
         _ body: (ClientConnection) throws(ClientError) -> R
     ) throws(ClientError) -> R {
-        let isIdempotent: Bool = isRead || hasOperationID
+        let isIdempotent: Bool = isRead || payload["op_id"] != nil
+        let concernDeadline = Self.concernDeadline(payload)
         let policy: RetryPolicy = .request(isIdempotent: isIdempotent)
         var backoff: Backoff = Backoff(policy, limit: topology.options.timeout)
         var mayLogIn: Bool = topology.hasCredentials
@@ -129,25 +127,33 @@ package final class FailoverConnection {
             case .fail: throw failure
             case .logIn:
                 mayLogIn = false
-                move(to: try ClientConnection.open(current.endpoint, topology.options))
+                move(to: try topology.open(current.endpoint, topology.options))
             case .retry:
-                guard failoverHelps(failure, isSlowRead: isRead && wasSent && !isFrozen, concernDeadline: concernDeadline) else {
+                let isSlowRead = isRead && wasSent && !isFrozen
+                guard failoverHelps(failure, payload, isSlowRead: isSlowRead, concernDeadline: concernDeadline) else {
                     throw failure
                 }
                 if FailureClass(failure).isOutcomeUnknown { unknownOutcome = failure }
-                guard let deadline = backoff.wait(), try moveToLeader(until: deadline) else { throw unknownOutcome ?? failure }
+                guard let deadline = backoff.wait(), try moveToLeader(until: deadline) else {
+                    if unknownOutcome != nil, let mismatch = topology.mismatch { notify(mismatch.description) }
+                    throw unknownOutcome ?? topology.mismatch ?? failure
+                }
             }
         }
     }
 
     /// Some failures are retried only if the node is at fault, which takes a probe or the clock to tell.
-    private func failoverHelps(_ failure: ClientError, isSlowRead: Bool, concernDeadline: ContinuousClock.Instant?) -> Bool {
+    private func failoverHelps(
+        _ failure: ClientError, _ payload: MessagePackValue, isSlowRead: Bool, concernDeadline: ContinuousClock.Instant?
+    ) -> Bool {
         func anotherNodeLeads() -> Bool { topology.findLeader(otherThan: current.endpoint, nodeID: current.nodeID) != nil }
         if case .timedOut = failure, isSlowRead { return !topology.responds(current.endpoint) }
         switch FailureClass(failure) {
         case .writeConcernTimeout: return concernDeadline.map { .now < $0 } ?? true
-        // Unless the node has lost its leadership, the user asked for this error.
-        case .staleRead: return current.isLeader && anotherNodeLeads()
+        // With a bound on staleness the user asked for this error, unless the node has lost its leadership.
+        case .staleRead:
+            let isBounded = payload["after"] != nil || payload["max_staleness_ms"] != nil
+            return (current.isLeader || !isBounded) && anotherNodeLeads()
         // A damaged leader transfers leadership within a heartbeat, if a healthy member can take it.
         case .corruption: return poll(every: .milliseconds(50), until: .now + .seconds(3), anotherNodeLeads)
         default: return true

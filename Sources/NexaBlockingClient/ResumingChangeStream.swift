@@ -72,8 +72,10 @@ package final class ResumingChangeStream {
         let decision: RetryDecision = RetryPolicy.changeStream.decision(
             after: failure, isClustered: topology.isClustered, canLogIn: topology.hasCredentials)
         guard decision != .fail, let deadline = backoff.wait() else { throw failure }
-        if decision == .logIn { return move(to: try ClientConnection.open(connection.endpoint, topology.options)) }
-        guard let leader = try topology.waitForLeader(until: deadline, suspecting: connection.endpoint) else { throw failure }
+        if decision == .logIn { return move(to: try topology.open(connection.endpoint, topology.options)) }
+        guard let leader = try topology.waitForLeader(until: deadline, suspecting: connection.endpoint) else {
+            throw topology.mismatch ?? failure
+        }
         move(to: leader)
     }
 

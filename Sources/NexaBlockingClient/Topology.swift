@@ -3,8 +3,10 @@
 // The seeds come from the user. Members are learned from each new connection and, in a cluster,
 // from a monitor thread, so that an idle tool knows the members that were added after its start.
 // A stopped process still accepts TCP connections, so every probe has a short time limit.
+// Invariant: no connection that it returns leads outside the cluster that the seeds agreed on.
 
 import Glibc
+import NexaClientConfiguration
 import NexaWire
 import Synchronization
 
@@ -13,6 +15,11 @@ package final class Topology: Sendable {
         /// Most recently reported first. Former members stay, because a lagging node reports an old list.
         var members: [Endpoint] = []
         var isMonitored: Bool = false
+        var identity: ClusterIdentity
+        /// The errors of the seeds that could not be compared.
+        var seedFailures: [ClientError] = []
+        /// The node that was last rejected as being outside the cluster, until it is accepted.
+        var rejected: (endpoint: Endpoint, reason: String)?
     }
 
     private static let probeTimeout: Duration = .seconds(2)
@@ -24,17 +31,30 @@ package final class Topology: Sendable {
 
     let options: ClientConnection.Options
     private let seeds: [Endpoint]
-    private let state: Mutex<State> = Mutex(State())
+    private let state: Mutex<State>
 
     package init(_ seeds: [Endpoint], _ options: ClientConnection.Options) {
         precondition(!seeds.isEmpty, "a tool needs an address")
         self.seeds = seeds
         self.options = options
+        state = Mutex(State(identity: ClusterIdentity(seeds: seeds.map(\.description))))
+    }
+
+    /// The same nodes and cluster with other options.
+    package init(_ other: Topology, _ options: ClientConnection.Options) {
+        seeds = other.seeds
+        self.options = options
+        state = Mutex(other.state.withLock { State(members: $0.members, identity: $0.identity) })
     }
 
     package var isClustered: Bool { state.withLock { !$0.members.isEmpty } }
     package var hasCredentials: Bool { options.username != nil && options.password != nil }
     package var endpoints: [Endpoint] { seeds + state.withLock { $0.members }.filter { !seeds.contains($0) } }
+
+    /// Explains a failed search for the leader if a known address leads to another cluster.
+    package var mismatch: ClientError? {
+        state.withLock { $0.rejected }.map { .cannotConnect($0.endpoint, reason: $0.reason) }
+    }
 
     /// Adds a node that another one has named.
     package func add(_ endpoint: Endpoint) {
@@ -47,34 +67,78 @@ package final class Topology: Sendable {
 
     /// Connects to the first node that responds, whatever its role.
     package func connect() throws(ClientError) -> ClientConnection {
-        let connection: ClientConnection = try Self.connect(toFirstOf: endpoints, options)
+        try compareSeeds()
+        let connection: ClientConnection = try connectToFirst(options)
         try learn(from: connection)
         return connection
     }
 
+    /// Probes all seeds concurrently, until it is decided which cluster to use.
+    private func compareSeeds() throws(ClientError) {
+        guard seeds.count > 1, !state.withLock({ $0.identity.isSettled }) else { return }
+        state.withLock { $0.seedFailures = [] }
+        for seed in seeds {
+            let compare: @Sendable () -> Void = { [self] in
+                do throws(ClientError) { _ = try probe(seed) } catch {
+                    state.withLock { state in
+                        state.seedFailures.append(error)
+                        state.identity.record(nil, from: seed.description, now: .now)
+                    }
+                }
+            }
+            if !detachThread(compare) { compare() }
+        }
+        // Name resolution has no time limit of its own.
+        let isDecided = poll(every: .milliseconds(1), until: .now + Self.probeTimeout + options.timeout) {
+            state.withLock { state in
+                state.identity.settle(now: .now)
+                return state.identity.isSettled || state.identity.conflict != nil || state.seedFailures.count == seeds.count
+            }
+        }
+        let (identity, failures) = state.withLock { ($0.identity, $0.seedFailures) }
+        if let conflict = identity.conflict { throw .cannotConnect(seeds[0], reason: conflict) }
+        guard isDecided else { throw .timedOut(operation: "connecting") }
+        if !identity.isSettled { throw failures.first { $0.code != nil } ?? failures[0] }
+    }
+
+    /// Connects to one node, unless it is outside the cluster.
+    func open(_ endpoint: Endpoint, _ options: ClientConnection.Options) throws(ClientError) -> ClientConnection {
+        let connection = try ClientConnection.open(endpoint, options)
+        let info = connection.serverInfo
+        let report = ClusterIdentity.Report(
+            role: info["role_in_cluster"]?.stringValue, clusterID: info["cluster_id"]?.stringValue)
+        let reason = state.withLock { state -> String? in
+            state.identity.record(report, from: endpoint.description, now: .now)
+            let reason = state.identity.mismatch(report, of: endpoint.description)
+            if reason != nil || state.rejected?.endpoint == endpoint { state.rejected = reason.map { (endpoint, $0) } }
+            return reason
+        }
+        if let reason { throw .cannotConnect(endpoint, reason: reason) }
+        return connection
+    }
+
     /// Only a sole endpoint gets the whole time limit for CONNECT.
-    package static func connect(
-        toFirstOf endpoints: [Endpoint], _ options: ClientConnection.Options
-    ) throws(ClientError) -> ClientConnection {
+    private func connectToFirst(_ options: ClientConnection.Options) throws(ClientError) -> ClientConnection {
+        let endpoints = self.endpoints
         var options: ClientConnection.Options = options
-        if endpoints.count > 1 { options.connectTimeout = probeTimeout }
+        if endpoints.count > 1 { options.connectTimeout = Self.probeTimeout }
         var failure: ClientError?
         for endpoint in endpoints {
             do throws(ClientError) {
-                return try ClientConnection.open(endpoint, options)
+                return try open(endpoint, options)
             } catch {
                 if error.code != nil && FailureClass(error) != .unavailable { throw error }
                 failure = error
             }
         }
-        throw failure!
+        throw mismatch ?? failure!
     }
 
     /// Connects with the short time limit of a probe.
     package func probe(_ endpoint: Endpoint) throws(ClientError) -> ClientConnection {
         var options: ClientConnection.Options = options
         options.connectTimeout = Self.probeTimeout
-        return try ClientConnection.open(endpoint, options)
+        return try open(endpoint, options)
     }
 
     // MARK: The leader
@@ -135,7 +199,7 @@ package final class Topology: Sendable {
         var options: ClientConnection.Options = options
         (options.username, options.password, options.connectTimeout) = (nil, nil, Self.livenessTimeout)
         do throws(ClientError) {
-            _ = try ClientConnection.open(endpoint, options)
+            _ = try open(endpoint, options)
             return true
         } catch {
             return error.code != nil
@@ -152,43 +216,19 @@ package final class Topology: Sendable {
             defer { state.isMonitored = true }
             return !state.isMonitored
         }
-        if isFirst { startMonitor() }
+        if isFirst { detachThread { [weak self] in Self.monitor { self } } }
     }
 
-    /// The monitor's reference to the topology; the thread ends when that is gone.
-    private final class Owner {
-        weak var topology: Topology?
-    }
-
-    /// The thread blocks all signals: the tools receive them through a signalfd.
-    private func startMonitor() {
-        let owner: Owner = Owner()
-        owner.topology = self
-        let argument: Unmanaged<Owner> = Unmanaged.passRetained(owner)
-        var (all, previous): (sigset_t, sigset_t) = (sigset_t(), sigset_t())
-        sigfillset(&all)
-        pthread_sigmask(SIG_SETMASK, &all, &previous)
-        defer { pthread_sigmask(SIG_SETMASK, &previous, nil) }
-        var thread: pthread_t = pthread_t()
-        let status: Int32 = pthread_create(
-            &thread, nil,
-            { argument in
-                Topology.monitor(Unmanaged<Topology.Owner>.fromOpaque(argument!).takeRetainedValue())
-                return nil
-            }, argument.toOpaque())
-        if status == 0 { pthread_detach(thread) } else { argument.release() }
-    }
-
-    /// Polls one node over one connection. It ends when its credentials are refused.
-    private static func monitor(_ owner: Owner) {
+    /// Polls one node over one connection. It ends with its owner, or when its credentials are refused.
+    private static func monitor(_ owner: () -> Topology?) {
         var connection: ClientConnection?
         while true {
             usleep(monitorIntervalMicroseconds)
-            guard let topology = owner.topology else { return }
+            guard let topology = owner() else { return }
             do throws(ClientError) {
                 var options: ClientConnection.Options = topology.options
                 options.timeout = probeTimeout
-                if connection == nil { connection = try connect(toFirstOf: topology.endpoints, options) }
+                if connection == nil { connection = try topology.connectToFirst(options) }
                 try topology.learn(from: connection!)
             } catch {
                 if connection == nil && FailureClass(error) == .unauthenticated { return }

@@ -17,6 +17,7 @@ public struct ClientConfiguration: Sendable {
     public var staleness: Duration?
     /// A node may be chosen if its latency is at most this much above that of the fastest node.
     public var localThreshold: Duration = .milliseconds(15)
+    /// Nil: the node's `default-read-concern`.
     public var readConcern: ReadConcern?
     /// Nil: the node's `default-write-concern`, which is majority wherever failover is automatic.
     public var writeConcern: WriteConcern?

@@ -30,7 +30,7 @@ import Testing
         for change in changes {
             let node = try await offPool { try HostileNode("close") }
             defer { node.stop() }
-            let client = try NexaClient("nexadb://127.0.0.1:\(node.port)")
+            let client = try NexaClient("nexadb://\(node.seeds)")
             defer { client.close() }
             #expect(await failure { try await change(client) }?.kind == .unknownOutcome)
             #expect(try await offPool { try node.state() }.requests == 1)
@@ -48,7 +48,7 @@ import Testing
         let options = (test["options"]?.documentValue?.entries ?? [])
             .filter { $0.0 != "username" && $0.0 != "password" }
             .map { "\($0)=\($1.intValue.map { String($0 * slowness) } ?? $1.stringValue ?? "")" }
-        let client = try NexaClient("nexadb://127.0.0.1:\(node.port)/?\(options.joined(separator: "&"))") { configuration in
+        let client = try NexaClient("nexadb://\(node.seeds)/?\(options.joined(separator: "&"))") { configuration in
             configuration.username = test["options"]?.documentValue?["username"]?.stringValue
             configuration.password = test["options"]?.documentValue?["password"]?.stringValue
         }
@@ -108,7 +108,7 @@ import Testing
 /// clients/conformance/hostile.py with one scenario, as a process of its own. Used by one task at a time, hence `@unchecked
 /// Sendable`; its calls block, so they do not run on Swift's thread pool.
 private final class HostileNode: @unchecked Sendable {
-    let port: Int
+    let seeds: String
     private let process = Process()
     private let input = Pipe()
     private let output = Pipe()
@@ -126,7 +126,7 @@ private final class HostileNode: @unchecked Sendable {
             guard !more.isEmpty else { throw NexaError(.server, "hostile.py has no scenario '\(scenario)'") }
             text += String(decoding: more, as: UTF8.self)
         }
-        port = Int(text.split(whereSeparator: \.isWhitespace).last ?? "") ?? 0
+        seeds = text.split(whereSeparator: \.isWhitespace).dropFirst().map { "127.0.0.1:\($0)" }.joined(separator: ",")
     }
 
     func state() throws -> (open: Int, requests: Int) {

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""A node that misbehaves in one way per run, for testing clients.
+"""A node or a cluster that misbehaves in one way per run, for testing clients.
 
-    hostile.py SCENARIO        listens on 127.0.0.1, prints `port N`, then answers each line on stdin with a line of JSON:
+    hostile.py SCENARIO        listens on 127.0.0.1, prints `port N...` with the port of each seed,
+                               then answers each line on stdin with a line of JSON:
                                {"accepted": connections so far, "open": connections now, "requests": requests so far}
 
 It answers CONNECT, BIND, STATUS and PING correctly and does not count them, unless the scenario is about CONNECT: clients send
-them by themselves, before or after the request under test. Its reaction to other requests is described in SCENARIOS. It ends at
-the end of its standard input. It needs only Python's standard library.
+them by themselves, before or after the request under test. Its reaction to other requests is described in SCENARIOS and
+CLUSTERS. It ends at the end of its standard input. It needs only Python's standard library.
 """
 import json
 import os
@@ -70,8 +71,8 @@ class Request:
 class Line:
     """A connection of a client."""
 
-    def __init__(self, peer, server):
-        self.peer, self.server = peer, server
+    def __init__(self, peer, node):
+        self.peer, self.node = peer, node
         self.held = []
         self.is_fresh = True
 
@@ -104,14 +105,16 @@ class Line:
         raise ConnectionError
 
     def greet(self, request):
+        node = self.node
         if request.type == CONNECT:
-            me = f"127.0.0.1:{self.server.port}"
+            time.sleep(node.delay)
             self.send(request.answer({
                 "status": "connected", "server": "NexaDB", "version": "0.1.0", "authenticated": True, "username": "anonymous", "role": "admin",
-                "node_id": "hostile", "role_in_cluster": "leader", "leader": me, "epoch": 1, "lsn": 7, "dialect": "plain",
+                "node_id": node.address, "role_in_cluster": node.role, "cluster_id": node.cluster,
+                "leader": node.address if node.role == "leader" else None, "epoch": node.epoch, "lsn": 7, "dialect": "plain",
                 "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk"}))
         elif request.type == STATUS:
-            self.send(request.answer({"node_id": "hostile", "role": "leader", "replication": {"members": []}}))
+            self.send(request.answer(node.status()))
         elif request.type == PING:
             self.send(request.answer({"status": "ok"}, PONG))
         else:
@@ -259,6 +262,15 @@ def refuse(code, text, **details):
     return act
 
 
+def read_concern(expected):
+    """Answers only a request that has this `read_concern`, or None, correctly."""
+    def act(line, request):
+        _, is_named, rest = request.body.partition(b"\xacread_concern")
+        sent = rest[1:1 + rest[0] - 0xA0].decode() if is_named else None
+        (Line.proper if sent == expected else refuse("BAD_REQUEST", f"read_concern is {sent}"))(line, request)
+    return act
+
+
 def refuse_greeting(line, request):
     line.send(request.answer({"code": "UNAUTHENTICATED", "error": "Invalid username or password"}, ERROR))
     raise ConnectionError
@@ -300,11 +312,13 @@ SCENARIOS = {
     "text that is not UTF-8": payload(b"\x81\xa1a\xa2\xff\xfe"),
     "key that is no text": payload(b"\x81\x01\x02"),
     "endless stream": endless,
-    "not leader, for ever": refuse("NOT_LEADER", "This node is not the leader", leader=lambda line: f"127.0.0.1:{line.server.port}"),
+    "not leader, for ever": refuse("NOT_LEADER", "This node is not the leader", leader=lambda line: line.node.address),
     "not leader, nobody is": refuse("NOT_LEADER", "This node is not the leader", leader=lambda line: None),
     "overloaded, for ever": refuse("OVERLOADED", "Too much at once"),
     "older than the request": refuse("UNKNOWN_TYPE", "Unknown message type"),
     "many documents in parts": in_parts,
+    "no read concern": read_concern(None),
+    "read concern local": read_concern("local"),
     "error without a code": payload({"error": "something"}, message_type=ERROR),
     "error of no map": payload(pack(5), message_type=ERROR),
     "greeting: close": close,
@@ -316,35 +330,96 @@ SCENARIOS = {
 }
 
 
-class Server:
-    def __init__(self, scenario):
-        self.act = SCENARIOS[scenario]
-        self.greets = not scenario.startswith("greeting:")
-        self.lock = threading.Lock()
-        self.accepted = self.open = self.requests = 0
+class Node:
+    """A listening socket, and what it reports about itself. With `act=None` it never responds."""
+
+    def __init__(self, act, role="leader", cluster=None, epoch=1, delay=0, greets=True):
+        self.act, self.role, self.cluster, self.epoch, self.delay, self.greets = act, role, cluster, epoch, delay, greets
+        self.is_seed, self.members, self.replicas = True, [], []
+        self.polls = threading.Semaphore(0)
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=128)
         self.port = self.listener.getsockname()[1]
+        self.address = f"127.0.0.1:{self.port}"
 
-    def accept(self):
+    def status(self):
+        def listed(nodes):
+            return [{"name": f"n{each.port}", "address": each.address} for each in nodes]
+        self.polls.release()
+        replication = {
+            "cluster_id": self.cluster or "0" * 32, "epoch": self.epoch, "members": listed(self.members), "replicas": listed(self.replicas)}
+        return {"node_id": self.address, "role_in_cluster": self.role, "replication": None if self.role == "single" else replication}
+
+
+OURS, OTHER = "a" * 32, "b" * 32
+wrong_node = refuse("BAD_REQUEST", "The client used a node that it must not use")
+
+
+def replaced():
+    """After one response, the address leads to the leader of another cluster."""
+    def answer(line, request):
+        line.node.act = vanish
+        line.proper(request)
+
+    def vanish(line, request):
+        line.node.act, line.node.cluster, line.node.epoch = wrong_node, OTHER, 9
+        raise ConnectionError
+    return [Node(answer, cluster=OURS)]
+
+
+def replicas():
+    """The leader lists a silent read replica and a good one, until the good one gets a request."""
+    def leave(line, request):
+        leader.replicas, line.node.act = [silent], wrong_node
+        # The second poll from now shows that the client has seen the new list.
+        leader.polls = polls = threading.Semaphore(0)
+        polls.acquire()
+        polls.acquire()
+        line.proper(request)
+    leader, silent, good = Node(wrong_node, cluster=OURS), Node(None), Node(leave, "follower", OURS)
+    leader.members, leader.replicas = [leader], [silent, good]
+    good.members, good.replicas = leader.members, leader.replicas
+    silent.is_seed = good.is_seed = False
+    return [leader, silent, good]
+
+
+# Scenarios with several nodes. The wrong node is the first seed, the fastest, and of the newest epoch.
+CLUSTERS = {
+    "a seed of another cluster": lambda: [
+        Node(wrong_node, cluster=OTHER, epoch=9), Node(Line.proper, cluster=OURS, delay=0.05), Node(wrong_node, "follower", OURS, delay=0.05)],
+    "a standalone seed": lambda: [Node(wrong_node, "single", epoch=9), Node(Line.proper, cluster=OURS, delay=0.05)],
+    "seeds of two clusters": lambda: [Node(wrong_node, cluster=OTHER), Node(wrong_node, cluster=OURS, delay=0.05)],
+    "a silent seed": lambda: [Node(None), Node(Line.proper, cluster=OURS)],
+    "a seed without data": lambda: [Node(refuse("STALE_READ", "No data yet"), "follower", epoch=0), Node(Line.proper, cluster=OURS)],
+    "replaced by another cluster": replaced,
+    "read replicas": replicas,
+}
+
+
+class Server:
+    def __init__(self):
+        self.lock = threading.Lock()
+        self.accepted = self.open = self.requests = 0
+
+    def accept(self, node):
         while True:
-            peer, _ = self.listener.accept()
+            peer, _ = node.listener.accept()
             peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             with self.lock:
                 self.accepted += 1
                 self.open += 1
-            threading.Thread(target=self.serve, args=(peer,), daemon=True).start()
+            threading.Thread(target=self.serve, args=(peer, node), daemon=True).start()
 
-    def serve(self, peer):
-        line = Line(peer, self)
+    def serve(self, peer, node):
+        line = Line(peer, node)
         try:
             while True:
                 request = line.request()
-                if self.greets and request.type in (CONNECT, BIND, STATUS, PING):
+                if node.greets and request.type in (CONNECT, BIND, STATUS, PING):
                     line.greet(request)
                     continue
                 with self.lock:
                     self.requests += 1
-                self.act(line, request)
+                node.act(line, request)
         except OSError:
             pass
         finally:
@@ -358,11 +433,14 @@ class Server:
 
 
 def main():
-    if len(sys.argv) != 2 or sys.argv[1] not in SCENARIOS:
-        sys.exit("usage: hostile.py SCENARIO, one of: " + "; ".join(SCENARIOS))
-    server = Server(sys.argv[1])
-    threading.Thread(target=server.accept, daemon=True).start()
-    print("port", server.port, flush=True)
+    if len(sys.argv) != 2 or sys.argv[1] not in {**SCENARIOS, **CLUSTERS}:
+        sys.exit("usage: hostile.py SCENARIO, one of: " + "; ".join([*SCENARIOS, *CLUSTERS]))
+    name, server = sys.argv[1], Server()
+    nodes = CLUSTERS[name]() if name in CLUSTERS else [Node(SCENARIOS[name], greets=not name.startswith("greeting:"))]
+    for node in nodes:
+        if node.act is not None:
+            threading.Thread(target=server.accept, args=(node,), daemon=True).start()
+    print("port", *(node.port for node in nodes if node.is_seed), flush=True)
     for _ in sys.stdin:
         print(json.dumps(server.stats()), flush=True)
 

@@ -90,7 +90,7 @@ func NewClient(config *Config) (*Client, error) {
 		}
 	}
 	use(config.ReadPreference != Primary, WithReadPreference(config.ReadPreference))
-	use(config.ReadConcern != ReadConcernLocal, WithReadConcern(config.ReadConcern))
+	use(config.ReadConcern != "", WithReadConcern(config.ReadConcern))
 	use(config.MaxStaleness != 0, WithMaxStaleness(config.MaxStaleness))
 	use(config.WriteConcern != 0, WithWriteConcern(config.WriteConcern))
 	use(config.WriteConcernTimeout != 0, WithWriteConcernTimeout(config.WriteConcernTimeout))

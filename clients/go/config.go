@@ -66,7 +66,7 @@ type Config struct {
 	ConnectTimeout time.Duration
 
 	ReadPreference ReadPreference // readPreference, Primary
-	ReadConcern    ReadConcern    // readConcern, ReadConcernLocal
+	ReadConcern    ReadConcern    // readConcern; empty for the default of the node
 	MaxStaleness   time.Duration  // maxStalenessSeconds: of a follower; zero means no limit
 	LocalThreshold time.Duration  // localThresholdMS, 15 ms: how much slower than the nearest node
 
@@ -115,7 +115,7 @@ func (c *Config) validate() error {
 		problem = "there is a password but no user"
 	case !contains(readPreferences, c.ReadPreference):
 		problem = fmt.Sprint("readPreference must be one of ", readPreferences)
-	case !contains(readConcernValues, c.ReadConcern):
+	case c.ReadConcern != "" && !contains(readConcernValues, c.ReadConcern):
 		problem = fmt.Sprint("readConcern must be one of ", readConcernValues)
 	case c.Durability != "" && !contains(durabilityValues, c.Durability):
 		problem = fmt.Sprint("durability must be one of ", durabilityValues)

@@ -15,6 +15,7 @@ const defaultMaxFrame = 16 << 20
 type nodeInfo struct {
 	ID                string   `nexadb:"node_id"`
 	Role              string   `nexadb:"role_in_cluster"`
+	ClusterID         string   `nexadb:"cluster_id"`
 	Leader            string   `nexadb:"leader"`
 	Epoch             uint64   `nexadb:"epoch"`
 	Features          []string `nexadb:"features"`

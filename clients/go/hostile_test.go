@@ -1,12 +1,14 @@
 package nexadb
 
 import (
+	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
 	"os/exec"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 )
@@ -37,8 +39,8 @@ func playHostile(t *testing.T, c M) {
 		_ = peer.Process.Kill()
 		_ = peer.Wait()
 	}()
-	var port int
-	try(fmt.Fscanf(output, "port %d\n", &port))(t)
+	ports := strings.Fields(try(bufio.NewReader(output).ReadString('\n'))(t))[1:]
+	seeds := "127.0.0.1:" + strings.Join(ports, ",127.0.0.1:")
 
 	options, query := object(c["options"]), url.Values{}
 	for name, value := range options {
@@ -46,7 +48,7 @@ func playHostile(t *testing.T, c M) {
 			query.Set(name, fmt.Sprint(value))
 		}
 	}
-	client := open(t, fmt.Sprintf("nexadb://127.0.0.1:%d?%s", port, query.Encode()), func(config *Config) {
+	client := open(t, "nexadb://"+seeds+"?"+query.Encode(), func(config *Config) {
 		config.Username, config.Password = text(options["username"]), Secret(text(options["password"]))
 	})
 	lastAnswer := int64(0)

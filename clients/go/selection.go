@@ -11,6 +11,7 @@ type node struct {
 	address string
 	isSeed  bool
 
+	isReplica bool // known only from the list of read replicas; no operation waits for it
 	conns     []*conn
 	info      *nodeInfo // of the latest CONNECT
 	isReady   bool      // it has a connection, and nothing has contradicted info

@@ -18,7 +18,8 @@ const (
 	// preferenceWait is how long a read waits for nodes that it may prefer and that are untried.
 	preferenceWait = time.Second
 	// growthLoad is the number of requests on each connection at which the pool grows.
-	growthLoad = 16
+	growthLoad  = 16
+	replicasMax = 64
 
 	// A silent connection gets a PING after 2 s. It is closed after 3 s if another node has taken
 	// over its leadership, and otherwise after 8 s. Counting ticks instead of reading a clock keeps
@@ -42,6 +43,10 @@ type topology struct {
 	members []string
 	conns   map[*conn]bool // all open connections; true for those to close once they are idle
 	changed chan struct{}  // closed and replaced when a probe ends
+
+	identity     clusterIdentity
+	replicas     []string // the latest list of read replicas
+	usesReplicas bool     // they are in nodes only once a read may use them
 }
 
 func newTopology(config *Config) *topology {
@@ -90,7 +95,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 	var started time.Time
 	for {
 		t.mu.Lock()
-		n := choose(t.nodes, preference, t.config.LocalThreshold)
+		n := t.choose(preference)
 		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
 			c := n.leastLoaded()
 			if len(n.conns) < t.config.PoolSize && c.load.Load() >= growthLoad && !n.isShared &&
@@ -123,10 +128,40 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 	}
 }
 
+// choose returns a node of the client's cluster for a read preference, or nil. It requires t.mu.
+func (t *topology) choose(preference ReadPreference) *node {
+	if preference != Primary && !t.usesReplicas {
+		t.usesReplicas = true
+		t.updateReplicas()
+	}
+	if !t.identity.isSettled {
+		if t.settle(); !t.identity.isSettled {
+			return nil
+		}
+	}
+	return choose(t.nodes, preference, t.config.LocalThreshold)
+}
+
+// settle pins the cluster id if the seeds have had their time, and drops the nodes that differ.
+func (t *topology) settle() {
+	now := time.Now()
+	if !t.identity.settle(t.nodes, now) {
+		return
+	}
+	for _, n := range t.nodes {
+		if n.info == nil {
+			continue
+		} else if err := t.identity.mismatch(n.address, n.info); err != nil {
+			t.retire(n)
+			n.fail(err, now)
+		}
+	}
+}
+
 // awaitsFirstProbe reports whether a node was discovered so recently that its role is unknown.
 func (t *topology) awaitsFirstProbe() bool {
 	for _, n := range t.nodes {
-		if n.probedAt.IsZero() && n.isProbing && time.Since(n.polledAt) < preferenceWait {
+		if n.probedAt.IsZero() && n.isProbing && !n.isReplica && time.Since(n.polledAt) < preferenceWait {
 			return true
 		}
 	}
@@ -144,7 +179,7 @@ func (t *topology) search(preference ReadPreference, started, now time.Time) err
 		isAnyReady = isAnyReady || n.isReady
 		if n.refusesLogin() && n.probedAt.After(started) {
 			refusal = n.err
-		} else if n.isDue(now) {
+		} else if n.isDue(now) && !n.isReplica {
 			t.probe(n)
 		}
 	}
@@ -168,6 +203,9 @@ func (t *topology) explain(preference ReadPreference, waited time.Duration) stri
 		}
 		states = append(states, n.address+": "+state)
 	}
+	if t.identity.conflict != "" {
+		states = []string{t.identity.conflict}
+	}
 	return "found no " + string(preference) + " node in " + waited.Round(time.Millisecond).String() +
 		": " + strings.Join(states, "; ")
 }
@@ -183,6 +221,9 @@ func (t *topology) open(ctx context.Context, n *node) (*conn, error) {
 	if t.ctx.Err() != nil {
 		closeSocket(socket)
 		return nil, errClientClosed
+	} else if err := t.identity.mismatch(n.address, info); err != nil {
+		closeSocket(socket)
+		return nil, err
 	}
 	c := newConn(socket, n, info, t.forget)
 	t.conns[c] = false
@@ -209,17 +250,20 @@ func (t *topology) probe(n *node) {
 		n.isProbing, n.probedAt = false, time.Now()
 		if _, isOpen := t.conns[c]; err == nil && !isOpen {
 			err = newError(ErrConnection, "the node closed the connection after CONNECT")
+		} else if err == nil {
+			err = t.identity.mismatch(n.address, c.info)
 		}
-		isKept := err == nil && t.admit(c, elapsed)
+		isKept := err == nil && contains(t.nodes, n) && t.admit(c, elapsed)
 		if err != nil && n.isReady {
 			// A node that refuses one more connection still serves those that it has.
 			n.err = err
 		} else if err != nil {
 			n.fail(err, n.probedAt)
-			if !n.isSeed && n.failures > 3 && !contains(t.members, n.address) {
+			if !n.isSeed && !n.isReplica && n.failures > 3 && !contains(t.members, n.address) {
 				t.nodes = without(t.nodes, n)
 			}
 		}
+		t.settle()
 		close(t.changed)
 		t.changed = make(chan struct{})
 		t.mu.Unlock()
@@ -245,7 +289,7 @@ func (t *topology) admit(c *conn, elapsed time.Duration) bool {
 	n.roundTrip += (elapsed - n.roundTrip) / 5
 	n.info, n.isReady, n.failures, n.err = c.info, true, 0, nil
 	if !c.info.leads() {
-		t.discover(c.info.Leader)
+		t.discover(c.info.Leader, false)
 	}
 	if len(n.conns) >= t.config.PoolSize {
 		return false
@@ -254,13 +298,16 @@ func (t *topology) admit(c *conn, elapsed time.Duration) bool {
 	return true
 }
 
-// pollMembers adds the members that a node lists. A failure only delays their discovery.
+// pollMembers adds the members and read replicas that a node lists. A failure only delays their
+// discovery.
 func (t *topology) pollMembers(c *conn) {
+	type entry struct {
+		Address string `nexadb:"address"`
+	}
 	var status struct {
 		Replication struct {
-			Members []struct {
-				Address string `nexadb:"address"`
-			} `nexadb:"members"`
+			Members  []entry `nexadb:"members"`
+			Replicas []entry `nexadb:"replicas"`
 		} `nexadb:"replication"`
 	}
 	r := &request{command: CommandStatus, spec: specs[CommandStatus], deadline: time.Now().Add(refreshInterval)}
@@ -270,26 +317,56 @@ func (t *topology) pollMembers(c *conn) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if c.node.isReplica && !c.info.leads() || t.identity.mismatch(c.node.address, c.info) != nil {
+		return
+	}
 	t.members = nil
 	for _, member := range status.Replication.Members {
-		if n := t.discover(member.Address); n != nil {
+		if n := t.discover(member.Address, false); n != nil {
 			t.members = append(t.members, n.address)
+		}
+	}
+	if c.info.leads() || leaderOf(t.nodes) == nil {
+		t.replicas = nil
+		for _, replica := range status.Replication.Replicas {
+			if len(t.replicas) < replicasMax {
+				t.replicas = append(t.replicas, replica.Address)
+			}
+		}
+		t.updateReplicas()
+	}
+}
+
+// updateReplicas adds the listed read replicas, and drops the others.
+func (t *topology) updateReplicas() {
+	if !t.usesReplicas {
+		return
+	}
+	listed := map[*node]bool{}
+	for _, address := range t.replicas {
+		listed[t.discover(address, true)] = true
+	}
+	for _, n := range t.nodes {
+		if n.isReplica && !listed[n] {
+			t.retire(n)
+			t.nodes = without(t.nodes, n)
 		}
 	}
 }
 
 // discover returns the node at an address that another node named, or nil if it is invalid.
-func (t *topology) discover(address string) *node {
+func (t *topology) discover(address string, isReplica bool) *node {
 	address, err := parseHost(address)
 	if err != nil || t.ctx.Err() != nil {
 		return nil
 	}
 	for _, n := range t.nodes {
 		if n.address == address {
+			n.isReplica = n.isReplica && isReplica
 			return n
 		}
 	}
-	n := &node{address: address}
+	n := &node{address: address, isReplica: isReplica}
 	t.nodes = append(t.nodes, n)
 	t.probe(n)
 	return n
@@ -337,7 +414,7 @@ func (t *topology) observe(c *conn, e *Error) {
 			n.fail(e, time.Now())
 		}
 		address, _ := e.Details["leader"].(string)
-		if leader := t.discover(address); leader != nil && leader != n && leader != leaderOf(t.nodes) {
+		if leader := t.discover(address, false); leader != nil && leader != n && leader != leaderOf(t.nodes) {
 			t.probe(leader)
 		}
 	case e.Code == "STALE_READ" || e.Code == "CORRUPTION":
@@ -364,7 +441,7 @@ func (t *topology) monitor() {
 		for _, n := range t.nodes {
 			if n.isDueInBackground(now) {
 				t.probe(n)
-			} else if n.isReady && !n.info.isSingle() && len(t.members) < 2 &&
+			} else if n.isReady && !n.isReplica && !n.info.isSingle() && len(t.members) < 2 &&
 				now.Sub(n.polledAt) > pollInterval-tickInterval/2 {
 				c := n.conns[0]
 				n.polledAt = now
@@ -392,7 +469,7 @@ func (t *topology) isReplaced(silent *node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, n := range t.nodes {
-		if n != silent && n.isDue(time.Now()) {
+		if n != silent && !n.isReplica && n.isDue(time.Now()) {
 			t.probe(n)
 		}
 	}

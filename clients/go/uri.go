@@ -23,7 +23,7 @@ import (
 func ParseConfig(uri string) (*Config, error) {
 	c := &Config{
 		AppName: "nexadb-go", Timeout: 30 * time.Second, ServerSelectionTimeout: 10 * time.Second,
-		ConnectTimeout: 10 * time.Second, ReadPreference: Primary, ReadConcern: ReadConcernLocal,
+		ConnectTimeout: 10 * time.Second, ReadPreference: Primary,
 		LocalThreshold: 15 * time.Millisecond, PoolSize: 1, MaxQueue: 10000, RetryReads: true,
 		RetryWrites: true, DialContext: new(net.Dialer).DialContext, Logf: log.Printf,
 	}

@@ -178,7 +178,7 @@ func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 		if token, ok := e.Details["resume_token"].([]byte); ok && e.Code == "SUBSCRIPTION_LOST" {
 			s.token = token
 		}
-		if s.disconnect(); !isResumable(e) {
+		if s.disconnect(); !isResumable(e) || reportsMismatch(e) {
 			s.err = err
 			break
 		}

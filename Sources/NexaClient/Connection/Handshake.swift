@@ -44,6 +44,9 @@ package struct ServerHello: Sendable {
 
     package var role: Role
     package var isInCluster: Bool
+    var cluster: ClusterIdentity.Report
+    /// Older nodes lack the field. The id in their STATUS arrives too late to compare the seeds.
+    var reportsClusterID: Bool
     package var leader: HostAddress?
     package var epoch: Int
     package var hasRequestIDs: Bool
@@ -72,6 +75,8 @@ package struct ServerHello: Sendable {
         }
         role = Self.role(answer["role_in_cluster"]?.stringValue)
         isInCluster = answer["role_in_cluster"]?.stringValue ?? "single" != "single"
+        cluster = .init(role: answer["role_in_cluster"]?.stringValue, clusterID: answer["cluster_id"]?.stringValue)
+        reportsClusterID = answer["cluster_id"] != nil
         leader = Self.address(answer["leader"]?.stringValue)
         epoch = answer["epoch"]?.intValue ?? 0
         hasRequestIDs = granted.contains("request_id")

@@ -1,6 +1,7 @@
 import NIOConcurrencyHelpers
 import NIOCore
 import NexaWire
+import Synchronization
 
 // Keeps the roles of the nodes up to date. The nodes are asked at intervals, while no suitable node is known, and while a node
 // owes answers and is silent.
@@ -13,12 +14,15 @@ extension Topology {
     /// heard of a second, no address leads to the new leader.
     private static let pollInterval = TimeAmount.milliseconds(500)
 
+    private static let replicaCountMax = 64
+
     func scheduleHeartbeat(after previous: NIODeadline = .now()) {
         let due = previous + .nanoseconds(configuration.heartbeat.nanoseconds)
         group.any().scheduleTask(deadline: min(due, .now() + Self.pollInterval)) { [weak self] in
             guard let self, !state.withLockedValue(\.isClosed) else { return }
             let isDue = NIODeadline.now() >= due || state.withLockedValue { $0.members.map { $0.count < 2 } ?? false }
-            if isDue { Task { [weak self] in await self?.check() } }
+            if isDue { Task { [weak self] in await self?.check(includesReplicas: true) } }
+            updateReplicas()
             scheduleHeartbeat(after: isDue ? .now() : previous)
         }
     }
@@ -33,12 +37,14 @@ extension Topology {
             state.lastRefresh = now
             return true
         }
-        if isDue { Task { [weak self] in await self?.check() } }
+        if isDue { Task { [weak self] in await self?.check(includesReplicas: false) } }
     }
 
     /// Measures the latency of every node and learns its role.
-    func check() async {
-        let connections = state.withLockedValue { $0.nodes.compactMap(\.connections.first) }
+    func check(includesReplicas: Bool) async {
+        let connections = state.withLockedValue { state in
+            state.nodes.filter { includesReplicas || !$0.isReplica }.compactMap(\.connections.first)
+        }
         await withDiscardingTaskGroup { group in
             for connection in connections { group.addTask { await self.check(connection) } }
         }
@@ -60,13 +66,51 @@ extension Topology {
         if reply.isError, reply.refusal.kind == .authentication { return logInAgain(connection) }
         guard reply.type == .success, let status = try? reply.document() else { return }
         let replication = status["replication"]?.documentValue
+        // An id is tentative in epoch 0.
+        if connection.hello.reportsClusterID, let id = replication?["cluster_id"]?.stringValue, id.contains(where: { $0 != "0" }),
+            replication?["epoch"]?.intValue != 0
+        {
+            let rejected = rejectingForeignNodes { $0.record(.cluster(id), from: connection.host) }
+            if rejected.contains(connection.host) { return }
+        }
         setRole(
             ServerHello.role(status["role_in_cluster"]?.stringValue), epoch: replication?["epoch"]?.intValue, of: connection.host)
         if let leader = ServerHello.address(replication?["leader"]?.stringValue) { learn(leader) }
-        let listed = replication?["members"]?.arrayValue ?? []
-        let members = listed.compactMap { ServerHello.address($0.documentValue?["address"]?.stringValue) }
-        state.withLockedValue { if !members.isEmpty || $0.members == nil { $0.members = members } }
+        func addresses(_ name: String) -> [HostAddress] {
+            (replication?[name]?.arrayValue ?? []).compactMap { ServerHello.address($0.documentValue?["address"]?.stringValue) }
+        }
+        learn(members: addresses("members"), replicas: addresses("replicas"), from: connection.host)
+    }
+
+    private func learn(members: [HostAddress], replicas: [HostAddress], from host: HostAddress) {
+        let isTrusted = state.withLockedValue { state -> Bool in
+            guard let node = state.nodes.first(where: { $0.host == host }), !node.isReplica || node.role == .primary else {
+                return false
+            }
+            if !members.isEmpty || state.members == nil { state.members = members }
+            if node.role == .primary || !state.nodes.contains(where: { $0.role == .primary && !$0.connections.isEmpty }) {
+                state.replicas = Array(replicas.prefix(Self.replicaCountMax))
+            }
+            return true
+        }
+        guard isTrusted else { return }
         for member in members { learn(member) }
+        updateReplicas()
+    }
+
+    /// Adds the listed read replicas, and drops the others. Their requests in flight finish first.
+    private func updateReplicas() {
+        let listed = state.withLockedValue { state -> [HostAddress] in
+            guard state.usesReplicas else { return [] }
+            let listed = state.replicas
+            func isGone(_ node: Node) -> Bool { node.isReplica && !listed.contains(node.host) }
+            for connection in state.nodes.filter(isGone).flatMap(\.connections) {
+                connection.isRetired.store(true, ordering: .relaxed)
+            }
+            state.nodes.removeAll(where: isGone)
+            return listed
+        }
+        for host in listed { learn(host, isReplica: true) }
     }
 
     /// Called while a node owes answers and has not answered a PING for `time`. A leader that hangs keeps its connections open,

@@ -14,6 +14,9 @@ package final class Topology: Sendable {
         let host: HostAddress
         /// Named in the client's configuration: never removed.
         let isSeed: Bool
+        /// Known only from the list of read replicas.
+        var isReplica = false
+        var cluster: ClusterIdentity.Report = .unknown
         var connections: [Connection] = []
         var connecting = 0
         /// Connections beyond `poolSize`, for change streams.
@@ -27,6 +30,7 @@ package final class Topology: Sendable {
 
     struct State {
         var nodes: [Node]
+        var identity: ClusterIdentity
         var hasStarted = false
         var isClosed = false
         /// Operations that wait for a suitable node: resumed when a connection or a role changes.
@@ -36,10 +40,13 @@ package final class Topology: Sendable {
         var lastRefresh: UInt64 = 0
         /// The latest member list; nil outside a cluster. These nodes are kept, however long they are unreachable.
         var members: [HostAddress]?
+        /// The latest list of read replicas. They are in `nodes` only once a read may use them.
+        var replicas: [HostAddress] = []
+        var usesReplicas = false
     }
 
     /// Limit of known nodes, because nodes name others.
-    private static let nodeCountMax = 64
+    private static let nodeCountMax = 128
     /// A connection that ends sooner than this counts as a failure to connect.
     private static let shortLife = TimeAmount.seconds(1)
     /// A node that was named by another node is removed after this many failures.
@@ -59,7 +66,8 @@ package final class Topology: Sendable {
         home = group.next()
         self.logger = logger
         opener = ConnectionOpener(configuration)
-        state = NIOLockedValueBox(State(nodes: configuration.hosts.map { Node(host: $0, isSeed: true) }))
+        let identity = ClusterIdentity(seeds: configuration.hosts.map(\.description))
+        state = NIOLockedValueBox(State(nodes: configuration.hosts.map { Node(host: $0, isSeed: true) }, identity: identity))
     }
 
     // MARK: Choosing
@@ -68,6 +76,7 @@ package final class Topology: Sendable {
     @inline(__always)
     package func choose(_ need: Need) -> Connection? {
         state.withLockedValue { state in
+            if need.acceptsFollower { state.usesReplicas = true }
             // The usual case, handled without allocating a list: one known node with one connection.
             if state.nodes.count == 1, state.nodes[0].connections.count == 1, state.nodes[0].role == .primary, need.acceptsPrimary
             {
@@ -79,7 +88,7 @@ package final class Topology: Sendable {
 
     private func choose(_ need: Need, _ state: inout State) -> Connection? {
         let connected = state.nodes.indices.filter { !state.nodes[$0].connections.isEmpty }
-        guard !connected.isEmpty else { return nil }
+        guard !connected.isEmpty, state.identity.isSettled else { return nil }
         let views = connected.map { index in
             let node = state.nodes[index]
             return NodeView(
@@ -98,6 +107,7 @@ package final class Topology: Sendable {
         let limit = min(deadline, began &+ UInt64(configuration.serverSelectionTimeout.nanoseconds))
         while true {
             if let connection = choose(need) { return connection }
+            rejectingForeignNodes { _ in }
             start()
             if Task.isCancelled { throw .cancelled }
             if let refusal = refusal() { throw refusal }
@@ -118,9 +128,11 @@ package final class Topology: Sendable {
         start()
         while true {
             if let refusal = refusal() { throw refusal }
-            if let connection = state.withLockedValue({ $0.nodes.first { $0.host == host }?.connections.first }) {
-                return connection
+            let connection = state.withLockedValue { state in
+                state.identity.isSettled ? state.nodes.first { $0.host == host }?.connections.first : nil
             }
+            if let connection { return connection }
+            rejectingForeignNodes { $0.usesReplicas = true }
             guard NIODeadline.now().uptimeNanoseconds < limit else {
                 throw selectionFailure("\(host)", within: .nanoseconds(Int64(clamping: limit &- min(limit, began))))
             }
@@ -138,8 +150,9 @@ package final class Topology: Sendable {
     }
 
     private func selectionFailure(_ need: String, within time: Duration) -> NexaError {
-        let hosts = state.withLockedValue { state in
-            state.nodes.map { node in
+        let hosts = state.withLockedValue { state -> [String] in
+            if let conflict = state.identity.conflict { return [conflict] }
+            return state.nodes.map { node in
                 let what =
                     node.connections.isEmpty
                     ? node.lastError?.message ?? "connecting"
@@ -249,8 +262,10 @@ package final class Topology: Sendable {
     }
 
     private func connected(_ connection: Connection, took nanoseconds: Int64) {
-        let isWanted = state.withLockedValue { state -> Bool in
-            guard !state.isClosed, let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return false }
+        var isWanted = false
+        let rejected = rejectingForeignNodes { state in
+            guard !state.isClosed, let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
+            state.record(connection.hello.cluster, from: connection.host)
             state.nodes[index].connecting -= 1
             state.nodes[index].connections.append(connection)
             state.nodes[index].role = connection.hello.role
@@ -260,9 +275,10 @@ package final class Topology: Sendable {
             if state.nodes[index].latency.nanoseconds == nil {
                 state.nodes[index].latency.add(nanoseconds: UInt64(max(0, nanoseconds)) / 2)
             }
-            return true
+            isWanted = true
         }
         guard isWanted else { return connection.close(NexaError(.connection, "The client was closed")) }
+        guard !rejected.contains(connection.host) else { return wakeAll() }
         logger.debug("connected", metadata: ["host": "\(connection.host)", "role": "\(connection.hello.role)"])
         if let leader = connection.hello.leader { learn(leader) }
         wakeAll()
@@ -272,17 +288,20 @@ package final class Topology: Sendable {
 
     private func failed(_ host: HostAddress, _ error: NexaError) {
         logger.debug("cannot connect", metadata: ["host": "\(host)", "error": "\(error)"])
-        state.withLockedValue { state in
+        var isChange = error.kind == .authentication
+        rejectingForeignNodes { state in
             guard let index = state.nodes.firstIndex(where: { $0.host == host }) else { return }
+            if !state.identity.isSettled { isChange = true }
+            if state.nodes[index].connections.isEmpty { state.identity.record(nil, from: host.description, now: .now) }
             state.nodes[index].connecting -= 1
             state.nodes[index].failures += 1
             state.nodes[index].lastError = error
             let node = state.nodes[index]
-            let isKept = node.isSeed || state.members?.contains(host) == true
+            let isKept = node.isSeed || node.isReplica || state.members?.contains(host) == true
             if !isKept, node.connections.isEmpty, node.failures > Self.learnedFailuresMax { state.nodes.remove(at: index) }
         }
         connectLater(host)
-        if error.kind == .authentication { wakeAll() }
+        if isChange { wakeAll() }
     }
 
     /// Replaces a connection to a node that now requires a login. Its requests in flight finish first.
@@ -321,10 +340,14 @@ package final class Topology: Sendable {
     }
 
     /// A node has named another one: connects to that one too.
-    func learn(_ host: HostAddress) {
+    func learn(_ host: HostAddress, isReplica: Bool = false) {
         let isNew = state.withLockedValue { state -> Bool in
-            guard !state.nodes.contains(where: { $0.host == host }), state.nodes.count < Self.nodeCountMax else { return false }
-            state.nodes.append(Node(host: host, isSeed: false))
+            if let index = state.nodes.firstIndex(where: { $0.host == host }) {
+                if !isReplica { state.nodes[index].isReplica = false }
+                return false
+            }
+            guard state.nodes.count < Self.nodeCountMax else { return false }
+            state.nodes.append(Node(host: host, isSeed: false, isReplica: isReplica))
             return true
         }
         if isNew { connect(host) }
@@ -368,6 +391,14 @@ package final class Topology: Sendable {
 }
 
 extension Need {
+    @inline(__always)
+    fileprivate var acceptsFollower: Bool {
+        switch self {
+        case .write, .read(.primary): false
+        default: true
+        }
+    }
+
     /// Whether the leader may serve it.
     @inline(__always)
     fileprivate var acceptsPrimary: Bool {

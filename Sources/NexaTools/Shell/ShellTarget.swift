@@ -77,7 +77,7 @@ struct ShellTarget {
     }
 
     /// Connects to the first node that responds.
-    func connect() throws(ClientError) -> ClientConnection { try Topology.connect(toFirstOf: endpoints, options) }
+    func connect() throws(ClientError) -> ClientConnection { try Topology(endpoints, options).connect() }
 
     /// The connection for statements, which follows the leader of a cluster.
     func open() throws(ClientError) -> FailoverConnection {

@@ -168,7 +168,7 @@ struct Import: ParsableCommand {
         guard !indexes.isEmpty || validator != nil else { return }
         try ToolExit.guarded {
             let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
-            let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology.endpoints, options))
+            let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology, options))
             var refusal: ClientError?
             for index in indexes {
                 do throws(ClientError) { try index.build(database, collection, over: connection, line) } catch {

@@ -172,7 +172,7 @@ final class ImportSender {
     private func connect() throws(ClientError) -> ClientConnection {
         guard topology.isClustered else { return try topology.connect() }
         guard let lastFailure else { return try topology.probe(endpoint) }
-        guard let leader = try topology.findLeader(suspecting: endpoint) else { throw lastFailure }
+        guard let leader = try topology.findLeader(suspecting: endpoint) else { throw topology.mismatch ?? lastFailure }
         return leader
     }
 

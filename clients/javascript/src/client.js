@@ -629,7 +629,7 @@ class NexaClient extends EventEmitter {
     fill(writer.builder(type));
     if (this.#attempt !== null) return this.#statement(new Operation(type, name, collection, false), options);
     const concern = options.readConcern ?? this.options.readConcern;
-    if (concern !== 'local' && !STRICT.has(type)) writer.text('read_concern', concern);
+    if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
     const operation = new Operation(type, name, collection, false);
     operation.readPreference = options.readPreference ?? this.options.readPreference;
     operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;

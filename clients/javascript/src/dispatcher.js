@@ -444,7 +444,7 @@ class Dispatcher {
     const wanted = operation.isWrite || operation.needsPrimary ? 'primary' : operation.node ?? operation.readPreference;
     const list = hosts.map(({ address, role, error }) => `${address} (${role}${error ? `: ${error.message}` : ''})`).join(', ');
     const within = isOver ? 'the time of the operation' : `${this.settings.serverSelectionTimeoutMS} ms`;
-    const message = `No node for ${operation.name} (${wanted}) within ${within}: ${list}`;
+    const message = `No node for ${operation.name} (${wanted}) within ${within}: ${this.topology.identity.conflict ?? list}`;
     const cause = hosts.find((host) => host.error !== null)?.error ?? undefined;
     if (operation.isWrite && operation.wasSent) {
       return new errors.UnknownOutcomeError(`${message}; it was sent before and may have happened`, { cause, timeout: true });

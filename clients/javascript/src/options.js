@@ -69,7 +69,7 @@ const defaults = Object.freeze({
   durability: undefined,
   w: undefined,
   wtimeoutMS: 0,
-  readConcern: 'local',
+  readConcern: undefined,
   compress: 'none',
   appName: undefined,
   tls: false,

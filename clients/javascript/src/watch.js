@@ -180,6 +180,8 @@ class ChangeStream {
       this.#connection = connection;
       await connection.open(this.#settings.connectTimeoutMS);
       if (this.isClosed) return connection.close(new errors.ClosedError('The change stream was closed'));
+      const mismatch = this.#dispatcher().topology.identity.mismatchOf(connection);
+      if (mismatch !== null) throw mismatch;
       const request = {
         collection: this.#collection,
         database,

@@ -196,7 +196,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
   }
 
   async function play(other, { options, steps, requestsAtMost }) {
-    const db = new NexaClient({ host: '127.0.0.1', port: other.port, ...options });
+    const db = new NexaClient({ uri: `nexadb://${other.ports.map((port) => `127.0.0.1:${port}`)}`, ...options });
     let requestID = 0;
     db.on('error', (error) => strays.push(error));
     try {
@@ -272,7 +272,7 @@ class Hostile {
     this.process = spawn(python, ['-I', path.join(folder, 'hostile.py'), this.scenario], { stdio: ['pipe', 'pipe', 'inherit'] });
     this.lines = createInterface({ input: this.process.stdout })[Symbol.asyncIterator]();
     const { value } = await this.lines.next();
-    this.port = Number(value.split(' ')[1]);
+    this.ports = value.split(' ').slice(1);
     return this;
   }
 

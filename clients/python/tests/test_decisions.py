@@ -22,6 +22,7 @@ from nexadb._core.batching import Batcher
 from nexadb._core.calls import Call
 from nexadb._core.codec import encode
 from nexadb._core.engine import Engine
+from nexadb._core.identity import SEED_WAIT_SECONDS
 from nexadb._core.link import Link, ServerInfo
 from nexadb._core.messages import Request
 from nexadb._core.pace import Pace
@@ -42,6 +43,7 @@ def topology(*roles, trips=(0.001, 0.001, 0.001), **options):
     for host, role, trip in zip(HOSTS, roles, trips, strict=False):
         if role:
             made.greeted(made.servers[host], info(role, node_id=host[0]), trip, 10.0)
+    made.settle(10.0 + SEED_WAIT_SECONDS)
     return made
 
 
@@ -441,3 +443,37 @@ def test_a_node_that_is_gone_is_told_of_once_for_each_reason():
     assert levels == [logging.WARNING, logging.DEBUG, logging.WARNING, logging.DEBUG]
     servers.discovered(("named by others", 1))
     assert servers.servers["named by others", 1].log_level(ConnectionError("refused")) == logging.DEBUG
+
+
+def test_the_pinned_cluster_survives_new_connections():
+    engine = Engine(ClientOptions(hosts=HOSTS[:1]))
+    for cluster_id, expected in (("ours", "a"), ("other", None)):
+        made = engine.topology
+        made.greeted(made.servers[HOSTS[0]], dataclasses.replace(info("leader"), cluster_id=cluster_id), 0.001, 10.0)
+        assert address(made.choose("primary")) == expected
+        engine.forget_nodes()
+
+
+def test_a_tie_between_clusters_ends_with_a_third_seed():
+    made = Topology(ClientOptions(hosts=HOSTS))
+    for host, role, cluster_id in zip(HOSTS, ("leader", "leader", "follower"), ("other", "ours", "ours"), strict=True):
+        assert made.choose("nearest") is None
+        made.greeted(made.servers[host], dataclasses.replace(info(role, node_id=host[0]), cluster_id=cluster_id), 0.001, 10.0)
+        if host == HOSTS[1]:
+            made.settle(12.0)
+            assert "different clusters" in str(made.explain("primary", 2.0))
+    assert address(made.choose("primary")) == "b"
+
+
+def test_replicas_are_connected_only_for_follower_reads_and_are_not_waited_for():
+    made = topology("leader", "follower")
+    leader, follower = made.servers.values()
+    made.learned(leader, {"replication": {"replicas": [{"name": "r", "address": "r:9"}]}}, 10.0)
+    made.wants("primary")
+    assert made.to_refresh(10.0) == []
+    made.wants("secondary")
+    assert [address(each) for each in made.to_refresh(10.0)] == ["r"]
+    assert not made.is_preferred_missing("secondary")
+    assert made.to_look_at(10.0, True) == []
+    assert made.learned(follower, {"replication": {"replicas": []}}, 10.0) == []
+    assert [address(each) for each in made.learned(leader, {"replication": {"replicas": []}}, 10.0)] == ["r"]

@@ -28,7 +28,8 @@ class Hostile:
         self.process = subprocess.Popen(
             [sys.executable, "-I", str(SHARED / "hostile.py"), scenario], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )
-        self.port = int(self.process.stdout.readline().split()[1])
+        self.ports = [int(each) for each in self.process.stdout.readline().split()[1:]]
+        self.port = self.ports[0]
 
     def stats(self):
         self.process.stdin.write("\n")
@@ -88,9 +89,9 @@ def options_of(case):
 def play(case, flavour, unheard):
     """Runs one test case with a separate node."""
 
-    async def run(port):
+    async def run(ports):
         asyncio.get_running_loop().set_exception_handler(lambda _, context: unheard.append(context))
-        db = client(flavour, host="127.0.0.1", port=port, **options_of(case))
+        db = client(flavour, "nexadb://" + ",".join(f"127.0.0.1:{port}" for port in ports), **options_of(case))
         try:
             for step in case["steps"]:
                 await do(db, step)
@@ -98,7 +99,7 @@ def play(case, flavour, unheard):
             await db.disconnect()
 
     with Hostile(case["scenario"]) as hostile:
-        asyncio.run(run(hostile.port))
+        asyncio.run(run(hostile.ports))
         until = time.monotonic() + 20
         while (stats := hostile.stats())["open"] and time.monotonic() < until:
             time.sleep(0.01)

@@ -31,6 +31,9 @@ pub enum ReadConcern {
     Committed,
     /// `linearizable`
     Linearizable,
+    /// Sends none, so that the node's `default-read-concern` applies.
+    #[serde(skip)]
+    NodeDefault,
 }
 
 /// A vector similarity metric.

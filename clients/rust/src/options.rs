@@ -25,7 +25,7 @@ pub struct Options {
     pub tls: Option<TlsOptions>,
     /// `readPreference=primary`: the nodes that serve reads.
     pub read_preference: ReadPreference,
-    /// `readConcern=local`: the consistency level of reads.
+    /// `readConcern`: the consistency level of reads; by default the node's.
     pub read_concern: ReadConcern,
     /// `maxStalenessSeconds=0`: how far a follower may lag; zero for no bound.
     pub max_staleness: Duration,
@@ -66,7 +66,7 @@ impl Default for Options {
             database: None,
             tls: None,
             read_preference: ReadPreference::Primary,
-            read_concern: ReadConcern::Local,
+            read_concern: ReadConcern::NodeDefault,
             max_staleness: Duration::ZERO,
             local_threshold: Duration::from_millis(15),
             timeout: Duration::from_secs(30),

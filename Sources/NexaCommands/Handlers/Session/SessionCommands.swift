@@ -7,6 +7,7 @@ import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
+import NexaSystem
 import NexaTransactions
 import NexaWire
 
@@ -70,10 +71,19 @@ extension Executor {
         return features
     }
 
+    /// Clients pin this id for life, so it is nil while it is tentative: an empty node that does
+    /// not lead may still join another cluster.
+    private var settledClusterID: ClusterID? {
+        guard node.replication != nil, let status = node.replicationState.status, status.clusterID != .none,
+            status.end > 0 || status.role == NodeRole.leader.rawValue
+        else { return nil }
+        return status.clusterID
+    }
+
     private func respondToConnect(_ call: Call, _ session: Session, _ output: OutputBytes) {
         let lsn = engine.visibleLSN
         let mark = begin(.success, call, lsn: lsn, output)
-        output.writeMapHeader(session.features.contains(.opID) ? 16 : 15)
+        output.writeMapHeader(session.features.contains(.opID) ? 17 : 16)
         output.writeString("status")
         output.writeString("connected")
         output.writeString("server")
@@ -90,6 +100,8 @@ extension Executor {
         output.writeString(node.identity.id)
         output.writeString("role_in_cluster")
         output.writeString(node.roleInCluster)
+        output.writeString("cluster_id")
+        if let id = settledClusterID { output.writeString(Hex.string(id.high) + Hex.string(id.low)) } else { output.writeNil() }
         output.writeString("leader")
         if let leader = node.replication == nil ? nil : node.replicationState.leaderAddress {
             output.writeString(leader)

@@ -109,6 +109,9 @@ def enumeration(definition: Definition) -> str:
     ]
     for value in definition.values:
         lines += [f"    /// `{value}`", f"    {pascal(value)},"]
+    if definition.name == "ReadConcern":
+        # The public field `Options::read_concern` is not an `Option`.
+        lines += ["    /// Sends none, so that the node's `default-read-concern` applies.", "    #[serde(skip)]", "    NodeDefault,"]
     return "\n".join([*lines, "}"])
 
 

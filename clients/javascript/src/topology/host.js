@@ -18,6 +18,7 @@ const IDLE_PAUSE_MS = 5_000;
 const SILENCE_MS = 5_000;
 /** The pause after a failed login, because the node counts failed logins. */
 const REFUSED_PAUSE_MS = 1_000;
+const REPLICAS_MAX = 64;
 
 class Host {
   /** @param {{host: string, port: number}} target @param {object} owner the topology */
@@ -32,6 +33,11 @@ class Host {
     this.leader = null;
     this.members = [];
     this.memberCount = 0;
+    /** The read replicas that the node has named and the topology has not taken yet, or null. */
+    this.replicas = null;
+    /** Whether it is known only from the list of read replicas. */
+    this.isReplica = false;
+    this.clusterID = null;
     this.nodeID = null;
     this.roundTripMS = 0;
     this.lastError = null;
@@ -47,6 +53,11 @@ class Host {
   /** Whether the login failed and no new attempt is being made. */
   get isRefused() {
     return !this.isOpen && this.opening === 0 && this.lastError instanceof AuthenticationError;
+  }
+
+  /** Whether an operation waits and this node could be the leader. */
+  get isWanted() {
+    return this.owner.isWanted && !this.isReplica;
   }
 
   get isOpen() {
@@ -71,7 +82,7 @@ class Host {
     if (this.isStopped || performance.now() < this.refusedUntil) return;
     if (this.timer !== null) {
       // A waiting operation ends a long pause.
-      if (!this.owner.isWanted || this.timerAt - performance.now() <= WANTED_PAUSE_MS) return;
+      if (!this.isWanted || this.timerAt - performance.now() <= WANTED_PAUSE_MS) return;
       this.clearTimer();
     }
     const missing = this.isOpen ? this.owner.settings.poolSize - this.connections.length : 1;
@@ -88,6 +99,11 @@ class Host {
   opened(connection) {
     // The connection may be lost already. `failed` makes sure that it is opened again.
     if (!connection.isOpen) return this.failed(connection.failure);
+    const mismatch = this.owner.identity.mismatchOf(connection);
+    if (mismatch !== null) {
+      connection.close(mismatch);
+      return this.failed(mismatch);
+    }
     this.opening--;
     if (this.isStopped) return connection.close(new ClosedError('The client was closed'));
     this.connections.push(connection);
@@ -104,6 +120,7 @@ class Host {
     this.opening--;
     this.lastError = error;
     if (this.isStopped) return;
+    if (!this.isOpen) this.owner.identity.failed(this.address);
     // Only the next operation tries again. With a wrong password, there are no attempts in the background.
     if (error instanceof AuthenticationError) this.refusedUntil = performance.now() + REFUSED_PAUSE_MS;
     else this.pause(error instanceof OverloadedError ? Number(error.details.retry_after_ms) || 0 : 0);
@@ -121,6 +138,16 @@ class Host {
     this.owner.onChange(this);
   }
 
+  /** Closes the connections if the node turns out to be outside the pinned cluster. */
+  rejectIfForeign() {
+    const error = this.isOpen ? this.owner.identity.mismatch(this.address, this.role, this.clusterID) : null;
+    if (error === null) return;
+    this.role = 'unknown';
+    this.lastError = error;
+    this.pause();
+    for (const connection of this.connections.splice(0)) connection.close(error);
+  }
+
   lost(connection, error) {
     this.owner.tracked.delete(connection);
     const index = this.connections.indexOf(connection);
@@ -136,7 +163,7 @@ class Host {
   /** Tries again after a pause, which increases with each consecutive failure. */
   pause(leastMS = 0) {
     if (this.timer !== null) return;
-    const wait = leastMS + backOff(this.failures++, this.owner.isWanted ? WANTED_PAUSE_MS : IDLE_PAUSE_MS);
+    const wait = leastMS + backOff(this.failures++, this.isWanted ? WANTED_PAUSE_MS : IDLE_PAUSE_MS);
     this.timerAt = performance.now() + wait;
     this.timer = setTimeout(() => {
       this.timer = null;
@@ -157,8 +184,11 @@ class Host {
     this.epoch = Number(info.epoch ?? this.epoch);
     this.leader = typeof info.leader === 'string' && info.leader !== '' ? info.leader : null;
     this.nodeID = info.node_id ?? null;
-    this.members = membersOf(info);
+    this.members = addressesOf(info.replication?.members);
     this.memberCount = this.members.length;
+    this.replicas = info.replication ? addressesOf(info.replication.replicas).slice(0, REPLICAS_MAX) : null;
+    this.clusterID = info.cluster_id ?? null;
+    this.owner.identity.responded(this.address, this.clusterID, performance.now());
     this.owner.onChange(this);
   }
 
@@ -220,8 +250,9 @@ class Host {
           answer: (_, type, status) =>
             done(() => {
               this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt);
-              if (type === Type.SUCCESS) this.learn({ ...status, ...positionOf(status) });
-              else this.lastError = errorFromAnswer(status);
+              if (type === Type.SUCCESS) {
+                this.learn({ ...status, ...positionOf(status), cluster_id: clusterOf(status, connection) });
+              } else this.lastError = errorFromAnswer(status);
               if (type === Type.ERROR && this.lastError.code === 'UNAUTHENTICATED') this.retire(connection, this.lastError);
             }),
           lost: () => done(),
@@ -243,6 +274,13 @@ class Host {
     for (const connection of [...this.connections]) connection.close(error);
   }
 
+  /** Like `stop`, but operations in flight finish first. */
+  drain(error) {
+    this.isStopped = true;
+    this.clearTimer();
+    for (const connection of this.connections.splice(0)) connection.closeWhenIdle(error);
+  }
+
   /** The address, role and features of the node, and its last error. */
   describe() {
     return { address: this.address, role: this.role, features: [...this.pick()?.features ?? []], error: this.lastError };
@@ -255,10 +293,15 @@ function positionOf(status) {
   return { leader: replication.leader ?? null, epoch: replication.epoch ?? status?.engine?.epoch };
 }
 
-/** The addresses of the cluster's members from STATUS. */
-function membersOf(status) {
-  const members = status?.replication?.members;
-  return Array.isArray(members) ? members.map((member) => member?.address).filter((address) => typeof address === 'string') : [];
+/** The `cluster_id` that CONNECT would return now. An id is tentative in epoch 0. */
+function clusterOf(status, connection) {
+  const { cluster_id: id, epoch } = status?.replication ?? {};
+  return connection.info.cluster_id !== undefined && typeof id === 'string' && epoch > 0 && /[^0]/.test(id) ? id : null;
+}
+
+/** The addresses in a list of nodes from STATUS. */
+function addressesOf(nodes) {
+  return Array.isArray(nodes) ? nodes.map((node) => node?.address).filter((address) => typeof address === 'string') : [];
 }
 
 module.exports = { Host };

@@ -1,7 +1,8 @@
 'use strict';
 
 /**
- * The known nodes: those in the connection string, and the other members of their cluster.
+ * The known nodes: those in the connection string, the other members of their cluster and,
+ * once a read may use them, its read replicas.
  *
  * The client connects when the first operation starts. While an operation waits for a node, all nodes are asked for their role
  * several times per second, otherwise every `heartbeatMS`. `onChange` of the owner is called whenever another node may be
@@ -13,6 +14,7 @@
  */
 
 const { Host } = require('./host');
+const { ClusterIdentity } = require('./identity');
 const { readHost, formatHost } = require('../address');
 const { choosePrimary, chooseForRead } = require('./selection');
 const { ClosedError, ConnectionError } = require('../errors');
@@ -27,7 +29,7 @@ const WATCH_MS = 500;
 const ASKED_AFTER = 4;
 const LEFT_AFTER = 6;
 /** The greatest number of nodes, including those that other nodes named. */
-const DISCOVERED_MAX = 64;
+const DISCOVERED_MAX = 128;
 
 class Topology {
   /** @param {{host: string, port: number}[]} targets @param {object} settings @param {() => void} changed */
@@ -43,7 +45,10 @@ class Topology {
     this.watching = null;
     this.seeking = null;
     this.primary = null;
+    this.replicas = [];
+    this.usesReplicas = false;
     for (const target of targets) this.add(target);
+    this.identity = new ClusterIdentity([...this.hosts.keys()]);
   }
 
   add(target) {
@@ -60,7 +65,7 @@ class Topology {
     if (this.isStarted) return;
     this.isStarted = true;
     for (const host of this.hosts.values()) host.ensure();
-    this.heartbeat = setInterval(() => this.ask(), this.settings.heartbeatMS);
+    this.heartbeat = setInterval(() => this.hosts.forEach((host) => host.ask(SILENCE_MS)), this.settings.heartbeatMS);
     this.heartbeat.unref();
     this.watching = setInterval(() => this.watch(), WATCH_MS);
     this.watching.unref();
@@ -84,8 +89,9 @@ class Topology {
     }
   }
 
+  /** Asks the nodes that could be the leader for their role. */
   ask() {
-    for (const host of this.hosts.values()) host.ask(SILENCE_MS);
+    for (const host of this.hosts.values()) if (!host.isReplica) host.ask(SILENCE_MS);
   }
 
   seek() {
@@ -108,44 +114,81 @@ class Topology {
 
   onChange(host) {
     if (this.isStopped) return;
-    if (this.settings.discover) {
-      if (host.leader !== null && host.role !== 'leader') this.discover(host.leader);
-      for (const address of host.newMembers()) this.discover(address);
-    }
-    this.primary = choosePrimary(this.hosts.values());
+    this.identity.settle(performance.now());
+    for (const each of this.hosts.values()) each.rejectIfForeign();
+    this.primary = this.identity.isSettled ? choosePrimary(this.hosts.values()) : null;
+    if (this.settings.discover && host.isOpen) this.learn(host);
     this.changed();
   }
 
-  /** Adds a node that another node named as its leader or as a member. */
-  discover(address) {
-    if (this.hosts.has(address) || this.hosts.size >= DISCOVERED_MAX) return this.hosts.get(address)?.ensure();
+  /** Follows the addresses that a node has named. */
+  learn(host) {
+    if (host.leader !== null && host.role !== 'leader') this.discover(host.leader);
+    if (host.isReplica && host.role !== 'leader') return;
+    for (const address of host.newMembers()) this.discover(address);
+    if (host.replicas !== null && (this.primary ?? host) === host) {
+      this.replicas = host.replicas;
+      this.updateReplicas();
+    }
+    host.replicas = null;
+  }
+
+  updateReplicas() {
+    if (!this.usesReplicas) return;
+    const listed = new Set(this.replicas.map((address) => this.discover(address, true)));
+    for (const host of this.hosts.values()) {
+      if (!host.isReplica || listed.has(host)) continue;
+      this.hosts.delete(host.address);
+      host.drain(new ConnectionError(`${host.address} is no longer a read replica`));
+    }
+  }
+
+  /** Adds a node that another node named. Returns its host, unless the address is unusable. */
+  discover(address, isReplica = false) {
     let target;
     try {
       target = readHost(address);
     } catch {
       return;
     }
-    if (this.isKnown(target)) return;
-    this.add(target).ensure();
+    let host = this.find(target);
+    if (host !== undefined) {
+      host.isReplica &&= isReplica;
+    } else if (this.hosts.size < DISCOVERED_MAX) {
+      host = this.add(target);
+      host.isReplica = isReplica;
+    }
+    host?.ensure();
+    return host;
   }
 
-  /** Whether the node is already known. `localhost` and `127.0.0.1` with the same port are the same node. */
-  isKnown(target) {
+  /** The known node with this address. `localhost` and `127.0.0.1` with the same port are the same node. */
+  find(target) {
     const isLoopback = (host) => host === 'localhost' || host === '127.0.0.1' || host === '::1';
     for (const host of this.hosts.values()) {
       if (
         host.target.port === target.port &&
         (host.target.host === target.host || (isLoopback(host.target.host) && isLoopback(target.host)))
-      ) return true;
+      ) return host;
     }
-    return false;
+    return undefined;
   }
 
   /** The node for an operation, or null. */
   choose(operation) {
+    if (!operation.node && (operation.isWrite || operation.needsPrimary || operation.readPreference === 'primary')) {
+      return this.primary;
+    }
+    if (!this.usesReplicas) {
+      this.usesReplicas = true;
+      this.updateReplicas();
+    }
+    if (!this.identity.isSettled) return null;
     if (operation.node) return this.hosts.get(operation.node) ?? null;
-    if (operation.isWrite || operation.needsPrimary || operation.readPreference === 'primary') return this.primary;
-    return chooseForRead([...this.hosts.values()], operation.readPreference, this.settings.localThresholdMS);
+    const among = (hosts) => chooseForRead(hosts, operation.readPreference, this.settings.localThresholdMS);
+    const hosts = [...this.hosts.values()];
+    // A read that one node has refused prefers another.
+    return (operation.refusalCount > 0 ? among(hosts.filter((host) => host !== operation.host)) : null) ?? among(hosts);
   }
 
   /** The login error if all nodes refused the login, so that waiting is useless; otherwise null. */

@@ -58,7 +58,8 @@ class ClientOptions:
     #: None: writes name no `w`, and the node applies its `default-write-concern`.
     w: WriteConcern | None = _option(None, "w", low=1, choices=("majority",))
     wtimeout_ms: int = _option(0, "wtimeoutMS")
-    read_concern: ReadConcern = _option("local", "readConcern", choices=get_args(ReadConcern))
+    #: None: reads name no `read_concern`, and the node applies its `default-read-concern`.
+    read_concern: ReadConcern | None = _option(None, "readConcern", choices=get_args(ReadConcern))
     compress: Literal["lz4", "none"] = _option("none", "compress", choices=("lz4", "none"))
     app_name: str | None = _option(None, "appName")
     tls: bool = _option(False, "tls")

@@ -166,7 +166,11 @@ macro_rules! builder {
         builder!(@other);
 
         /// The consistency level. Default: the client's.
-        pub fn read_concern(self, concern: $crate::model::ReadConcern) -> Self {
+        pub fn read_concern(mut self, concern: $crate::model::ReadConcern) -> Self {
+            if concern == $crate::model::ReadConcern::NodeDefault {
+                self.0.command.fields.remove("read_concern");
+                return self;
+            }
             Self(self.0.with("read_concern", &concern))
         }
     };

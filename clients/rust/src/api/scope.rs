@@ -34,7 +34,8 @@ impl Scope {
         match (&self.attempt, kind.access()) {
             (Some(attempt), _) => fields.set("txn", &attempt.number),
             (None, Access::Read) => {
-                let concern = Some(options.read_concern).filter(|it| *it != ReadConcern::Local);
+                let concern =
+                    Some(options.read_concern).filter(|it| *it != ReadConcern::NodeDefault);
                 fields.set_some("read_concern", concern);
                 fields.set_some("max_staleness_ms", nonzero(options.max_staleness));
             }

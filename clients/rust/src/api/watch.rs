@@ -19,6 +19,7 @@ use super::scope::Scope;
 use crate::exec::command::Command;
 use crate::exec::executor::Executor;
 use crate::model::ChangeType;
+use crate::net::identity::reports_mismatch;
 use crate::net::socket::Socket;
 use crate::net::time::{backoff, Deadline};
 use crate::wire::fields::Fields;
@@ -250,7 +251,7 @@ impl Subscription {
             None => fields.set_some("after", self.after.map(|after| [after.epoch, after.lsn])),
         }
         let subscribing = async {
-            let mut socket = cluster.connector.connect(&route.address).await?;
+            let mut socket = cluster.connect(&route.address).await?;
             socket.send(RequestType::SubscribeChanges, Some(1), &fields).await?;
             socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
         };
@@ -288,7 +289,7 @@ impl Subscription {
                 result = self.receive() => result,
             };
             match result {
-                Err(error) if is_resumable(&error) => {
+                Err(error) if is_resumable(&error) && !reports_mismatch(&error) => {
                     log::debug!("resuming a change stream: {error}")
                 }
                 result => return result.map(|event| (self, event)),

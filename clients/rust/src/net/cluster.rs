@@ -12,10 +12,10 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout, Instant};
 
 use super::connection::Connection;
-use super::socket::{lost, Connector};
+use super::socket::{lost, Connector, Socket};
 use super::time::{backoff, Deadline};
 pub use super::topology::Route;
-use super::topology::{Node, Status, Topology};
+use super::topology::{Node, Role, Status, Topology};
 use crate::wire::fields::Fields;
 use crate::{lock, Address, Error, ErrorKind, Options, ReadPreference, RequestType, Result};
 
@@ -35,7 +35,7 @@ const NODES_MAX: usize = 256;
 
 pub struct Cluster {
     pub options: Options,
-    pub connector: Connector,
+    connector: Connector,
     runtime: Handle,
     topology: Mutex<Topology>,
     changed: Notify,
@@ -47,7 +47,7 @@ impl Cluster {
         let (connector, (topology, changed)) = (Connector::new(&options)?, Default::default());
         let cluster = Arc::new(Self { options, connector, runtime, topology, changed });
         for address in &cluster.options.hosts {
-            cluster.discover(&mut lock(&cluster.topology), address);
+            cluster.discover(&mut lock(&cluster.topology), address, false);
         }
         cluster.runtime.spawn(cluster.clone().watch_silence());
         Ok(cluster)
@@ -79,8 +79,12 @@ impl Cluster {
     }
 
     pub async fn select(&self, preference: ReadPreference, deadline: Deadline) -> Result<Route> {
-        if let Some(route) = lock(&self.topology).choose(preference, self.options.local_threshold) {
-            return Ok(route);
+        {
+            let mut topology = lock(&self.topology);
+            topology.uses_replicas |= preference != ReadPreference::Primary;
+            if let Some(route) = topology.choose(preference, self.options.local_threshold) {
+                return Ok(route);
+            }
         }
         // Boxing the rare paths keeps the future of every request small.
         Box::pin(self.wait_for_route(preference, deadline)).await
@@ -113,11 +117,21 @@ impl Cluster {
                     let message = format!("no {preference:?} node after {waited:.1?}: {nodes}");
                     return Err(Error::new(kind, message));
                 }
-                topology.nodes.iter().for_each(|node| node.wake.notify_one());
+                let candidates = topology.nodes.iter().filter(|node| !node.is_replica);
+                candidates.for_each(|node| node.wake.notify_one());
             }
             let remaining = limit.min(deadline).remaining().unwrap_or(Duration::MAX);
             let _ = timeout(remaining.min(PROBE_INTERVAL_MIN), changed).await;
         }
+    }
+
+    /// Opens a socket, unless the address leads outside the pinned cluster.
+    pub async fn connect(&self, address: &Address) -> Result<Socket> {
+        let socket = self.connector.connect(address).await?;
+        let fields = &socket.greeting.fields;
+        let role = Role::new(fields["role_in_cluster"].as_str());
+        lock(&self.topology).identity.check(address, role, fields["cluster_id"].as_str())?;
+        Ok(socket)
     }
 
     /// Stops using a node until its next probe, because `error` says that its role has changed.
@@ -128,7 +142,7 @@ impl Cluster {
         }
         if let Some(leader) = error.details()["leader"].as_str().and_then(|text| text.parse().ok())
         {
-            self.discover(&mut topology, &leader);
+            self.discover(&mut topology, &leader, false);
         }
         drop(topology);
         self.probe_soon();
@@ -138,11 +152,11 @@ impl Cluster {
         lock(&self.topology).nodes.iter().for_each(Node::probe_unless_refused);
     }
 
-    fn discover(self: &Arc<Self>, topology: &mut Topology, address: &Address) {
-        if topology.is_closed
-            || topology.nodes.len() >= NODES_MAX
-            || topology.node(address).is_some()
-        {
+    fn discover(self: &Arc<Self>, topology: &mut Topology, address: &Address, is_replica: bool) {
+        if let Some(node) = topology.node(address) {
+            (node.is_replica, node.is_draining) = (node.is_replica && is_replica, false);
+            return;
+        } else if topology.is_closed || topology.nodes.len() >= NODES_MAX {
             return;
         }
         let (address, wake) = (Arc::new(address.clone()), Arc::new(Notify::new()));
@@ -151,10 +165,32 @@ impl Cluster {
             address,
             connections: Vec::new(),
             status: Err(Error::new(ErrorKind::Connection, "no response yet")),
+            is_replica,
+            is_draining: false,
             round_trip: Duration::ZERO,
             added_at: Instant::now(),
             probed_at: None,
             wake,
+        });
+    }
+
+    /// Adds the listed read replicas, and drops the others.
+    fn update_replicas(self: &Arc<Self>, topology: &mut Topology) {
+        if !topology.uses_replicas {
+            return;
+        }
+        topology.nodes.iter_mut().for_each(|node| node.is_draining = node.is_replica);
+        for address in topology.replicas.clone() {
+            self.discover(topology, &address, true);
+        }
+        topology.nodes.retain(|node| {
+            let is_gone =
+                node.is_draining && node.connections.iter().all(|it| it.load() <= Some(0));
+            if is_gone {
+                node.monitor.abort();
+                node.connections.iter().for_each(|it| it.close(lost("no longer a read replica")));
+            }
+            !is_gone
         });
     }
 
@@ -201,7 +237,7 @@ impl Cluster {
                 result => return result,
             }
         }
-        let connection = Connection::spawn(self.connector.connect(address).await?);
+        let connection = Connection::spawn(self.connect(address).await?);
         self.adopt(address, &connection);
         self.status(&connection).await
     }
@@ -221,7 +257,7 @@ impl Cluster {
         let first = open.first().filter(|first| Arc::as_ptr(first) != refused_beside.as_ptr());
         let Some(first) = first else { return };
         for _ in open.len()..self.options.pool_size {
-            let socket = match self.connector.connect(address).await {
+            let socket = match self.connect(address).await {
                 Ok(socket) => socket,
                 Err(error) if error.kind() == ErrorKind::Authentication => {
                     log::warn!("cannot add a connection to {address}: {error}");
@@ -263,17 +299,13 @@ impl Cluster {
         failures: u32,
     ) -> bool {
         let mut topology = lock(&self.topology);
-        match &result {
-            Ok((status, _)) => {
-                status.peers.iter().for_each(|peer| self.discover(&mut topology, peer))
-            }
-            Err(error) if failures == 1 => log::debug!("cannot use {address}: {error}"),
-            Err(_) => {}
+        if let (Err(error), 1) = (&result, failures) {
+            log::debug!("cannot use {address}: {error}");
         }
         let is_gone =
             failures > 3 && !self.options.hosts.contains(address) && !topology.is_member(address);
         let Some(node) = topology.node(address) else { return false };
-        if is_gone {
+        if is_gone && !node.is_replica {
             node.connections.iter().for_each(|connection| connection.close(lost("not a member")));
             topology.nodes.retain(|node| *node.address != *address);
             return false;
@@ -284,13 +316,32 @@ impl Cluster {
             node.round_trip = (average * 4 + sample) / 5;
             status
         });
+        topology.settle(&self.options.hosts);
+        self.learn(&mut topology, address);
         self.changed.notify_waiters();
         true
     }
 
+    /// Follows the addresses in the latest status of a node.
+    fn learn(self: &Arc<Self>, topology: &mut Topology, address: &Address) {
+        let is_best_source = topology.leader().is_none_or(|node| *node.address == *address);
+        let Some(node) = topology.node(address) else { return };
+        let Ok(status) = &node.status else { return };
+        if node.is_replica && status.role != Role::Leader {
+            return;
+        }
+        let (peers, replicas) = (status.peers.clone(), status.replicas.clone());
+        peers.iter().for_each(|peer| self.discover(topology, peer, false));
+        if is_best_source {
+            topology.replicas = replicas;
+            self.update_replicas(topology);
+        }
+    }
+
     async fn watch_silence(self: Arc<Self>) {
         while timeout(TICK, self.closed()).await.is_err() {
-            let topology = lock(&self.topology);
+            let mut topology = lock(&self.topology);
+            self.update_replicas(&mut topology);
             let newest_epoch = topology.leader().and_then(Node::leading_epoch);
             for node in &topology.nodes {
                 let is_replaced =

@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod connection;
+pub mod identity;
 mod outbox;
 pub mod socket;
 pub mod time;

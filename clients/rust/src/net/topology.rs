@@ -8,11 +8,13 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::connection::Connection;
+use super::identity::ClusterIdentity;
 use super::time::random;
-use crate::{Address, Document, Error, ErrorKind, ReadPreference};
+use crate::{Address, Document, Error, ErrorKind, ReadPreference, Value};
 
 /// How long a read waits for the first contact with a node that it might prefer.
 const FIRST_CONTACT: Duration = Duration::from_secs(1);
+const REPLICAS_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Role {
@@ -22,31 +24,49 @@ pub enum Role {
     Follower,
 }
 
+impl Role {
+    pub fn new(name: Option<&str>) -> Self {
+        match name {
+            Some("single") | None => Self::Single,
+            Some("leader") => Self::Leader,
+            Some(_) => Self::Follower,
+        }
+    }
+}
+
 /// What a node reports about itself and its cluster.
 pub struct Status {
     pub role: Role,
     pub epoch: u64,
     /// The members, and the leader if it is not one of them.
     pub peers: Vec<Address>,
+    pub replicas: Vec<Address>,
+    /// The `cluster_id` that CONNECT would return now.
+    pub cluster_id: Option<String>,
 }
 
 impl Status {
     /// Reads a STATUS response. The greeting supplies what it lacks.
     pub fn new(status: &Document, greeting: &Document) -> Self {
-        let role = match status["role_in_cluster"].as_str().or(greeting["role_in_cluster"].as_str())
-        {
-            Some("single") | None => Role::Single,
-            Some("leader") => Role::Leader,
-            Some(_) => Role::Follower,
-        };
+        let role =
+            Role::new(status["role_in_cluster"].as_str().or(greeting["role_in_cluster"].as_str()));
         let replication = &status["replication"];
         let members = replication["members"].as_array().unwrap_or_default();
         let leader = (role == Role::Follower).then(|| &replication["leader"]);
         let peers = members.iter().map(|member| &member["address"]).chain(leader);
+        let replicas = replication["replicas"].as_array().unwrap_or_default().iter();
+        let parse = |address: &Value| address.as_str()?.parse().ok();
+        let epoch = replication["epoch"].as_u64().or(greeting["epoch"].as_u64()).unwrap_or(0);
+        // An id is tentative in epoch 0.
+        let has_id = epoch > 0 && greeting.get("cluster_id").is_some();
+        let id =
+            replication["cluster_id"].as_str().filter(|id| has_id && id.contains(|c| c != '0'));
         Self {
             role,
-            epoch: replication["epoch"].as_u64().or(greeting["epoch"].as_u64()).unwrap_or(0),
-            peers: peers.filter_map(|address| address.as_str()?.parse().ok()).collect(),
+            epoch,
+            peers: peers.filter_map(parse).collect(),
+            replicas: replicas.filter_map(|it| parse(&it["address"])).take(REPLICAS_MAX).collect(),
+            cluster_id: id.map(String::from),
         }
     }
 }
@@ -56,6 +76,10 @@ pub struct Node {
     pub connections: Vec<Arc<Connection>>,
     /// The result of the last probe. A node is used only while this is `Ok`.
     pub status: Result<Status, Error>,
+    /// Known only from the list of read replicas. No operation waits for it.
+    pub is_replica: bool,
+    /// A replica that is no longer listed. It is removed when its requests have finished.
+    pub is_draining: bool,
     pub round_trip: Duration,
     pub added_at: Instant,
     pub probed_at: Option<Instant>,
@@ -105,12 +129,30 @@ pub struct Route {
 #[derive(Default)]
 pub struct Topology {
     pub nodes: Vec<Node>,
+    pub identity: ClusterIdentity,
+    /// The latest list of read replicas. They are in `nodes` only once a read may use them.
+    pub replicas: Vec<Address>,
+    pub uses_replicas: bool,
     pub is_closed: bool,
 }
 
 impl Topology {
     pub fn node(&mut self, address: &Address) -> Option<&mut Node> {
         self.nodes.iter_mut().find(|node| *node.address == *address)
+    }
+
+    /// Pins the cluster id if the seeds have had their time, and disables the nodes that differ.
+    pub fn settle(&mut self, seeds: &[Address]) {
+        self.identity.settle(&self.nodes, seeds, Instant::now());
+        for node in &mut self.nodes {
+            let Ok(status) = &node.status else { continue };
+            let id = status.cluster_id.as_deref();
+            if let Err(error) = self.identity.check(&node.address, status.role, id) {
+                node.connections.iter().for_each(|connection| connection.close(error.clone()));
+                node.connections.clear();
+                node.status = Err(error);
+            }
+        }
     }
 
     /// The node that leads in the newest epoch.
@@ -121,11 +163,15 @@ impl Topology {
     }
 
     pub fn choose(&self, preference: ReadPreference, threshold: Duration) -> Option<Route> {
+        if !self.identity.is_settled {
+            return None;
+        }
         let leader = || self.leader()?.route();
         let any = || self.nearest(threshold, |_| true);
         let follower = || self.nearest(threshold, |role| role != Role::Leader);
-        let is_new =
-            |node: &Node| node.probed_at.is_none() && node.added_at.elapsed() < FIRST_CONTACT;
+        let is_new = |node: &Node| {
+            node.probed_at.is_none() && !node.is_replica && node.added_at.elapsed() < FIRST_CONTACT
+        };
         let is_settled = || !self.nodes.iter().any(is_new);
         match preference {
             ReadPreference::Primary => leader(),
@@ -140,7 +186,10 @@ impl Topology {
 
     /// The less loaded of two random nodes within `threshold` of the fastest.
     fn nearest(&self, threshold: Duration, is_eligible: fn(Role) -> bool) -> Option<Route> {
-        let eligible = self.nodes.iter().filter(|node| node.role().is_some_and(is_eligible));
+        let eligible = self
+            .nodes
+            .iter()
+            .filter(|node| !node.is_draining && node.role().is_some_and(is_eligible));
         let mut near =
             Vec::from_iter(eligible.filter_map(|node| Some((node.best_connection()?.0, node))));
         let limit = near.iter().map(|(_, node)| node.round_trip).min()?.saturating_add(threshold);
@@ -151,7 +200,8 @@ impl Topology {
 
     /// The error of a login that was refused after `since`.
     pub fn refused_login(&self, since: Instant) -> Option<Error> {
-        let recent = self.nodes.iter().filter(|node| node.probed_at >= Some(since));
+        let recent =
+            self.nodes.iter().filter(|node| !node.is_replica && node.probed_at >= Some(since));
         let mut errors = recent.filter_map(|node| node.status.as_ref().err());
         errors.find(|error| error.kind() == ErrorKind::Authentication).cloned()
     }
@@ -168,6 +218,6 @@ impl Topology {
             Ok(status) => format!("{}: {:?}", node.address, status.role),
             Err(error) => format!("{}: {error}", node.address),
         });
-        Vec::from_iter(nodes).join("; ")
+        self.identity.conflict.clone().unwrap_or_else(|| Vec::from_iter(nodes).join("; "))
     }
 }

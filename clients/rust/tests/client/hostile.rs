@@ -39,17 +39,20 @@ async fn perform(c: &Collection, step: &Value) -> Result<Value> {
 }
 
 async fn run(case: &Document, ask: &mut dyn FnMut(&str) -> String) {
-    let port = ask(case["scenario"].as_str().unwrap());
+    let ports = ask(case["scenario"].as_str().unwrap());
     let (mut options, mut login) = (String::new(), String::new());
     for (name, value) in case["options"].as_document().unwrap().iter() {
         match name {
             "username" => login += &format!("{}:", value.as_str().unwrap()),
             "password" => login += &format!("{}@", value.as_str().unwrap()),
+            "readConcern" | "readPreference" => {
+                options += &format!("{name}={}&", value.as_str().unwrap())
+            }
             _ => options += &format!("{name}={}&", value.as_u64().unwrap()),
         }
     }
-    let client =
-        client_of(&format!("{login}127.0.0.1:{}", port.trim_start_matches("port ")), &options);
+    let seeds = ports.trim_start_matches("port ").replace(' ', ",127.0.0.1:");
+    let client = client_of(&format!("{login}127.0.0.1:{seeds}"), &options);
     let mut last_id = 0;
     for step in case["steps"].as_array().unwrap() {
         let (started, kinds) = (Instant::now(), step["kinds"].as_array());

@@ -11,7 +11,7 @@ fn by_name(options: &Options) -> Document {
     let tls = options.tls.clone().unwrap_or_default();
     doc! {
         "readPreference": to_value(&options.read_preference).unwrap(),
-        "readConcern": to_value(&options.read_concern).unwrap(),
+        "readConcern": to_value(&options.read_concern).ok(),
         "durability": to_value(&options.durability).unwrap(),
         "w": to_value(&options.write_concern).unwrap(),
         "maxStalenessSeconds": options.max_staleness.as_secs(),

@@ -80,6 +80,8 @@ class Pool:
             if self.is_closed:
                 raise closed(call)
             now = clock()
+            self.topology.settle(now)
+            self.topology.wants(call.preference)
             for server in self.topology.to_refresh(now):
                 self._look(server)
             connection = self.ready(call.preference)
@@ -152,7 +154,7 @@ class Pool:
         finally:
             server.is_connecting = False
             self._notify()
-        if server.address not in self.topology.servers:
+        if self.topology.servers.get(server.address) is not server:
             self._retire(server)
         elif info.role != "single":
             if not self._is_polling:
@@ -196,7 +198,8 @@ class Pool:
             return
         try:
             reply = await connection.submit(call, now)[0]
-            self.topology.learned(server, self.engine.result(reply), clock())
+            for gone in self.topology.learned(server, self.engine.result(reply), clock()):
+                self._retire(gone)
         except AuthenticationError as error:
             self.log_in_again(connection, error)
         except NexaError as error:
@@ -242,6 +245,9 @@ class Pool:
         """Opens a connection, which is closed with the pool at the latest."""
         try:
             connection = await Connection.open(self.engine, server, self._tls)
+            if connection.link.info is not None and (mismatch := self.topology.identity.mismatch(server.address, connection.link.info)):
+                connection.close()
+                raise mismatch
         except NexaError as error:
             self.engine.tell(ConnectionEvent(server.address, False, error))
             raise

@@ -83,11 +83,12 @@ class Engine:
         #: The latest position of a write. A read may see a record that is not committed yet; if a
         #: failover rolls that back, reads continue from here.
         self.required: Position | None = None
+        self.topology = Topology(options)
         self._begin_anew()
         _engines.add(self)
         self._write_options = self._concern()
         self._read_options: dict[str, Any] = {}
-        if options.read_concern != "local":
+        if options.read_concern is not None:
             self._read_options["read_concern"] = options.read_concern
         if options.max_staleness_seconds:
             self._read_options["max_staleness_ms"] = options.max_staleness_seconds * 1000
@@ -107,8 +108,8 @@ class Engine:
         self.forget_nodes()
 
     def forget_nodes(self) -> None:
-        """Starts again with the configured nodes, after all connections were dropped."""
-        self.topology = Topology(self.options, self.rng)
+        """Starts again with the configured nodes and the same cluster, after all connections were dropped."""
+        self.topology = Topology(self.options, self.rng, self.topology.identity.pinned)
 
     def __reduce__(self) -> NoReturn:
         """Called when a client, collection, cursor or writer is pickled or copied."""

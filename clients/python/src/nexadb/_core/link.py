@@ -80,6 +80,8 @@ class ServerInfo:
     features: frozenset[str]
     max_frame: int
     op_id_window_seconds: float
+    #: Empty for a standalone node, a node without an id yet, and an older server.
+    cluster_id: str = ""
 
     @staticmethod
     def of(answer: object) -> ServerInfo:
@@ -103,6 +105,7 @@ class ServerInfo:
             features=frozenset(map(str, cast("list[object]", names))) if isinstance(names, list) else frozenset(),
             max_frame=number("max_frame", 16 << 20),
             op_id_window_seconds=number("op_id_window_s", 0),
+            cluster_id=text("cluster_id"),
         )
 
 

@@ -2,7 +2,8 @@
 
 A node is `ready` after its response to CONNECT. After each failed connection, there is a pause. The leader is the ready node
 that leads with the newest epoch. Other reads use the nodes within `localThresholdMS` of the fastest: two of them are chosen at
-random, and the one with fewer requests in flight is used.
+random, and the one with fewer requests in flight is used. No node is chosen until the seeds
+have been compared, and a node outside the pinned cluster is never ready.
 """
 
 from __future__ import annotations
@@ -14,8 +15,11 @@ from dataclasses import dataclass
 from ..errors import AuthenticationError, ClosedError, OverloadedError, ServerSelectionError
 from ..options import Address, ClientOptions, text_of
 from ..uri import parse_address
+from .identity import ClusterIdentity
 from .link import ServerInfo
 from .values import list_of, map_of
+
+log = logging.getLogger("nexadb")
 
 LEADING = frozenset({"leader", "single"})
 _EWMA_WEIGHT = 0.2
@@ -35,12 +39,15 @@ REPLACED_SECONDS = 0.9
 GROW_AT = 16
 #: How long a read waits for a node that it prefers and that was not tried yet.
 PREFERENCE_SECONDS = 1.0
+_REPLICAS_MAX = 64
 
 
 @dataclass(eq=False)
 class Server:
     address: Address
     is_seed: bool = True
+    #: Known only from the list of read replicas. No operation waits for it.
+    is_replica: bool = False
     info: ServerInfo | None = None
     is_ready: bool = False
     is_connecting: bool = False
@@ -70,15 +77,23 @@ def _reason(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}"
 
 
+def _addresses(listed: object) -> list[Address]:
+    return [address for each in list_of(listed) if (address := parse_address(str(map_of(each).get("address", ""))))]
+
+
 class Topology:
-    def __init__(self, options: ClientOptions, rng: random.Random | None = None):
+    def __init__(self, options: ClientOptions, rng: random.Random | None = None, pinned: tuple[str, Address] | None = None):
         self.options = options
+        self.identity = ClusterIdentity(options.hosts, pinned)
         self.servers: dict[Address, Server] = {address: Server(address) for address in options.hosts}
         self._rng = rng or random.Random()
         self._aliases: set[Address] = set()
         #: The latest member list. These nodes are kept, however long they are unreachable.
         self._members: set[Address] = set()
         self._polled_at = -REFRESH_SECONDS
+        #: The latest list of read replicas. They are in `servers` only once a read may use them.
+        self._replicas: list[Address] = []
+        self._uses_replicas = False
 
     # New information
 
@@ -91,10 +106,26 @@ class Topology:
         server.info, server.is_ready, server.is_connecting = info, True, False
         server.failures, server.looked_at, server.last_error = 0, now, ""
         server.is_login_refused = False
+        self.identity.record(server.address, info, now)
+        self.settle(now)
+        self._reject_if_foreign(server, now)
+        if not server.is_ready:
+            return
         self._drop_aliases(server)
         leader = parse_address(info.leader) if info.leader else None
         if leader is not None and not server.leads:
             self.discovered(leader)
+
+    def settle(self, now: float) -> None:
+        """Pins the cluster id if the seeds have had their time to respond."""
+        if self.identity.settle(now):
+            for server in list(self.servers.values()):
+                self._reject_if_foreign(server, now)
+
+    def _reject_if_foreign(self, server: Server, now: float) -> None:
+        if server.is_ready and server.info is not None and (error := self.identity.mismatch(server.address, server.info)):
+            log.log(server.log_level(error), "no connection to %s: %s", text_of(server.address), error)
+            self.failed(server, error, now)
 
     def failed(self, server: Server, error: BaseException, now: float) -> None:
         """Connecting failed. The pause grows with each failure, and is partly random to spread the load of many clients."""
@@ -104,8 +135,12 @@ class Topology:
         ceiling = min(_BACKOFF_MAX, _BACKOFF_MIN * 2 ** min(server.failures, 10))
         asked = error.retry_after_seconds if isinstance(error, OverloadedError) else 0.0
         server.retry_at = now + asked + self._rng.uniform(ceiling / 2, ceiling)
-        if not server.is_seed and server.address not in self._members and server.failures > 3:
+        if server.is_replica:
+            server.retry_at += min(server.failures - 1, REFRESH_SECONDS)
+        elif not server.is_seed and server.address not in self._members and server.failures > 3:
             self.servers.pop(server.address, None)
+        self.identity.record(server.address, None, now)
+        self.settle(now)
 
     def lost(self, server: Server, error: BaseException) -> None:
         """A connection was lost. The next attempt can be made at once."""
@@ -131,20 +166,46 @@ class Topology:
             return
         if known is None:
             self.servers[address] = Server(address, is_seed=False)
-        elif not known.is_ready:
+            return
+        known.is_replica = False
+        if not known.is_ready:
             known.retry_at = 0.0
 
-    def learned(self, server: Server, status: object, now: float) -> None:
-        """Takes the members of the cluster from a STATUS response, and notices a deposed leader."""
+    def learned(self, server: Server, status: object, now: float) -> list[Server]:
+        """Takes the members and read replicas from a STATUS response, and notices a deposed leader.
+
+        Returns the replicas that are gone, whose connections the caller has to retire.
+        """
+        if (server.is_replica and not server.leads) or (server.info is not None and self.identity.mismatch(server.address, server.info)):
+            return []
         fields = map_of(status)
-        listed = list_of(map_of(fields.get("replication")).get("members"))
-        members = [address for each in listed if (address := parse_address(str(map_of(each).get("address", ""))))]
+        replication = map_of(fields.get("replication"))
+        members = _addresses(replication.get("members"))
         self._members, self._polled_at = set(members) or self._members, now
         for address in members:
-            if address not in self.servers:
+            if address not in self.servers or self.servers[address].is_replica:
                 self.discovered(address)
         if server.leads and str(fields.get("role_in_cluster", "leader")) not in LEADING:
             self.refused(server, None, now)
+        if not server.leads and self.choose("primary") is not None:
+            return []
+        self._replicas = _addresses(replication.get("replicas"))[:_REPLICAS_MAX]
+        self._add_replicas()
+        gone = [each for each in self.servers.values() if each.is_replica and each.address not in self._replicas]
+        for each in gone:
+            del self.servers[each.address]
+        return gone
+
+    def wants(self, preference: str) -> None:
+        """Notes the preference of an operation that is looking for a node."""
+        if preference != "primary" and not self._uses_replicas:
+            self._uses_replicas = True
+            self._add_replicas()
+
+    def _add_replicas(self) -> None:
+        for address in self._replicas if self._uses_replicas else ():
+            if address not in self.servers and address not in self._aliases:
+                self.servers[address] = Server(address, is_seed=False, is_replica=True)
 
     def poll_soon(self) -> None:
         """A response suggests that the leader is about to change."""
@@ -166,6 +227,8 @@ class Topology:
 
     def choose(self, preference: str) -> Server | None:
         """`preference` is a read preference, or the `host:port` of the only node that will do."""
+        if not self.identity.is_settled:
+            return None
         ready = [each for each in self.servers.values() if each.is_ready]
         leader = max((each for each in ready if each.leads), key=lambda each: each.info.epoch if each.info else 0, default=None)
         if preference == "primary":
@@ -191,22 +254,29 @@ class Topology:
         return min(self._rng.sample(near, 2), key=lambda each: each.in_flight)
 
     def to_look_at(self, now: float, nobody_serves: bool) -> list[Server]:
-        """The nodes to connect to now: all that are not ready and whose pause is over.
+        """The nodes other than replicas to connect to now: all that are not ready and whose pause is over.
 
         If no node is suitable, also the ready nodes with another role, because roles can change at any time.
         """
 
         def is_due(server: Server) -> bool:
-            if server.is_connecting:
+            if server.is_connecting or server.is_replica:
                 return False
             return nobody_serves and now - server.looked_at > _STUCK_SECONDS if server.is_ready else server.retry_at <= now
 
         return [each for each in self.servers.values() if is_due(each)]
 
     def to_refresh(self, now: float) -> list[Server]:
+        """The nodes to connect to in the background: those with old information, and unconnected replicas."""
         if len(self.servers) < 2:
             return []
-        return [s for s in self.servers.values() if s.is_ready and not s.is_connecting and now - s.looked_at > REFRESH_SECONDS]
+
+        def is_due(server: Server) -> bool:
+            if server.is_ready:
+                return now - server.looked_at > REFRESH_SECONDS
+            return server.is_replica and server.retry_at <= now and not server.is_login_refused
+
+        return [each for each in self.servers.values() if not each.is_connecting and is_due(each)]
 
     def to_poll(self, now: float) -> list[Server]:
         """The nodes to ask for the member list now: a ready one, or else all that can be tried.
@@ -225,6 +295,7 @@ class Topology:
             each
             for each in self.servers.values()
             if each is not silent and not each.is_connecting and each.retry_at <= now and now - each.looked_at >= SILENT_SECONDS
+            if not each.is_replica
         ]
 
     def is_replaced(self, server: Server) -> bool:
@@ -236,7 +307,8 @@ class Topology:
 
     def next_attempt(self, now: float) -> float:
         """The seconds until the next node can be tried."""
-        waiting = [_STUCK_SECONDS if each.is_ready else each.retry_at - now for each in self.servers.values() if not each.is_connecting]
+        idle = [each for each in self.servers.values() if not each.is_connecting]
+        waiting = [_STUCK_SECONDS if each.is_ready or each.is_replica else each.retry_at - now for each in idle]
         return max(0.0, min(waiting, default=_BACKOFF_MAX))
 
     def is_any_ready(self) -> bool:
@@ -246,9 +318,9 @@ class Topology:
         """Whether a better node may be found when more nodes are known."""
         if preference == "primary" or ":" in preference or len(self.servers) < 2:
             return False
-        return any(each.failures == 0 and not each.is_ready and each.info is None for each in self.servers.values())
+        return any(each.failures == 0 and not each.is_ready and each.info is None and not each.is_replica for each in self.servers.values())
 
     def explain(self, preference: str, seconds: float) -> ServerSelectionError:
         hosts = {text_of(s.address): s.last_error or f"ready as {s.info.role if s.info else '?'}" for s in self.servers.values()}
-        told = "; ".join(f"{host}: {why}" for host, why in hosts.items())
+        told = self.identity.conflict or "; ".join(f"{host}: {why}" for host, why in hosts.items())
         return ServerSelectionError(f"no {preference} node could be used within {seconds:.1f} s: {told}", hosts)

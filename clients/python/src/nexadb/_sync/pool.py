@@ -89,6 +89,8 @@ class Pool:
             if self.is_closed:
                 raise closed(call)
             now = clock()
+            self.topology.settle(now)
+            self.topology.wants(call.preference)
             for server in self.topology.to_refresh(now):
                 server.is_connecting = True
                 self._spawn(self._look, server)
@@ -135,12 +137,12 @@ class Pool:
                 server.is_connecting = False
         with self._lock:
             self.topology.greeted(server, info, clock() - started, clock())
-            is_alias = server.address not in self.topology.servers
-            aliases = self._connections.pop(server, []) if is_alias else []
+            is_dropped = self.topology.servers.get(server.address) is not server
+            unused = self._connections.pop(server, []) if is_dropped else []
             self._notify()
-        for connection in aliases:
+        for connection in unused:
             connection.retire()
-        if not is_alias and info.role != "single":
+        if not is_dropped and info.role != "single":
             self._spawn(self._members, server)
             with self._lock:
                 if not self._is_polling:
@@ -189,8 +191,10 @@ class Pool:
         try:
             status = self.engine.result(connection.exchange(call, now))
             with self._lock:
-                self.topology.learned(server, status, clock())
+                unused = [each for gone in self.topology.learned(server, status, clock()) for each in self._connections.pop(gone, [])]
                 self._notify()
+            for each in unused:
+                each.retire()
         except AuthenticationError as error:
             self.log_in_again(connection, error)
         except NexaError as error:
@@ -243,6 +247,9 @@ class Pool:
         """Opens a connection, which is closed with the pool at the latest."""
         try:
             connection = Connection.open(self.engine, server, self._tls)
+            if connection.link.info is not None and (mismatch := self.topology.identity.mismatch(server.address, connection.link.info)):
+                connection.close()
+                raise mismatch
         except NexaError as error:
             self.engine.tell(ConnectionEvent(server.address, False, error))
             raise

@@ -12,6 +12,7 @@ from typing import Any, Generic, TypeVar
 from .._core import requests
 from .._core.changes import backoff, event_of, is_resumable, subscription_token
 from .._core.engine import clock
+from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR
 from .._core.retry import Sent, midway
 from .._core.typed import Shape
@@ -88,7 +89,7 @@ class ChangeStream(Generic[T]):
             return self._take(self._sink, until)
         except NexaError as error:
             self._drop()
-            if not is_resumable(error) or (isinstance(error, ServerSelectionError) and not self._has_begun):
+            if not is_resumable(error) or (isinstance(error, ServerSelectionError) and (not self._has_begun or reports_mismatch(error))):
                 self._is_closed = True
                 raise midway(error) if isinstance(error, Sent) else error from error.__cause__
             self._failures += 1

@@ -6,7 +6,6 @@ import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.QueueFullException;
 import io.nexadb.errors.UnknownOutcomeException;
-import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
 import java.util.List;
 import java.util.Locale;
@@ -179,7 +178,7 @@ final class Call<R> extends CompletableFuture<R> {
             if (after != null) {
                 extra.put("after", List.of(after.epoch(), after.lsn()));
             }
-            if (isRead && settings.readConcern() != ReadConcern.LOCAL) {
+            if (isRead && settings.readConcern() != null) {
                 extra.put("read_concern", settings.readConcern().name().toLowerCase(Locale.ROOT));
             }
             long staleness = session.options.number(Setting.MAX_STALENESS_SECONDS) * 1000L;

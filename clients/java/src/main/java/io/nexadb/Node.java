@@ -23,6 +23,8 @@ final class Node {
     /** Whether the role in {@link #info} is believed to be current. */
     boolean isConfirmed;
     boolean isConnecting;
+    /** Whether it is known only from the list of read replicas. No operation waits for it. */
+    boolean isReplica;
     double roundTripMillis;
     int failures;
     long checkedAt;
@@ -49,6 +51,10 @@ final class Node {
         return isConfirmed && connection() != null;
     }
 
+    boolean isUntried() {
+        return info == null && failures == 0;
+    }
+
     boolean leads() {
         return isReady() && info.leads();
     }
@@ -56,7 +62,8 @@ final class Node {
     void backOff(NexaException error) {
         isConfirmed = false;
         lastError = error;
-        retryAt = Scheduler.now() + Retry.requestedPause(error) + Retry.backoff(++failures, 40, 500);
+        long pause = Retry.backoff(++failures, 40, isReplica ? 10_000 : 500);
+        retryAt = Scheduler.now() + Retry.requestedPause(error) + pause;
     }
 
     @Override

@@ -9,10 +9,11 @@ import java.util.Set;
 /**
  * A node's response to CONNECT.
  *
+ * @param clusterId empty for a standalone node, a node without an id yet, and an older server
  * @param lz4 the codec, or null unless compression was negotiated
  */
-record ServerInfo(String nodeId, String role, Address leader, long epoch, Set<String> features, int maxFrame,
-        long opIdWindowMillis, Lz4 lz4) {
+record ServerInfo(String nodeId, String role, String clusterId, Address leader, long epoch, Set<String> features,
+        int maxFrame, long opIdWindowMillis, Lz4 lz4) {
     private static final int FRAME_BYTES_MAX = 1 << 30;
 
     static ServerInfo of(Document fields, Lz4 lz4) {
@@ -23,6 +24,7 @@ record ServerInfo(String nodeId, String role, Address leader, long epoch, Set<St
         return new ServerInfo(
                 Objects.toString(fields.get("node_id"), ""),
                 Objects.toString(fields.get("role_in_cluster"), "single"),
+                Objects.toString(fields.get("cluster_id"), ""),
                 Address.reported(fields.get("leader")),
                 number(fields, "epoch", 0),
                 features,

@@ -19,7 +19,7 @@ enum Setting {
     DURABILITY("durability", null, "disk|os"),
     W("w", null, "majority", 1, Integer.MAX_VALUE),
     WTIMEOUT_MS("wtimeoutMS", 0, 0, Integer.MAX_VALUE),
-    READ_CONCERN("readConcern", "local", "local|committed|linearizable"),
+    READ_CONCERN("readConcern", null, "local|committed|linearizable"),
     COMPRESS("compress", "none", "lz4|none"),
     APP_NAME("appName", null, ".+"),
     TLS("tls", false, "true|false"),

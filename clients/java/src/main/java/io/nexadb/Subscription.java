@@ -71,6 +71,10 @@ final class Subscription<T> {
         if (isClosed) {
             throw new ClosedException("the change stream is closed");
         }
+        NexaException mismatch = scope.session().topology.mismatch(own);
+        if (mismatch != null) {
+            throw mismatch;
+        }
         Document request = receivedToken == null ? fields : new Document(fields).append("resume_after", receivedToken);
         byte[] frame = new Request(RequestType.SUBSCRIBE_CHANGES, request).frame(own.info, Map.of(), 0);
         return own.send(new Exchange<Void>(frame, 1) {
@@ -127,7 +131,7 @@ final class Subscription<T> {
             ClosedException closed = new ClosedException("the client is closed");
             events.fail(closed, true);
             opened.completeExceptionally(closed);
-        } else if (isTransient) {
+        } else if (isTransient && !ClusterIdentity.reportsMismatch(error)) {
             // The old reader may still be delivering an event, which moves the token.
             long pause = Retry.backoff(++failures, 20, 2000);
             (old == null ? Futures.done(null) : old.drained).thenRun(() -> Scheduler.after(pause, this::subscribe));

@@ -20,10 +20,12 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Discovers the nodes of a cluster, keeps connections to them, and selects one for each operation.
- * A node's role is learned from its response to CONNECT, and the members from STATUS.
+ * A node's role is learned from its response to CONNECT, and the members and read replicas from
+ * STATUS. A node outside the pinned cluster is never ready.
  *
  * <p>The lock is never held while a future completes or a connection closes, because both run
  * callbacks of the application.
@@ -44,6 +46,7 @@ final class Topology {
     private static final long PONG_MILLIS_IF_REPLACED = 900;
     /** The load of the least loaded connection at which the pool grows. */
     private static final int GROW_LOAD = 16;
+    private static final int REPLICAS_MAX = 64;
 
     private final ClientOptions options;
     private final Tls tls;
@@ -53,7 +56,9 @@ final class Topology {
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
     private final Map<Address, Node> nodes = new LinkedHashMap<>();
     private final List<Waiter> waiters = new ArrayList<>();
+    private final ClusterIdentity identity = new ClusterIdentity();
     private Set<Address> members = Set.of();
+    private Set<Address> replicas = Set.of();
     private long pollAt;
     /** Until this time all nodes are kept connected, because reads may use any. */
     private long tracksAllUntil;
@@ -87,11 +92,32 @@ final class Topology {
         long now = Scheduler.now();
         tracksAllUntil = now + REFRESH_MILLIS;
         for (Node node : nodes.values()) {
-            if (node.info == null && node.failures == 0 && now - node.addedAt < FIRST_CONTACT_MILLIS) {
+            if (node.isUntried() && !node.isReplica && now - node.addedAt < FIRST_CONTACT_MILLIS) {
                 return null;
             }
         }
-        return Node.choose(nodes.values(), preference, options.number(Setting.LOCAL_THRESHOLD_MS));
+        int threshold = options.number(Setting.LOCAL_THRESHOLD_MS);
+        return identity.isSettled ? Node.choose(nodes.values(), preference, threshold) : null;
+    }
+
+    /** Pins the cluster id if the seeds have had their time, and finds the leader of that cluster. */
+    private void updateLeader() {
+        if (identity.settle(nodes.values(), Scheduler.now())) {
+            for (Node node : nodes.values()) {
+                NexaException mismatch = node.info == null ? null : identity.mismatch(node.address, node.info);
+                if (mismatch != null) {
+                    node.connections.forEach(Connection::retire);
+                    node.backOff(mismatch);
+                    pollAt = 0;
+                }
+            }
+        }
+        leader = identity.isSettled ? Node.leader(nodes.values()) : null;
+    }
+
+    /** Returns the error for a connection that leads outside the pinned cluster, or null. */
+    synchronized NexaException mismatch(Connection connection) {
+        return identity.mismatch(connection.node.address, connection.info);
     }
 
     /** Waits for a usable connection, for up to {@code serverSelectionTimeoutMS}. */
@@ -113,7 +139,7 @@ final class Topology {
     private void serve() {
         List<Runnable> completions = new ArrayList<>();
         synchronized (this) {
-            leader = Node.leader(nodes.values());
+            updateLeader();
             long now = Scheduler.now();
             waiters.removeIf(waiter -> {
                 Connection connection = isClosed ? null : ready(waiter.preference());
@@ -152,7 +178,8 @@ final class Topology {
             // Nodes count failed logins, so only a new operation repeats one.
             boolean isRefused = node.lastError instanceof AuthenticationException
                     && waiters.stream().allMatch(waiter -> waiter.since() <= node.checkedAt);
-            if (node != except && !isRefused && now >= (node.isReady() ? node.checkedAt + ageMillis : node.retryAt)) {
+            long staleAt = node.checkedAt + (node.isReplica ? REFRESH_MILLIS : ageMillis);
+            if (node != except && !isRefused && now >= (node.isReady() ? staleAt : node.retryAt)) {
                 check(node);
             }
         }
@@ -197,7 +224,7 @@ final class Topology {
         boolean wasReady = node.isReady();
         node.backOff(error);
         node.isConfirmed = wasReady;
-        if (!wasReady && !node.isSeed && !members.contains(node.address) && node.failures > 3) {
+        if (!wasReady && !node.isSeed && !node.isReplica && !members.contains(node.address) && node.failures > 3) {
             nodes.remove(node.address);
             node.connections.forEach(Connection::retire);
         }
@@ -206,6 +233,13 @@ final class Topology {
     /** Records a greeting. Returns whether the connection joins the pool. */
     private synchronized boolean greeted(Connection connection, double roundTripMillis) {
         Node node = connection.node;
+        NexaException mismatch = mismatch(connection);
+        if (mismatch != null) {
+            unreachable(node, mismatch);
+        }
+        if (mismatch != null || nodes.get(node.address) != node) {
+            return false;
+        }
         node.isConnecting = false;
         node.checkedAt = Scheduler.now();
         // A load balancer can lead one address to several nodes. The leader is kept.
@@ -231,13 +265,28 @@ final class Topology {
                 poll(connection);
             }
         }
-        leader = Node.leader(nodes.values());
+        updateLeader();
         return hasRoom;
     }
 
     private void discovered(Address address) {
         if (address != null) {
-            nodes.computeIfAbsent(address, key -> new Node(key, false));
+            nodes.computeIfAbsent(address, key -> new Node(key, false)).isReplica = false;
+        }
+    }
+
+    /** Adds the listed read replicas while reads may use them, and drops the others. */
+    private void updateReplicas(long now) {
+        for (Address address : replicas) {
+            if (now < tracksAllUntil && !nodes.containsKey(address)) {
+                nodes.computeIfAbsent(address, key -> new Node(key, false)).isReplica = true;
+            }
+        }
+        for (Node node : List.copyOf(nodes.values())) {
+            if (node.isReplica && !replicas.contains(node.address)) {
+                nodes.remove(node.address);
+                node.connections.forEach(Connection::retire);
+            }
         }
     }
 
@@ -264,7 +313,7 @@ final class Topology {
             } else if (error instanceof StaleReadException || error.code().equals("CORRUPTION")) {
                 pollAt = 0;
             }
-            leader = Node.leader(nodes.values());
+            updateLeader();
         }
     }
 
@@ -286,15 +335,25 @@ final class Topology {
     }
 
     private synchronized void learned(Node node, Document status) {
-        if (status.get("replication") instanceof Document replication
-                && replication.get("members") instanceof List<?> listed && !listed.isEmpty()) {
-            members = listed.stream().map(each -> each instanceof Document member ? member.get("address") : null)
-                    .map(Address::reported).filter(Objects::nonNull).collect(Collectors.toSet());
-            members.forEach(this::discovered);
+        boolean isTrusted = identity.mismatch(node.address, node.info) == null && (!node.isReplica || node == leader);
+        if (isTrusted && status.get("replication") instanceof Document replication) {
+            Set<Address> listed = addresses(replication.get("members")).collect(Collectors.toSet());
+            members = listed.isEmpty() ? members : listed;
+            listed.forEach(this::discovered);
+            if (leader == null || leader == node) {
+                replicas = addresses(replication.get("replicas")).limit(REPLICAS_MAX).collect(Collectors.toSet());
+                updateReplicas(Scheduler.now());
+            }
         }
         if (status.get("role_in_cluster") instanceof String role && !role.equals(node.info.role())) {
             node.isConfirmed = false;
         }
+    }
+
+    private static Stream<Address> addresses(Object listed) {
+        return !(listed instanceof List<?> entries) ? Stream.empty() : entries.stream()
+                .map(each -> each instanceof Document entry ? entry.get("address") : null)
+                .map(Address::reported).filter(Objects::nonNull);
     }
 
     private void tick() {
@@ -309,13 +368,14 @@ final class Topology {
     }
 
     private synchronized void maintain(long now) {
+        updateReplicas(now);
         if (now < tracksAllUntil && nodes.size() > 1) {
             checkAll(REFRESH_MILLIS, null);
         }
         Connection any = null;
         for (Node node : List.copyOf(nodes.values())) {
             Connection connection = node.isReady() ? node.connection() : null;
-            if (connection != null && (any == null || node == leader)) {
+            if (connection != null && (any == null && !node.isReplica || node == leader)) {
                 any = connection;
             }
             if (connection != null && node.connections.size() < options.number(Setting.POOL_SIZE)
@@ -371,6 +431,7 @@ final class Topology {
 
     @Override
     public synchronized String toString() {
-        return nodes.values().stream().map(Node::toString).collect(Collectors.joining("; "));
+        return identity.conflict != null ? identity.conflict
+                : nodes.values().stream().map(Node::toString).collect(Collectors.joining("; "));
     }
 }

@@ -36,7 +36,7 @@ public class HostileTest {
         Process node = new ProcessBuilder("/usr/bin/python3", "-S", Support.CONFORMANCE + "/hostile.py",
                 scenario.get("scenario", String.class)).redirectError(ProcessBuilder.Redirect.INHERIT).start();
         try (BufferedReader out = node.inputReader(); PrintStream in = new PrintStream(node.getOutputStream(), true)) {
-            try (NexaClient client = NexaClient.create(options(out.readLine().split(" ")[1]))) {
+            try (NexaClient client = NexaClient.create(options(out.readLine().substring("port ".length())))) {
                 for (Document step : Support.documents(scenario.get("steps"))) {
                     long start = System.nanoTime();
                     check(client.database().collection("c"), step);
@@ -57,9 +57,9 @@ public class HostileTest {
         }
     }
 
-    private ClientOptions options(String port) {
+    private ClientOptions options(String ports) {
         Document given = scenario.get("options", Document.class);
-        ClientOptions options = ClientOptions.parse("nexadb://127.0.0.1:" + port);
+        ClientOptions options = ClientOptions.parse("nexadb://127.0.0.1:" + ports.replace(" ", ",127.0.0.1:"));
         if (given.remove("username") instanceof String user) {
             options = options.withCredentials(user, (String) given.remove("password"));
         }
