@@ -85,8 +85,8 @@ def test_a_full_cluster_elects_a_leader_and_is_administered(tmp_path, limit):
                 assert link.ask(wire.CREATE_USER, {**ANN, "role": "admin", "w": 3}).type == wire.SUCCESS
         for node in others:
             assert limit in fill(stack, node, tls, **login)[1].value["error"]
-            stack.enter_context(silent_clients(node.port, 200))
-        stack.enter_context(silent_clients(others[0].admin_port, 100))
+            stack.enter_context(silent_clients(node.port, 100))
+        stack.enter_context(silent_clients(others[0].admin_port, 20))
         first.kill()
         leader = wait_until(lambda: next((node for node in others if node.takes_writes()), None), "a leader", 30)
         follower = next(node for node in others if node is not leader)

@@ -69,8 +69,8 @@ package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
     /// admin port that matters only while others wait.
     ///
     /// The kernel measures the silence, including the time in the backlog. A connection that has
-    /// waited there without sending is thus evicted at once, and any number of them delay a member
-    /// by no more than one connection does.
+    /// waited there without sending is thus evicted at once, so the waits of the connections ahead
+    /// of a member do not add up.
     func watch(_ descriptor: Int32, on eventLoop: any EventLoop, evict: @escaping () -> Void) {
         let end = NIODeadline.now() + Self.overflowTime
         func check() {

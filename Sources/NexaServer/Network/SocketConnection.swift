@@ -176,6 +176,8 @@ final class SocketConnection: PolledDescriptor {
         isClosed = true
         loop.forget(token)
         Glibc.close(descriptor)
+        // At once, so that the listener can refuse many silent connections in one turn.
+        handler.slot?.release()
         loop.post { self.handler.forget() }
     }
 }

@@ -9,6 +9,12 @@ import Testing
         ConnectionAdmission.Entry(session: SessionID(session), isMember: isMember, isBusy: isBusy, lastFrameAt: at)
     }
 
+    @Test func fewDescriptorsLeaveRoomForMembersOnly() {
+        let replicas = (0..<8).map { occupant(UInt64($0), isBusy: true) }
+        #expect(ConnectionAdmission.decide(isMember: false, among: replicas, draining: 0, affordableCount: 8) == .refuse)
+        #expect(ConnectionAdmission.decide(isMember: true, among: replicas, draining: 0, affordableCount: 8) == .admit)
+    }
+
     private func decide(_ isMember: Bool, _ entries: [ConnectionAdmission.Entry], draining: Int = 0)
         -> ConnectionAdmission.Decision
     {
