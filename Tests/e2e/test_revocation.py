@@ -94,6 +94,22 @@ def test_a_revocation_ends_streams_and_change_streams(shop, change, fields, code
         assert reader.recv().code == code
 
 
+def test_a_stream_ends_when_its_collection_moves_to_a_hidden_database(shop):
+    node, admin = shop
+    done(admin, wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(10)])
+    with log_in(node, "bob", features=["stream"]) as bob:
+        bob.send(wire.QUERY, {"database": "shop", "collection": "c", "stream": True, "batch_size": 1})
+        stream = bob.recv().value["stream"]
+        assert [bob.recv().type for _ in range(2)] == [wire.STREAM_CHUNK] * 2
+        done(admin, wire.CREATE_DATABASE, database="payroll")
+        bob.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 1})
+        assert bob.recv().type == wire.STREAM_CHUNK, "other changes of the catalog do not end it"
+        done(admin, wire.RENAME_COLLECTION, database="shop", collection="c", to_database="payroll", to="salaries")
+        bob.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 100})
+        ended = bob.recv()
+    assert ended.code == "NO_SUCH_COLLECTION" and "payroll" not in str(ended.value)
+
+
 def test_a_follower_delivers_no_change_after_a_revocation(cluster, tmp_path):
     (tmp_path / "password").write_text(PASSWORD)
     leader, follower = cluster(2, "--replication-user", "ann", "--replication-password-file", str(tmp_path / "password"),
