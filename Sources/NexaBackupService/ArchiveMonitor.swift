@@ -1,14 +1,13 @@
 import Logging
 import NexaBackup
-import NexaCluster
 import NexaCommands
 import NexaSettings
 import NexaStorage
 import NexaSystem
 
-/// Retains the WAL that is not yet archived, up to `archive-lag-bytes` and to as much as the disk has
-/// free. Beyond that it gives the WAL up, like PostgreSQL's `max_slot_wal_keep_size`: a gap in the
-/// archive is better than a database that stops.
+/// Retains the WAL that is not yet archived, up to `archive-lag-bytes` and as far as the disk budget
+/// allows. Beyond that it gives all of it up, like PostgreSQL's `max_slot_wal_keep_size`: one gap in
+/// the archive is better than a database that stops.
 struct ArchiveMonitor {
     private static let tickNanoseconds: UInt64 = 250_000_000
 
@@ -32,7 +31,7 @@ struct ArchiveMonitor {
         let next: LSN = state.values.archive?.next ?? 1
         let floor: LSN = max(next, released)
         let byteCount: UInt64 = floor > committed ? 0 : engine.logByteCount(from: floor)
-        if let limit = exceededLimit(byteCount) {
+        if let limit = exceededLimit(byteCount, from: floor) {
             node.logger.error(
                 "the archive is too far behind: releasing WAL that is not archived, which leaves a gap",
                 metadata: ["from_lsn": "\(floor)", "to_lsn": "\(committed)", "bytes": "\(byteCount)", "limit": "\(limit)"])
@@ -47,12 +46,9 @@ struct ArchiveMonitor {
         }
     }
 
-    /// The name of the limit that this much retained WAL exceeds.
-    private func exceededLimit(_ byteCount: UInt64) -> String? {
-        let (engine, configuration): (Engine, ServerConfiguration) = (state.node.engine, state.node.configuration)
-        if byteCount > UInt64(configuration.archiveLagByteCountMax.value) { return "archive-lag-bytes" }
-        // The count starts at the beginning of a WAL segment, so less than two may be no lag at all.
-        guard byteCount > 2 * UInt64(engine.options.segmentByteCount) else { return nil }
-        return (1..<byteCount).contains(engine.fileSystem.freeByteCount(configuration.dataDirectory)) ? "free disk space" : nil
+    /// The name of the limit that this much WAL, retained from `floor` on, exceeds.
+    private func exceededLimit(_ byteCount: UInt64, from floor: LSN) -> String? {
+        if let released = state.node.engine.takeReleasedLSN(RetentionNames.archive), released > floor { return "free disk space" }
+        return byteCount > UInt64(state.node.configuration.archiveLagByteCountMax.value) ? "archive-lag-bytes" : nil
     }
 }

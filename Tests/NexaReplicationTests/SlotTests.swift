@@ -56,6 +56,14 @@ import Testing
         #expect(bench.node.keptSlots(now: bench.now).map(\.away) == [500_000])
     }
 
+    @Test func theSlotsBelowAReleasedLogAreLost() {
+        var bench = restarted([slot("b", from: 40), slot("c", from: 60)])
+        let effects = bench.tell(.logReleased(below: 60))
+        #expect(effects.alarms.count == 1)
+        #expect(retained(effects) == 60)
+        #expect(bench.node.keptSlots(now: bench.now).map(\.isLost) == [true, false])
+    }
+
     @Test func aSlotThatKeepsTooMuchIsLost() {
         var options = ReplicationOptions()
         options.slotByteCountMax = 5_000

@@ -20,7 +20,12 @@ NODE = {"job": "nexadb", "cluster": "a", "instance": "db1"}
 
 
 def disk(available, healthy=1):
-    return {"nexadb_filesystem_avail_bytes": available, "nexadb_filesystem_size_bytes": 100 * GIB, "nexadb_healthy": healthy}
+    return {"nexadb_filesystem_avail_bytes": available, "nexadb_filesystem_size_bytes": 100 * GIB, "nexadb_healthy": healthy,
+            "nexadb_disk_reserve_bytes": GIB}
+
+
+def yields(holder, values, uptime=DAY):
+    return {f'nexadb_disk_yields_total{{holder="{holder}"}}': values, "nexadb_uptime_seconds": uptime}
 
 
 def certificate(days_left, days_valid):
@@ -115,6 +120,7 @@ CASES = {
         silent("healthy", disk(50 * GIB)),
         silent("a stopping node", disk(50 * GIB, "1x5 0 1x20")),
         silent("a full disk", disk(MIB, 0)),
+        silent("below the reserve", disk(500 * MIB, 0) | {"nexadb_disk_full": 1}),
         silent("a damaged table", disk(50 * GIB, 0) | {"nexadb_damaged_tables": 1})],
     "RequestErrors": [
         fires("timeouts", errors("TIMEOUT", "0+60x90"), {"cluster": "a", "instance": "db1"}),
@@ -146,7 +152,13 @@ CASES = {
         fires("9%", disk(9 * GIB)),
         silent("11%", disk(11 * GIB)),
         silent("during a compaction", disk(f"{20 * GIB}x5 {GIB}x2 {20 * GIB}x20"))],
+    "DiskSpaceLow": [
+        fires("a slot is lost", yields("slots", "0x15 1x20"), holder="slots"),
+        fires("before the first scrape", yields("startup_hold", 1, uptime=60), holder="startup_hold"),
+        silent("long ago", yields("slots", 1)),
+        silent("spare segments", yields("spare_segments", "0+1x90"))],
     "DiskFull": [
+        fires("below the reserve", disk(500 * MIB, 0) | {"nexadb_disk_full": 1}),
         fires("writes are rejected", disk(MIB, "1x15 0x9")),
         fires("it recovers and fails in turns", disk(20 * MIB, "0 1 " * 15)),
         silent("writes still succeed", disk(100 * MIB)),

@@ -219,7 +219,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     Rot(secure).until_found()
     site.issue_certificate("-startdate", "20200101000000Z", "-days", "2")
     fill_up(site.filler, leaving=0)
-    assert "No space left on device" in str(write_until_refused(cramped, []))
+    assert "the disk is full" in str(write_until_refused(cramped, []))
     repaired = ("CorruptionRepaired", "shop", shop[0])
     site.wait_alerts(
         repaired, ("NodeDown", "shop", shop[2]), ("FollowerDisconnected", "shop", "n3"),

@@ -99,7 +99,7 @@ def test_a_follower_whose_disk_is_full_drops_out_by_name_and_comes_back_by_itsel
     with Crew(c, rng, pause=0.02) as crew, Flood(c[0], rng, size=4096, batch=32, pause=0.01, w="majority") as flood:
         crew.wait(20)
         fill_up(filler, leaving=2 * MIB)
-        c.wait(lambda: follower.replication().get("role") == "failed", "the follower's word that its log failed", 120)
+        c.wait(lambda: "replication is paused" in follower.output(), "the follower's word that its disk is full", 120)
         status, text = follower.http("/health")
         assert status == 503 and "space" in text.lower(), text
         before = len(flood.acknowledged)
@@ -108,7 +108,7 @@ def test_a_follower_whose_disk_is_full_drops_out_by_name_and_comes_back_by_itsel
             assert link.ask(wire.COUNT, {"collection": "registers"}).type == wire.SUCCESS, "reads go on"
         filler.unlink()
         crew.wait(10)
-        c.wait(lambda: follower.replication().get("role") == "follower", "the follower, which has room again", 30)
+        c.wait(lambda: follower.http("/health")[0] == 200, "the follower, which has room again", 30)
     c.settle(c[0])
     done = crew.judge()
     assert ids(follower, "flood") == ids(c[0], "flood") and set(flood.acknowledged) <= set(ids(c[0], "flood"))

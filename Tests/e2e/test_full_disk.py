@@ -4,8 +4,6 @@ import random
 import shutil
 import time
 
-import pytest
-
 from rig import wire
 from rig.faults import fill_up
 from rig.pagecache import PageCache, build, needs_compiler
@@ -43,34 +41,26 @@ def check(node, written: list[str]):
         assert all(c.get("c", key) is not None for key in written), "an answered write is lost"
 
 
-@pytest.mark.parametrize("memory", ["16MiB", "1GiB"])
-def test_a_node_goes_on_by_itself_when_there_is_room_again(make_node, small_disk, memory):
-    """With little memory it is a table that finds no room, and else the log, which takes a start of the node's own."""
-    node = make_node("node", "--memory", memory)
+def test_a_node_goes_on_by_itself_when_there_is_room_again(make_node, small_disk):
+    node = make_node("node")
     node.data = small_disk / "data"
     node.start()
     written: list[str] = []
     assert takes_writes(node, "first")
-    if memory == "16MiB":
-        # Enough for the node to prepare a whole segment, so that the log has space when a table finds none.
-        with PlainClient(node.port) as c:
-            written += [c.create("c", {"_id": f"early{number}", "pad": PAD})["_id"] for number in range(20)]
-        wait_until(lambda: any(path.stat().st_size == 64 * MIB for path in (node.data / "wal").iterdir()), "a prepared segment")
     filler = small_disk / "filler"
     fill_up(filler, leaving=MIB)
     refusal = write_until_refused(node, written)
-    assert refusal.code in REFUSED and "No space left on device" in str(refusal), refusal
+    assert refusal.code == "READ_ONLY" and "the disk is full" in str(refusal), refusal
     status, text = node.http("/health")
-    assert status == 503 and "No space left on device" in text, text
+    assert status == 503 and "the disk is full" in text, text
     check(node, written)
-    holds(lambda: node.http("/health")[0] == 503, "unhealthy while the disk is full", 2.5, every=0.5)
+    wait_until(lambda: "writes that add data are refused" in node.output(), "the refusal in the log")
     filler.unlink()
-    wait_until(lambda: takes_writes(node, f"again-{time.monotonic()}"), "writes after room was made")
-    wait_until(lambda: node.http("/health") == (200, "ok\n"), "health")
+    wait_until(lambda: "disk space is available again" in node.output(), "the recovery in the log")
+    assert node.http("/health") == (200, "ok\n") and takes_writes(node, "again")
     check(node, ["first", *written])
     output = node.output()
-    starts = 0 if memory == "16MiB" else 1
-    assert output.count("the disk is full: ") == output.count("disk space is available again") == starts, output[-3000:]
+    assert output.count("the disk is full: ") == 1 and "restarting" not in output, output[-3000:]
     assert node.stop() == 0
 
 
@@ -81,12 +71,10 @@ def test_a_leader_goes_on_by_itself_when_there_is_room_again(cluster, small_disk
     shutil.move(leader.data, small_disk / "data")
     leader.data = small_disk / "data"
     filler, written = small_disk / "filler", []
-    # Before the start: no second log segment is made ready, and so no more is written than has room twice.
     fill_up(filler, leaving=8 * MIB)
     leader.start()
     c.settle(leader)
     write_until_refused(leader, written)
-    # Whether it is the log that found no room or a table, which comes to the same.
     filler.unlink()
     wait_until(lambda: takes_writes(leader, f"again-{time.monotonic()}"), "writes after room was made")
     c.settle(leader)

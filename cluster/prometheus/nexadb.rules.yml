@@ -58,7 +58,8 @@ groups:
         expr: |
           nexadb_healthy == 0
           unless on (cluster, instance) (
-            nexadb_filesystem_avail_bytes < 128 * 2^20 or nexadb_damaged_tables > 0
+            nexadb_filesystem_avail_bytes < 128 * 2^20 or nexadb_disk_full == 1
+            or nexadb_damaged_tables > 0
           )
         for: 2m
         labels: {severity: critical}
@@ -179,15 +180,33 @@ groups:
             followers, and `nexadb compact --host NODE` reclaims the space of deleted documents.
           runbook: docs/operating/alerts.md#nexadbdisknearlyfull
 
+      # Spare segments are only a cache. A holder may yield before the first scrape of a process.
+      - alert: NexaDBDiskSpaceLow
+        expr: |
+          increase(nexadb_disk_yields_total{holder!="spare_segments"}[15m]) > 0
+          or (nexadb_disk_yields_total{holder!="spare_segments"} > 0
+            and on (cluster, instance) nexadb_uptime_seconds < 900)
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} of {{ $labels.cluster }} is low on disk space and has taken some
+            from {{ $labels.holder }}.
+          description: >-
+            Change streams, followers, backups or the archive may have lost their position, and
+            writes are refused next. Enlarge the disk or free space.
+          runbook: docs/operating/alerts.md#nexadbdiskspacelow
+
       # A node on a nearly full disk recovers and fails in turns; the range bridges the recoveries.
       - alert: NexaDBDiskFull
-        expr: nexadb_filesystem_avail_bytes < 128 * 2^20 and min_over_time(nexadb_healthy[2m]) == 0
+        expr: |
+          (nexadb_filesystem_avail_bytes < 128 * 2^20 or max_over_time(nexadb_disk_full[2m]) == 1)
+          and min_over_time(nexadb_healthy[2m]) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} of {{ $labels.cluster }} is full."
           description: >-
-            Writes are rejected, or will be once memory is full. Enlarge the disk or delete other
+            Writes that add data are rejected. Enlarge the disk, drop a collection or delete other
             files, never those in the data directory. The node recovers by itself.
           runbook: docs/operating/alerts.md#nexadbdiskfull
 
@@ -285,13 +304,14 @@ groups:
             backup.archive_error. If there is none, the repository is slow or hangs.
           runbook: docs/operating/alerts.md#nexadbarchivebehind
 
-      # The lag counts whole WAL segments, so the node applies the disk limit only above two.
+      # The archive may use the available space down to 1.25 reserves, and always half a reserve.
       - alert: NexaDBArchiveLagNearLimit
         expr: |
           label_replace(nexadb_archive_lag_bytes / nexadb_archive_lag_limit_bytes > 0.5,
             "limit", "archive-lag-bytes", "", "")
           or label_replace(
-            (nexadb_archive_lag_bytes > 128 * 2^20) / nexadb_filesystem_avail_bytes > 0.5,
+            (nexadb_archive_lag_bytes > nexadb_disk_reserve_bytes / 4) / (nexadb_archive_lag_bytes
+              + clamp_min(nexadb_filesystem_avail_bytes - 1.25 * nexadb_disk_reserve_bytes, 0)) > 0.5,
             "limit", "free disk space", "", "")
         for: 5m
         labels: {severity: warning}

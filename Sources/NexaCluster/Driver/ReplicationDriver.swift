@@ -157,6 +157,11 @@ final class ReplicationDriver: ReplicaDelegate {
         hardState.persistCommitHintIfDue()
         slots.persistIfDue()
         snapshotReceiver.abortIfStalled()
+        snapshotReceiver.discardAbandonedIfLowOnSpace()
+        if let session = applier.admission.takeSessionToResume(), connections[session] != nil {
+            router.close(session, .quiet)
+            replica.handle(.closed(session))
+        }
         acceptor.closeIdle()
         publisher.publishStatus()
     }

@@ -42,7 +42,9 @@ final class HardStateStore {
         pendingVoteCount += 1
         worker.run(returningTo: environment.eventLoop) { [environment, state] () -> NodeEvent in
             do {
-                try CoordinationFile.store(state, directory: environment.directory, fileSystem: environment.fileSystem)
+                try environment.engine.usingReserve {
+                    try CoordinationFile.store(state, directory: environment.directory, fileSystem: environment.fileSystem)
+                }
                 return .votePersisted(vote)
             } catch {
                 environment.engine.noteFailure(error)
@@ -59,7 +61,9 @@ final class HardStateStore {
         let notice = MembersNotice(clusterID: clusterID, sender: replica.node.setup.id, configuration: members)
         worker.run(returningTo: environment.eventLoop) { [environment] () -> NodeEvent in
             do {
-                try MembersFile.store(notice, directory: environment.directory, fileSystem: environment.fileSystem)
+                try environment.engine.usingReserve {
+                    try MembersFile.store(notice, directory: environment.directory, fileSystem: environment.fileSystem)
+                }
                 return .membersPersisted(members)
             } catch {
                 environment.engine.noteFailure(error)

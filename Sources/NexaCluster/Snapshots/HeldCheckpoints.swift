@@ -1,9 +1,9 @@
 // The checkpoints that followers and `nexadb backup` are fetching from this node.
 //
 // A checkpoint is held by one or more names and removed when the last releases it. `tidy` removes
-// one that has been unused for its lifetime or retains too much: for a backup, more bytes than the
-// disk has free; for a follower, more WAL than a slot may. (A follower's checkpoint retains the WAL
-// after it, because streaming resumes there.) Checkpoints left by a crash are removed at startup.
+// one that has been unused for its lifetime or retains too much: more than the disk budget allows,
+// or, for a follower, more WAL than a slot may. (A follower's checkpoint retains the WAL after it,
+// because streaming resumes there.) Checkpoints left by a crash are removed at startup.
 //
 // A checkpoint consists of hard links, so it takes space only for tables that the store has dropped.
 //
@@ -42,8 +42,6 @@ package final class HeldCheckpoints: Sendable {
     package static let backupCountMax = 4
 
     private let engine: Engine
-    private let directory: String
-    private let fileSystem: any FileSystem
     private let logByteCountMax: UInt64
     private let logAgeMax: Microseconds
     private let lock = NexaLock()
@@ -53,14 +51,12 @@ package final class HeldCheckpoints: Sendable {
 
     /// The limits are those of what is kept of the log for a follower.
     package init(
-        engine: Engine, directory: String, fileSystem: any FileSystem, logByteCountMax: UInt64 = .max,
+        engine: Engine, logByteCountMax: UInt64 = .max,
         logAgeMax: Microseconds = .max
     ) {
         self.logByteCountMax = logByteCountMax
         self.logAgeMax = logAgeMax
         self.engine = engine
-        self.directory = directory
-        self.fileSystem = fileSystem
     }
 
     /// Without the time in which the machine sleeps: no client can send requests then, and the log does not grow.
@@ -78,7 +74,7 @@ package final class HeldCheckpoints: Sendable {
         try begin(purpose)
         defer { if purpose == .backup { lock.withLock { backupsBeingMade -= 1 } } }
         let id = UInt64.random(in: 1...UInt64(Int64.max))
-        let floor = Self.retentionName(id)
+        let floor = RetentionNames.checkpoint(id)
         // The checkpoint ends at this position or after it.
         if purpose == .follower { engine.setRetention(floor, oldestNeededLSN: engine.durableLSN + 1) }
         do throws(StorageError) {
@@ -94,12 +90,9 @@ package final class HeldCheckpoints: Sendable {
         }
     }
 
-    /// The name under which the engine keeps the log after a checkpoint.
-    private static func retentionName(_ id: UInt64) -> String { "checkpoint \(id)" }
-
     private func remove(_ held: Held) {
         try? held.checkpoint.remove()
-        if held.purpose == .follower { engine.dropRetention(Self.retentionName(held.id)) }
+        if held.purpose == .follower { engine.dropRetention(RetentionNames.checkpoint(held.id)) }
     }
 
     private func begin(_ purpose: Purpose) throws(StorageError) {
@@ -191,8 +184,7 @@ package final class HeldCheckpoints: Sendable {
     /// which. Waits for the disk.
     package func tidy(now: Microseconds = HeldCheckpoints.now()) -> [Held] {
         let all = lock.withLock { held }
-        let free = all.contains { $0.purpose == .backup } ? fileSystem.freeByteCount(directory) : 0
-        let costly = Set(all.filter { isTooCostly($0, freeByteCount: free, now: now) }.map(\.id))
+        let costly = Set(all.filter { isTooCostly($0, now: now) }.map(\.id))
         let given = lock.withLock {
             let given = held.filter { now - min(now, $0.lastUse) > $0.purpose.lifetime || costly.contains($0.id) }
             held.removeAll { held in given.contains { $0.id == held.id } }
@@ -202,14 +194,11 @@ package final class HeldCheckpoints: Sendable {
         return given
     }
 
-    /// A backup that keeps more of the disk than is free (0: unknown), or a follower's that keeps more of the log than a slot may.
-    private func isTooCostly(_ held: Held, freeByteCount: UInt64, now: Microseconds) -> Bool {
-        switch held.purpose {
-        case .backup: freeByteCount > 0 && engine.byteCountKept(by: held.checkpoint) > freeByteCount
-        case .follower:
-            now - min(now, held.madeAt) > logAgeMax
-                || engine.logByteCount(from: held.checkpoint.manifest.point.lsn + 1) > logByteCountMax
-        }
+    private func isTooCostly(_ held: Held, now: Microseconds) -> Bool {
+        if engine.mustYield(.checkpoints, byteCount: engine.byteCountKept(by: held.checkpoint)) { return true }
+        guard held.purpose == .follower else { return false }
+        return engine.takeReleasedLSN(RetentionNames.checkpoint(held.id)) != nil || now - min(now, held.madeAt) > logAgeMax
+            || engine.logByteCount(from: held.checkpoint.manifest.point.lsn + 1) > logByteCountMax
     }
 
     package func removeAll() {

@@ -12,6 +12,7 @@ final class SnapshotDownload: Sendable {
         case needs([SnapshotGet])
         case complete
         case failed(String)
+        case lacksSpace(String)
     }
 
     private static let chunkByteCount = 1 << 20
@@ -41,9 +42,16 @@ final class SnapshotDownload: Sendable {
         do {
             let installer = try SnapshotInstaller.begin(
                 directory: directory, fileSystem: fileSystem, manifest: manifest.checkpoint, engine: engine)
+            do throws(StorageError) {
+                try engine.admitSnapshot(byteCount: manifest.files.reduce(0) { $0 + $1.byteCount } - installer.presentByteCount)
+            } catch {
+                return .lacksSpace("\(error)")
+            }
             if let commonLSN { try SnapshotCommonPoint.write(commonLSN, directory: directory, fileSystem: fileSystem) }
             self.installer = installer
             return advance(requestCountMax: SnapshotGet.outstandingMax)
+        } catch SnapshotInstaller.Problem.storage(let error) where error.isOutOfSpace {
+            return .lacksSpace("\(error)")
         } catch {
             return .failed("\(error)")
         }
@@ -55,6 +63,8 @@ final class SnapshotDownload: Sendable {
                 try installer?.write(file: header.file, at: header.offset, bytes, checksum: header.checksum)
             }
             return advance(requestCountMax: 1)
+        } catch SnapshotInstaller.Problem.storage(let error) where error.isOutOfSpace {
+            return .lacksSpace("\(error)")
         } catch {
             return .failed("\(error)")
         }

@@ -9,9 +9,13 @@
 import Logging
 import NIOCore
 import NexaReplication
+import NexaStorage
 import NexaSystem
 
 final class SnapshotReceiver {
+    /// The pause before another attempt at a snapshot that does not fit on the disk.
+    private static let spaceRetryDelay = TimeAmount.seconds(3)
+
     private let replica: Replica
     private let environment: ReplicationEnvironment
     private let worker: WALWorker
@@ -25,6 +29,10 @@ final class SnapshotReceiver {
     private var outstanding = (count: 0, since: Microseconds(0))
     /// The ID in the last manifest, with which a new connection resumes the transfer.
     private var resumeID: UInt64?
+    /// Chunks of an earlier transfer may be on disk.
+    private var mayHaveChunks = true
+    /// `download` has run out of space; the results of its remaining steps are ignored.
+    private var isWaitingForSpace = false
 
     init(
         _ replica: Replica, _ environment: ReplicationEnvironment, worker: WALWorker, connections: ConnectionTable,
@@ -63,6 +71,7 @@ final class SnapshotReceiver {
         let download = SnapshotDownload(
             session: connection.session, manifest: manifest, commonLSN: replica.node.snapshotCommonLSN)
         self.download = download
+        (mayHaveChunks, isWaitingForSpace) = (true, false)
         environment.counters.snapshot(total: bytes)
         runStep(of: download) { [environment] in
             download.begin(environment.engine, directory: environment.directory, fileSystem: environment.fileSystem)
@@ -87,6 +96,15 @@ final class SnapshotReceiver {
         abort("the snapshot transfer timed out")
     }
 
+    /// Removes the chunks of a transfer that the node has done without.
+    func discardAbandonedIfLowOnSpace() {
+        guard mayHaveChunks, session == nil, environment.engine.isLowOnSpace,
+            replica.node.isStreaming || replica.node.role == .leader
+        else { return }
+        mayHaveChunks = false
+        worker.run { [engine = environment.engine] in engine.discardIncomingSnapshot() }
+    }
+
     /// Aborts the transfer if it runs over `session`.
     func abort(_ session: SessionID, reason: String) {
         if self.session == session { abort(reason) }
@@ -106,7 +124,7 @@ final class SnapshotReceiver {
     }
 
     private func stepFinished(_ download: SnapshotDownload, _ progress: SnapshotDownload.Progress) {
-        guard self.download === download else { return }
+        guard self.download === download, !isWaitingForSpace else { return }
         environment.counters.snapshot(present: download.presentByteCount)
         let connection = connections[download.session]
         switch progress {
@@ -114,6 +132,13 @@ final class SnapshotReceiver {
             outstanding = (outstanding.count + requests.count, Replica.now())
             for request in requests { connection?.send(.snapshotGet(request)) }
         case .failed(let reason): abort(reason)
+        case .lacksSpace(let reason):
+            environment.logger.error("no disk space for the snapshot", metadata: ["reason": "\(reason)"])
+            isWaitingForSpace = true
+            outstanding.count = 0
+            environment.eventLoop.assumeIsolated().scheduleTask(in: Self.spaceRetryDelay) { [self] in
+                if self.download === download, !replica.isStopped { abort(reason) }
+            }
         case .complete:
             environment.logger.notice("snapshot received", metadata: ["lsn": "\(download.manifest.position.lsn)"])
             connection?.send(.snapshotDone(SnapshotDone(id: download.manifest.id, isInstalled: true)))

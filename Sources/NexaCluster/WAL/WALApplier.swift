@@ -14,6 +14,7 @@ final class WALApplier {
     /// Truncation and snapshot installation restart the node, so a driver sees one log generation.
     private static let generation: UInt64 = 0
 
+    let admission: AppendAdmission
     private let replica: Replica
     private let engine: Engine
     private let eventLoop: any EventLoop
@@ -36,6 +37,7 @@ final class WALApplier {
         self.byteCount = byteCount
         self.worker = worker
         self.onProgress = onProgress
+        admission = AppendAdmission(replica, environment)
         engine = environment.engine
         eventLoop = environment.eventLoop
         counters = environment.counters
@@ -71,6 +73,11 @@ final class WALApplier {
         counters.received(bytes.count)
         switch BatchValidator.validate(header, bytes) {
         case .failure(let fault): replica.handle(.damagedBatch(session, reason: fault.reason))
+        case .success where !admission.admits(bytes, from: session):
+            // Its stamp still shows that the leader is alive, and how far this node is behind.
+            guard let leader = replica.node.leader?.node else { break }
+            let heartbeat = Heartbeat(stamp: header.stamp, leader: leader, topologyVersion: replica.node.configuration.version)
+            replica.handle(.upstream(session, .heartbeat(heartbeat)))
         case .success(let arrival):
             let records: ByteBuffer
             if let owner {

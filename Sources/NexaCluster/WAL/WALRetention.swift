@@ -4,17 +4,8 @@ import NexaReplication
 import NexaStorage
 import NexaSystem
 
-/// The names under which the engine retains old WAL segments.
-package enum RetentionNames {
-    static let slots = "followers"
-    /// Held from startup until the followers have had time to reconnect.
-    package static let start = "start"
-    /// The first record that is not known to be archived.
-    package static let archive = "archive"
-}
-
 final class WALRetention {
-    /// After startup the whole WAL is retained until every member has reconnected, at most this long.
+    /// After startup the whole WAL is retained for members that have no slot yet, at most this long.
     private static let startupHoldMax: Microseconds = 600_000_000
 
     private let replica: Replica
@@ -39,6 +30,7 @@ final class WALRetention {
     }
 
     func reportOldestLSN() {
+        if let lsn = engine.takeReleasedLSN(RetentionNames.slots) { replica.handle(.logReleased(below: lsn)) }
         if let oldest = engine.oldestLogLSN, oldest > replica.node.log.oldestLSN { replica.handle(.logRetained(oldest: oldest)) }
     }
 
@@ -46,7 +38,8 @@ final class WALRetention {
         guard hasStartupHold else { return }
         let followerCount = connections.all.count { $0.side == .downstream && $0.isFollower }
         let allAreConnected = followerCount + 1 >= max(2, replica.node.configuration.members.count)
-        guard allAreConnected || Replica.now() > startedAt + Self.startupHoldMax else { return }
+        // Once this node streams from a leader, the other members do not need its WAL.
+        guard allAreConnected || replica.node.isStreaming || Replica.now() > startedAt + Self.startupHoldMax else { return }
         hasStartupHold = false
         engine.dropRetention(RetentionNames.start)
     }

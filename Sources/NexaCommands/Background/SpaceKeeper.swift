@@ -1,16 +1,20 @@
 import Logging
+import NexaCluster
 import NexaDocuments
+import NexaReplication
 import NexaStorage
 import NexaSystem
 
-/// A thread that calls `Engine.reclaimSpace` once a second. It also measures collections and indexes
-/// for `/metrics`, which is served by event loops and so cannot open tables or walk a large catalog.
+/// A thread that once a second reclaims disk space, removes expired checkpoints and logs what the
+/// disk budget has done. It also measures collections and indexes for `/metrics`, which is served by
+/// event loops and so cannot open tables or walk a large catalog.
 package final class SpaceKeeper: Sendable {
     private static let periodNanoseconds: UInt64 = 1_000_000_000
     /// Measuring takes at most one part in so many of the time.
     private static let pauseFactor: UInt64 = 100
 
     private let store: DocumentStore
+    private let checkpoints: HeldCheckpoints
     private let logger: Logger
     /// The engine lets one thread at a time reclaim space.
     private let reclaiming: NexaLock = NexaLock()
@@ -22,7 +26,8 @@ package final class SpaceKeeper: Sendable {
     /// Until somebody asks for the sizes, no table is opened for them.
     nonisolated(unsafe) private var isWanted: Bool = false
 
-    init(_ store: DocumentStore, logger: Logger) {
+    init(_ store: DocumentStore, checkpoints: HeldCheckpoints, logger: Logger) {
+        self.checkpoints = checkpoints
         self.store = store
         self.logger = logger
     }
@@ -55,7 +60,11 @@ package final class SpaceKeeper: Sendable {
         var seen: (tables: UInt64, catalog: LSN, mayBlock: Bool) = (0, 0, false)
         var nextMeasurement: UInt64 = 0
         var hasFailed: Bool = false
+        var spaceLog = SpaceLog(logger: logger)
         while sleep() {
+            for held in checkpoints.tidy() {
+                logger.notice("checkpoint abandoned", metadata: ["lsn": "\(held.checkpoint.manifest.point.lsn)"])
+            }
             do throws(StorageError) {
                 try reclaiming.withLock { () throws(StorageError) in try store.engine.reclaimSpace() }
                 hasFailed = false
@@ -63,6 +72,7 @@ package final class SpaceKeeper: Sendable {
                 if !hasFailed { logger.warning("the log could not be shrunk", metadata: ["reason": "\(error)"]) }
                 hasFailed = true
             }
+            spaceLog.report(store.engine, now: MonotonicClock.nanoseconds())
             let (catalog, start): (CatalogView, UInt64) = (store.catalog.view, MonotonicClock.nanoseconds())
             let state: (tables: UInt64, catalog: LSN, mayBlock: Bool) = (
                 store.engine.viewGeneration, catalog.lsn, condition.withLock { isWanted }

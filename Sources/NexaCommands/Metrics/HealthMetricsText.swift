@@ -24,6 +24,7 @@ extension NodeContext {
             text.gauge("nexadb_filesystem_size_bytes", "Size of the data directory's file system.", size)
             text.gauge("nexadb_filesystem_avail_bytes", "Space available in the data directory's file system.", available)
         }
+        writeDiskBudget(&text)
         text.gauge("nexadb_memory_budget_bytes", "The setting memory.", configuration.memory.value)
         if let limit = configuration.memoryLimit {
             text.gauge("nexadb_memory_limit_bytes", "The cgroup limit or physical memory, at startup.", limit.byteCount)
@@ -33,6 +34,17 @@ extension NodeContext {
         text.gauge("process_max_fds", "Limit of open file descriptors.", ProcessSetup.fileLimit)
         text.family("process_cpu_seconds_total", "counter", "User and system CPU time.")
         text.sample("process_cpu_seconds_total", "", Double(CoreMeter.processorNanoseconds(CLOCK_PROCESS_CPUTIME_ID)) / 1e9)
+    }
+
+    private func writeDiskBudget(_ text: inout PrometheusText) {
+        let status = engine.spaceStatus
+        text.gauge("nexadb_disk_reserve_bytes", "The setting disk-reserve, or its automatic value.", Int(status.reserveByteCount))
+        text.gauge("nexadb_disk_ballast_bytes", "The part of the reserve that is held as a file.", Int(status.ballastByteCount))
+        text.gauge("nexadb_disk_full", "1 while writes that add data are refused for lack of space.", engine.isLowOnSpace ? 1 : 0)
+        text.family("nexadb_disk_yields_total", "counter", "Times that a holder of disk space had to yield.")
+        for holder in SpaceHolder.allCases {
+            text.sample("nexadb_disk_yields_total", "holder=\"\(holder.rawValue)\"", status.yieldCounts[holder] ?? 0)
+        }
     }
 
     /// Read from the files, because a rollback usually precedes the first scrape of a process,

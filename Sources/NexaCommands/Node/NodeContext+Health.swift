@@ -7,7 +7,7 @@ import NexaStorage
 extension NodeContext {
     package func healthProblem() -> String? {
         let metrics = engine.metrics()
-        return metrics.refusal.map { "writes are refused: \($0)" } ?? damageReport?.description
+        return (metrics.refusal ?? engine.spaceProblem).map { "writes are refused: \($0)" } ?? damageReport?.description
             ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
             ?? (replicationState.isOfAnotherCluster ? ReplicationState.otherClusterAdvice : nil)
     }

@@ -96,7 +96,7 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
-        space = SpaceKeeper(store, logger: logger)
+        space = SpaceKeeper(store, checkpoints: checkpoints, logger: logger)
         compactor = Compactor(store, space, running: running, logger: logger)
         indexes = IndexKeeper(
             store, replicationState: replicationState, logger: logger, running: running, workerCount: configuration.workerCount)

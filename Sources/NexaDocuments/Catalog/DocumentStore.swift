@@ -63,6 +63,7 @@ extension EngineOptions {
     package static func documents(memoryByteCount: Int = 256 << 20) -> EngineOptions {
         var options = EngineOptions(memoryByteCount: memoryByteCount)
         options.counting = EntryCounting(replacingBits: DocumentFlags.replaced.rawValue, isCounted: { !IndexNote.isKey($0) })
+        options.addsData = KeySpace.addsData
         return options
     }
 }

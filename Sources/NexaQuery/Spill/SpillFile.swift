@@ -18,8 +18,6 @@ package final class SpillFile {
         let recordByteCountMax: Int
     }
 
-    /// The free space that is left on the disk for the log and the files of the database.
-    private static let reserveByteCount: UInt64 = 256 << 20
     private static let bufferByteCount: Int = 32 << 10
     /// The most dirty bytes in the page cache, so that the sync of a commit never waits for more of this file.
     private static let dirtyByteCountMax: Int = 512 << 10
@@ -119,14 +117,9 @@ package final class SpillFile {
     }
 
     private func checkFreeSpace() throws(DocumentError) {
-        let host = context.accountant.host
-        let free = host.fileSystem.freeByteCount(host.dataDirectory)
-        guard free != 0, free <= Self.reserveByteCount + UInt64(2 * Self.dirtyByteCountMax) else { return }
+        guard !context.accountant.host.admitsTemporary(byteCount: Self.dirtyByteCountMax) else { return }
         throw DocumentError(
-            .resultTooLarge,
-            "The request spills to disk, and temporary files must leave \(Self.reserveByteCount >> 20) MiB of the data "
-                + "directory's disk free",
-            details: [.init("limit", .int(Int64(Self.reserveByteCount)))])
+            .resultTooLarge, "The request spills to disk, and the data directory's disk is low on space (disk-reserve)")
     }
 
     // MARK: Reading

@@ -78,6 +78,9 @@ package enum NodeEvent: Sendable {
     case snapshotOffered(SessionID, through: LSN)
     /// The oldest record that the log still has.
     case logRetained(oldest: LSN)
+    /// The disk budget has released the log below this LSN, whatever `retain` asked for. Slots that
+    /// need it are lost.
+    case logReleased(below: LSN)
     /// `readChain` is done; nil when the log does not reach back so far.
     case chainRead(ChainQuestion, lsn: LSN, chain: UInt64?)
     /// The log cannot be written any more. Nothing is acknowledged from here on.

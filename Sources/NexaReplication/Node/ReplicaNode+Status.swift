@@ -3,6 +3,9 @@
 import NexaSystem
 
 extension ReplicaNode {
+    /// Whether this node is a follower that receives its leader's log.
+    package var isStreaming: Bool { role == .follower && following.phase == .streaming }
+
     /// Bounds the staleness of reads on this node, now and later. A leader is stale once it has not
     /// heard a commit quorum for so long that there may be another leader.
     package var freshness: Freshness {
@@ -40,7 +43,7 @@ extension ReplicaNode {
             peers: peers,
             slots: slots.statuses(endByteCount: end, options: setup.options, now: now))
         status.members = configuration.members
-        status.isStreaming = role == .follower && following.phase == .streaming
+        status.isStreaming = isStreaming
         status.isNewcomer = vote.standing == .newcomer
         if role == .leader { status.unconnectedPeers = unconnectedPeers(slots: status.slots) }
         return status

@@ -162,6 +162,7 @@ package struct ReplicaNode: Sendable {
         case .snapshotFailed(_, let reason): snapshotFailed(reason, into: &effects)
         case .snapshotOffered(let session, let lsn): snapshotOffered(session, through: lsn, into: &effects)
         case .logRetained(let oldest): log.oldestLSN = max(log.oldestLSN, oldest)
+        case .logReleased(let lsn): loseSlots(below: lsn, into: &effects)
         case .chainRead(let question, let lsn, let chain): chainRead(question, lsn, chain, into: &effects)
         case .logFailed(let reason): fail(reason, into: &effects)
         case .damage(let isPresent): setRepair(isDamaged: isPresent, isRequested: repair.isRequested)

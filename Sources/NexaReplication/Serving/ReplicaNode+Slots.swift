@@ -54,6 +54,11 @@ extension ReplicaNode {
         updateRetention(into: &effects)
     }
 
+    mutating func loseSlots(below lsn: LSN, into effects: inout [NodeEffect]) {
+        for name in slots.lose(below: lsn) { effects.append(.alarm(.slotLost(name, reason: "the disk is low on space"))) }
+        updateRetention(into: &effects)
+    }
+
     /// Says from where the log has to be kept, when that has changed.
     mutating func updateRetention(into effects: inout [NodeEffect]) {
         var from = slots.retainFrom ?? .max

@@ -3,7 +3,7 @@
 // Only the time for which the node ran without the follower counts as age, so that no slot is lost because the node itself was
 // down.
 //
-//     reserved --(follower behind by more than slotByteCountMax, or away for slotAgeMax)--> lost --(new handshake)--> reserved
+//     reserved --(beyond slotByteCountMax, slotAgeMax or the disk budget)--> lost --(new handshake)--> reserved
 
 import NexaSystem
 import NexaWire

@@ -82,6 +82,14 @@ struct SlotTable: Sendable {
         return lost
     }
 
+    /// Gives up the slots that need a record before `lsn`, and returns their names.
+    mutating func lose(below lsn: LSN) -> [String] {
+        let lost = slots.indices.filter { slots[$0].state == .reserved && slots[$0].restartLSN < lsn }
+        for index in lost { slots[index].state = .lost }
+        changeCount += UInt64(lost.count)
+        return lost.map { slots[$0].name }
+    }
+
     /// Drops the slots of followers that have been away for `age` and, as `isElsewhere` says, do not come back.
     mutating func forget(awayFor age: Microseconds, now: Microseconds, isElsewhere: (NodeID) -> Bool) {
         let before = slots.count

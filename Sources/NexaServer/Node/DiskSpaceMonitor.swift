@@ -1,5 +1,6 @@
-/// Detects that a full disk has free space again. The node then restarts in the same process: its
-/// in-memory state may be ahead of the failed WAL, and recovery rebuilds it from the disk.
+/// Detects that a WAL that ran out of space despite the disk budget has space again.
+/// The node then restarts in the same process: its in-memory state may be ahead of the failed WAL,
+/// and recovery rebuilds it from the disk.
 ///
 /// This applies only to out-of-space errors. After any other I/O error, writes are refused until an
 /// operator restarts the node: the disk may fail again, and in a cluster another node can lead.
@@ -11,7 +12,7 @@ struct DiskSpaceMonitor: Sendable {
     private static let interval: Duration = .seconds(1)
     /// The minimum time between restarts, so that a disk that refills at once causes no restart
     /// loop.
-    private static let pause: Duration = .seconds(60)
+    private static let pause: Duration = .seconds(10)
 
     let engine: Engine
     let logger: Logger

@@ -130,7 +130,6 @@ package final class NexaNode: Sendable {
             if let tls {
                 group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
             }
-            context.tidyCheckpoints(on: group.next(), pools.work)
             context.indexes.start()
             context.space.start()
             return NexaNode(
@@ -165,6 +164,7 @@ package final class NexaNode: Sendable {
                 ])
         }
         options.retainedSegmentCount = configuration.changeLogByteCount.value.dividedUp(by: options.segmentByteCount)
+        options.reserveByteCount = UInt64(configuration.diskReserve.value)
         options.tableFormatVersion = UInt16(configuration.tableFormat)
         options.follows = configuration.replicates
         if configuration.replicates { options.retention[RetentionNames.start] = 1 }
@@ -196,8 +196,7 @@ package final class NexaNode: Sendable {
             }
             let replicationState = ReplicationState(isClustered: configuration.replicates)
             let checkpoints = HeldCheckpoints(
-                engine: engine, directory: configuration.dataDirectory, fileSystem: fileSystem,
-                logByteCountMax: configuration.replicationOptions.slotByteCountMax,
+                engine: engine, logByteCountMax: configuration.replicationOptions.slotByteCountMax,
                 logAgeMax: configuration.replicationOptions.slotAgeMax)
             let replication =
                 configuration.replicates

@@ -70,7 +70,7 @@ package struct NodeService: Sendable {
             (node, gateway) = try await start(configuration, counters)
             if restart == .diskSpaceRecovered {
                 lastDiskFullRestart = .now
-                logger.notice("disk space is available again: accepting writes")
+                logger.notice("disk space is available again: the log is open")
             }
         }
         logger.info("stopping")

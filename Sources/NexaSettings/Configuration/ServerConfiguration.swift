@@ -126,6 +126,9 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var operationByteCountMax: ByteCount = .init(1 << 30)
     @Configured(.byteCount("change-log-bytes", "WAL retained for resuming change streams", \.changeLogByteCount))
     package var changeLogByteCount: ByteCount = .init(256 << 20)
+    @Configured(
+        .byteCount("disk-reserve", "free disk space below which writes that add data are refused, 0: automatic", \.diskReserve))
+    package var diskReserve: ByteCount = .init(0)
     @Configured(.byteCount("scrub-rate", "bytes per second that the background scrub reads, 0: disabled", \.scrubByteRate))
     package var scrubByteRate: ByteCount = .init(8 << 20)
     @Configured(.limit("scrub-interval", "minimum interval between the starts of two scrub passes", \.scrubInterval))

@@ -1,7 +1,6 @@
 // Does the compaction that was picked: a move or a drop changes only the manifest, anything else is a merge. The inputs stay until
 // the edit is durable and their last reader has ended; the outputs are durable before the edit names them.
 
-import Glibc
 import NexaSystem
 import NexaTable
 import Synchronization
@@ -24,7 +23,8 @@ extension Engine {
                 return true
             }
             if !LevelShape(levels: levels, policy: policy).isUrgent && background.mayDefer() { return false }
-            try merge(pick, in: version, boundaries: boundaries, effort: .fast) { _ in }
+            let space = CompactionSpace(pick, levels: levels, engine: self)
+            try merge(space, in: version, boundaries: boundaries, effort: .fast) { _ in }
             return true
         }
     }
@@ -40,24 +40,16 @@ extension Engine {
             let version: Version = views.load().view.version
             let boundaries: RetentionBoundaries = snapshots.boundaries { visibleLSN }
             if try dropCoveredTables(of: version, boundaries: boundaries) { return true }
-            guard let pick = range.pick(levels: version.files, policy: CompactionPolicy(options, plan)) else { return false }
+            guard let wanted = range.pick(levels: version.files, policy: CompactionPolicy(options, plan)) else { return false }
+            let space = CompactionSpace(wanted, levels: version.files, engine: self)
+            let pick = space.pick
             let isLast: Bool = pick.outputLevel == Version.levelCount - 1
             let byteCount: Double = isLast ? Double((pick.inputs + pick.overlapping).byteCount) : 0
             try check(0)
-            try merge(pick, in: version, boundaries: boundaries, effort: isLast ? effort : .fast) {
+            try merge(space, in: version, boundaries: boundaries, effort: isLast ? effort : .fast) {
                 (share: Double) throws(StorageError) in try check(UInt64(byteCount * share))
             }
             return true
-        }
-    }
-
-    /// For work that can be left undone: throws `ENOSPC` while the disk has no room for another log
-    /// segment. A full disk is final for the log.
-    func checkFreeSpaceForLog() throws(StorageError) {
-        // 0 also stands for a file system that does not tell.
-        let free: UInt64 = fileSystem.freeByteCount(layout.directory)
-        if free > 0 && free < UInt64(options.segmentByteCount) {
-            throw .io(operation: "compact", path: layout.tableDirectory, errno: ENOSPC)
         }
     }
 
@@ -96,11 +88,14 @@ extension Engine {
         counters.trivialMoveCount.add(1, ordering: .relaxed)
     }
 
-    /// `check` gets the share of the entries that were read.
+    /// `check` gets the share of the entries that were read. Changes nothing if the disk budget
+    /// asks for a smaller step.
     private func merge(
-        _ pick: CompactionPick, in version: Version, boundaries: RetentionBoundaries, effort: CompressionEffort,
+        _ space: CompactionSpace, in version: Version, boundaries: RetentionBoundaries, effort: CompressionEffort,
         check: (Double) throws(StorageError) -> Void
     ) throws(StorageError) {
+        guard try space.mayContinue() else { return }
+        let pick = space.pick
         let reading = TableReadOptions(fillCache: false, mayBlock: true)
         var children: [InternalIterator] = []
         var tombstones: [RangeTombstone] = []
@@ -122,12 +117,20 @@ extension Engine {
         let read: [TableFile] = pick.inputs + pick.overlapping
         let entryCount: Double = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
         var pacer = Pacer(yieldsToReaders: effort == .strong)
-        let files = try MergeJob.run(
-            children.count == 1 ? children[0] : MergingIterator(children), store: tableStore, plan: plan
-        ) { (readCount: Int) throws(StorageError) in
-            if background.mustStop { throw .closed }
-            try check(min(Double(readCount) / entryCount, 1))
-            pacer.rest(self)
+        let source = children.count == 1 ? children[0] : MergingIterator(children)
+        var fits = true
+        let files: [TableFile]
+        do throws(StorageError) {
+            files = try MergeJob.run(source, store: tableStore, plan: plan) { (readCount: Int) throws(StorageError) in
+                if background.mustStop { throw .closed }
+                fits = try space.mayContinue()
+                if !fits { throw .wouldBlock }
+                try check(min(Double(readCount) / entryCount, 1))
+                pacer.rest(self)
+            }
+        } catch {
+            if fits { throw error }
+            return
         }
         var edit = VersionEdit()
         edit.added = files

@@ -59,7 +59,7 @@ package final class ManualCompaction: Sendable {
     }
 
     /// Does the flush or one compaction. False when nothing is left or the job is cancelled. Throws
-    /// `ENOSPC` before it would take the room that the log needs, and `closed`.
+    /// `ENOSPC` before it would take the space that a restart needs, and `closed`.
     package func step() throws(StorageError) -> Bool {
         do throws(StorageError) {
             return try engine.background.whileOpen { () throws(StorageError) -> Bool in
@@ -105,7 +105,6 @@ package final class ManualCompaction: Sendable {
         let doneMax: UInt64 = total - total / 100
         let didCompact: Bool = try engine.compactStep(range, effort: .strong) { (finished: UInt64) throws(StorageError) in
             if isCancelled { throw .closed }
-            try engine.checkFreeSpaceForLog()
             done.store(min(before + finished, doneMax), ordering: .releasing)
         }
         if didCompact { done.max(min(total - min(pendingByteCount(), total), doneMax), ordering: .releasing) }

@@ -134,8 +134,7 @@ package final class Maintenance {
         do throws(StorageError) {
             let continues: Bool = try engine.compactStep(range, effort: effort) { (_: UInt64) throws(StorageError) in
                 let allowed: UInt64 = Self.idleByteCount(MonotonicClock.nanoseconds() - start + 4 * Self.tickNanoseconds)
-                if engine.batchByteCount - byteCount > allowed { throw .wouldBlock }
-                try engine.checkFreeSpaceForLog()
+                if engine.batchByteCount - byteCount > allowed || engine.isLowOnSpace { throw .wouldBlock }
             }
             if continues { idleNanoseconds = Self.idleNanosecondsMin } else { job = nil }
             return true

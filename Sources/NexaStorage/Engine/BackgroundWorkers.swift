@@ -267,6 +267,8 @@ final class BackgroundWorkers: Sendable {
         run(flushBell, flushFailure) { () throws(StorageError) in
             if self.takesActive.exchange(false, ordering: .relaxed) { try engine.closeActiveMemTable() }
             try engine.closeRequestedMemTable()
+            // Before the flush, which may need the space. `releaseLog` reports what can fail here.
+            if engine.space.needsYield.exchange(false, ordering: .relaxed) { try? engine.enforceDiskBudget() }
             let didFlush = try engine.flushClosedMemTables()
             if didFlush { self.wakeCompaction() }
             try engine.releaseLog()

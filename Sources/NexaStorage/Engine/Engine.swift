@@ -58,6 +58,7 @@ package final class Engine: Sendable {
     let appending = NexaLock()
     let catalogObservers = LogObservers<UnsafeRawBufferPointer>()
     let retentionFloors: RetentionFloors
+    let space: SpaceAccount
     let flushCeiling = Atomic<LSN>(.max)
     /// Guarded by `appending`.
     let replicatedInput = ReplicatedInput()
@@ -83,6 +84,7 @@ package final class Engine: Sendable {
         manifest = parts.manifest
         epochs = parts.epochs
         retentionFloors = RetentionFloors(parts.options.retention)
+        space = parts.space
         background = BackgroundWorkers(manual: parts.options.backgroundWork == .manual)
     }
 
@@ -103,6 +105,7 @@ package final class Engine: Sendable {
         var manifest: ManifestWriter
         var epochs: EngineEpochs
         var witnessedLSN: LSN
+        var space: SpaceAccount
     }
 
     /// Finishes the log with an END record and stops all work. Later calls do nothing; commits throw `closed`.
@@ -155,6 +158,7 @@ package final class Engine: Sendable {
         _ batch: WriteBatch, changesCatalog: Bool = false, durability: Durability, mayBlock: Bool = true
     ) throws(StorageError) -> LSN {
         guard batch.count > 0 else { return pipeline.positions.reserved }
+        if !space.spend(batch.byteCount) { try admit(batch) }
         let lsn = try pipeline.commit(
             batch, type: changesCatalog ? .ddl : .batch, durability: durability, mayBlock: mayBlock)
         background.noteCommit()

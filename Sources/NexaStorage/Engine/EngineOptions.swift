@@ -73,6 +73,17 @@ package struct EngineOptions: Sendable {
     package var retainedSegmentCount = 0
     /// Retention floors that hold from the start, by name: see `Engine.setRetention`.
     package var retention: [String: LSN] = [:]
+    /// The reserve of the `DiskBudget`; 0 derives it from the volume's size. Nil: no budget and no
+    /// ballast, for tools. With a budget, the files are scaled down on a small volume.
+    package var reserveByteCount: UInt64?
+    /// Whether a batch with this payload is refused while the disk is low on space.
+    package var addsData: @Sendable (UnsafeRawBufferPointer) -> Bool = { payload in
+        var cursor = BatchCursor(payload)
+        while let operation = try? cursor.next() {
+            if operation.kind == .put { return true }
+        }
+        return false
+    }
     /// Opens as a follower: commits are refused until `beginEpoch`.
     package var follows = false
     /// Identity of a store that is created; nil takes a random one. A follower that starts empty takes its leader's.

@@ -72,7 +72,7 @@ extension Engine {
     /// Everything in `slots` becomes tables of L0, durably, which take their place in the view.
     private func replace(_ slots: [MemTableSlot], flushedLSN: LSN) throws(StorageError) {
         let boundaries = snapshots.boundaries { visibleLSN }
-        let tables = try writeTables(of: slots, boundaries: boundaries)
+        let tables = try space.ballast.backing { () throws(StorageError) in try writeTables(of: slots, boundaries: boundaries) }
         for table in tables { table.openAhead() }
         var edit = VersionEdit()
         edit.added = tables.map(\.file)

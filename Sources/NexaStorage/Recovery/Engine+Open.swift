@@ -31,11 +31,21 @@ extension Engine {
         }
         let lock = try fileSystem.lockFile(layout.lockPath)
         do {
-            let keptTail = try SnapshotSwap.complete(layout, fileSystem: fileSystem)
-            let opener = try StoreOpener(layout: layout, fileSystem: fileSystem, options: options)
-            let engine = Engine(try opener.recover(lock: lock), keptTail: keptTail)
+            let volume = options.reserveByteCount == nil ? 0 : fileSystem.volumeByteCount(directory)
+            let space = SpaceAccount(
+                layout, fileSystem: fileSystem, reserveByteCount: options.reserveByteCount, volumeByteCount: volume)
+            let options = volume == 0 ? options : options.fitted(toVolumeOf: volume)
+            let keptTail = try space.ballast.backing { () throws(StorageError) in
+                try SnapshotSwap.complete(layout, fileSystem: fileSystem)
+            }
+            let (engine, obsoleteSegments) = try space.ballast.backing { () throws(StorageError) in
+                let opener = try StoreOpener(layout: layout, fileSystem: fileSystem, options: options, space: space)
+                return (Engine(try opener.recover(lock: lock), keptTail: keptTail), opener.obsoleteSegments)
+            }
             // Before any thread writes a table: until an edit names it, it looks like an orphan.
-            engine.removeOrphans(obsoleteSegments: opener.obsoleteSegments)
+            engine.removeOrphans(obsoleteSegments: obsoleteSegments)
+            space.measure()
+            engine.growBallast()
             engine.start()
             return engine
         } catch {

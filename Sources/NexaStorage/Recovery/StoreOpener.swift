@@ -9,6 +9,7 @@ final class StoreOpener {
     private let layout: StoreLayout
     private let fileSystem: any FileSystem
     private let options: EngineOptions
+    private let space: SpaceAccount
     private let plan: MemoryPlan
     private let cache: BlockCache
     private let manifest: ManifestWriter
@@ -23,7 +24,8 @@ final class StoreOpener {
     /// Segments that the manifest does not need any more, to be given up after a successful open.
     private(set) var obsoleteSegments: [UInt64] = []
 
-    init(layout: StoreLayout, fileSystem: any FileSystem, options: EngineOptions) throws(StorageError) {
+    init(layout: StoreLayout, fileSystem: any FileSystem, options: EngineOptions, space: SpaceAccount) throws(StorageError) {
+        self.space = space
         self.layout = layout
         self.fileSystem = fileSystem
         self.options = options
@@ -92,8 +94,9 @@ final class StoreOpener {
             try self.replay(record, payload)
         }
         obsoleteSegments = recovered.obsolete
-        let logOptions = LogOptions(
+        var logOptions = LogOptions(
             segmentByteCount: options.segmentByteCount, preparesInBackground: options.backgroundWork == .threads)
+        logOptions.makeRoom = { [space] in space.ballast.release() }
         let segments = LogSegments(
             directory: layout.logDirectory, fileSystem: fileSystem, options: logOptions, segments: recovered.segments,
             marks: recovered.marks)
@@ -121,7 +124,7 @@ final class StoreOpener {
             views: ViewStore(View(memTables: [active], version: version, floor: witnessedLSN, counts: counts)),
             tableStore: tableStore,
             segments: segments, pipeline: pipeline, log: GroupCommit(pipeline: pipeline, writer: writer), manifest: manifest,
-            epochs: EngineEpochs(epochs), witnessedLSN: witnessedLSN)
+            epochs: EngineEpochs(epochs), witnessedLSN: witnessedLSN, space: space)
     }
 
     /// A table is opened when it is read; that it is there, whole in length, is known from the start.

@@ -1,14 +1,39 @@
 // From where on the log is still needed: one floor for each name, usually that of a follower. The log keeps every segment that a
-// floor, or the next recovery, needs. The engine sets no limit: the owner of a floor watches `retention` and drops those that
-// hold too much.
+// floor, or the next recovery, needs. The owner of a floor enforces its own limits; the disk
+// budget raises the floors in `RetentionNames` when space runs out.
 
 import NexaSystem
 import NexaWAL
+import Synchronization
+
+/// The floors that yield to the disk budget.
+package enum RetentionNames {
+    package static let slots = "followers"
+    /// Stands in for the slots from startup until they are known.
+    package static let start = "start"
+    /// The first record that is not known to be archived.
+    package static let archive = "archive"
+    private static let checkpointPrefix = "checkpoint "
+
+    /// The log after a checkpoint that a follower is fetching.
+    package static func checkpoint(_ id: UInt64) -> String { checkpointPrefix + "\(id)" }
+
+    static func holder(of name: String) -> SpaceHolder? {
+        switch name {
+        case slots: .slots
+        case start: .startupHold
+        case archive: .archive
+        default: name.hasPrefix(checkpointPrefix) ? .checkpoints : nil
+        }
+    }
+}
 
 /// Named floors. Guarded by a lock of its own.
 final class RetentionFloors: Sendable {
     private let lock = NexaLock()
     nonisolated(unsafe) private var floors: [String: LSN]
+    /// Where `release` has moved floors, until their owners ask.
+    nonisolated(unsafe) private var released: [String: LSN] = [:]
 
     init(_ floors: [String: LSN]) { self.floors = floors }
 
@@ -17,7 +42,24 @@ final class RetentionFloors: Sendable {
     /// The lowest LSN that a floor needs; nil when there is none.
     var lowest: LSN? { lock.withLock { floors.values.min() } }
 
-    func set(_ name: String, _ lsn: LSN?) { lock.withLock { floors[name] = lsn } }
+    func set(_ name: String, _ lsn: LSN?) {
+        lock.withLock {
+            // Until its owner knows of a release, it may set the old position again.
+            floors[name] = lsn.map { released.isEmpty ? $0 : max($0, released[name] ?? 0) }
+            if lsn == nil { released[name] = nil }
+        }
+    }
+
+    /// Raises a floor against its owner's will. False if it is gone or has moved there meanwhile.
+    func release(_ name: String, below lsn: LSN) -> Bool {
+        lock.withLock {
+            guard let floor = floors[name], floor < lsn else { return false }
+            (floors[name], released[name]) = (lsn, lsn)
+            return true
+        }
+    }
+
+    func takeReleased(_ name: String) -> LSN? { lock.withLock { released.removeValue(forKey: name) } }
 }
 
 /// What one floor keeps.
@@ -49,6 +91,9 @@ extension Engine {
         background.wakeFlush()
     }
 
+    /// The LSN to which the disk budget has raised this floor since the last call, if it has.
+    package func takeReleasedLSN(_ name: String) -> LSN? { retentionFloors.takeReleased(name) }
+
     /// Bytes of log from the segment of `lsn` to the end.
     package func logByteCount(from lsn: LSN) -> UInt64 { segments.byteCount(from: lsn) }
 
@@ -78,8 +123,11 @@ extension Engine {
 
     /// The lowest segment that is needed when tables hold everything up to `flushedLSN`.
     func logLow(flushedLSN: LSN) -> UInt64? {
-        segments.lowID(
-            needed: min(flushedLSN + 1, retentionFloors.lowest ?? .max), keepingBefore: options.retainedSegmentCount)
+        let lsn = min(flushedLSN + 1, retentionFloors.lowest ?? .max)
+        guard let needed = segments.lowID(needed: lsn),
+            let withChangeLog = segments.lowID(needed: lsn, keepingBefore: options.retainedSegmentCount)
+        else { return nil }
+        return min(needed, max(withChangeLog, space.changeLogLow.load(ordering: .relaxed)))
     }
 
     /// Gives up the segments that the manifest does not name any more. After a failed log was left behind, the manifest names

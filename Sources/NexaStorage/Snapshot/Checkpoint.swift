@@ -72,6 +72,13 @@ extension Engine {
         }
     }
 
+    /// Removes the files of a snapshot whose transfer was abandoned. None may be in progress.
+    package func discardIncomingSnapshot() {
+        let incoming = StoreLayout(directory: layout.incomingDirectory)
+        guard !fileSystem.exists(Path.join(incoming.directory, SnapshotSwap.readyName)) else { return }
+        try? Checkpoint.remove(incoming, fileSystem: fileSystem)
+    }
+
     /// Checkpoints that an earlier run left behind. What cannot be removed stays.
     func removeCheckpoints() {
         guard fileSystem.exists(layout.checkpointsDirectory) else { return }

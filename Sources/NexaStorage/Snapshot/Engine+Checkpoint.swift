@@ -12,7 +12,7 @@ extension Engine {
     @discardableResult
     package func checkpoint(into directory: String) throws(StorageError) -> CheckpointManifest {
         // The record at the copy's end must stay in the log until its chain is known.
-        let floor = "checkpoint into \(directory)"
+        let floor = "copy into \(directory)"
         setRetention(floor, oldestNeededLSN: editing.withLock { manifest.state.flushedLSN } + 1)
         defer { dropRetention(floor) }
         try flush()

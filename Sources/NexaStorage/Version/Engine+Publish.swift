@@ -12,7 +12,7 @@ extension Engine {
             edit.nextFile = tableStore.nextFileNumber
             edit.epochs = epochs.missing(in: manifest.state.epochs, through: durableLSN)
             if let low = edit.walLow { edit.walLow = max(low, manifest.state.walLow) }
-            try appendToManifest(edit)
+            try space.ballast.backing { () throws(StorageError) in try appendToManifest(edit) }
             let moved = Set(edit.added.map(\.number))
             let gone = Set(edit.removed.map(\.number)).subtracting(moved)
             views.update { view in

@@ -7,6 +7,7 @@
 //     DIR/checkpoints/<name>/       what is copied to others now (Snapshot/Checkpoint.swift)
 //     DIR/incoming/                 what is copied from another now (Snapshot/SnapshotInstaller.swift)
 //     DIR/rollback/*.nxr            what was cut off the log, for people (Replication/RollbackFile.swift)
+//     DIR/ballast                   empty space for a full disk (Space/Ballast.swift)
 //     DIR/damaged-tables            tables to verify at the next start (NexaServer)
 //     DIR/RESTORING                 a backup is being copied into DIR: until this is gone DIR is no store (NexaBackup)
 
@@ -25,6 +26,7 @@ package struct StoreLayout: Sendable {
     package var checkpointsDirectory: String { Path.join(directory, "checkpoints") }
     package var incomingDirectory: String { Path.join(directory, "incoming") }
     package var rollbackDirectory: String { Path.join(directory, "rollback") }
+    var ballastPath: String { Path.join(directory, "ballast") }
     /// Written and removed at once, to see whether there is room.
     var spaceProbePath: String { Path.join(directory, "room.tmp") }
     /// Holds what a long sort or aggregation cannot keep in memory. Its name is removed as soon as the file is open.

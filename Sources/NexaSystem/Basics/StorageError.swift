@@ -1,3 +1,5 @@
+import Glibc
+
 /// The errors of the storage engine. Each case carries what a person needs to act on it.
 package enum StorageError: Error, Equatable, Sendable {
     /// A system call failed. `errno` is the system's own number.
@@ -24,6 +26,12 @@ package enum StorageError: Error, Equatable, Sendable {
     case closed
     /// A read with `mayBlock: false` needs the disk.
     case wouldBlock
+
+    /// The disk is full or the quota is exceeded.
+    package var isOutOfSpace: Bool {
+        if case .io(_, _, let number) = self { return number == ENOSPC || number == EDQUOT }
+        return false
+    }
 }
 
 /// Damage of durable data: where it is, why it is not a torn tail, and the command that helps.

@@ -65,6 +65,8 @@ package protocol FileSystem: AnyObject, Sendable {
     func lockFile(_ path: String) throws(StorageError) -> any FileLock
     /// Bytes that this process may still write there; 0 when unknown.
     func freeByteCount(_ directory: String) -> UInt64
+    /// The size of the volume that holds the directory; 0 when unknown.
+    func volumeByteCount(_ directory: String) -> UInt64
     /// Executes reads of its own files in any order, and returns when none is in flight. Calls
     /// `completion` on this thread once for each, with its place and whether its buffer was filled.
     func read(_ reads: [FileRead], completion: (Int, Bool) -> Void)
@@ -123,6 +125,7 @@ package protocol FileLock: AnyObject, Sendable {
 extension FileSystem {
     package func openDirect(_ path: String) throws(StorageError) -> any ReadableFile { try open(path, .read) }
     package func removeLarge(_ path: String) throws(StorageError) { try remove(path) }
+    package func volumeByteCount(_ directory: String) -> UInt64 { 0 }
     package var readMethod: ReadMethod { .sequential }
 
     package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {

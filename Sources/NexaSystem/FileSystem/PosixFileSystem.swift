@@ -120,7 +120,18 @@ package final class PosixFileSystem: FileSystem {
     package func freeByteCount(_ directory: String) -> UInt64 {
         var status = statvfs()
         guard statvfs(directory, &status) == 0 else { return 0 }
-        return UInt64(status.f_bavail) * UInt64(status.f_frsize)
+        return Self.byteCount(ofBlocks: status.f_bavail, status)
+    }
+
+    package func volumeByteCount(_ directory: String) -> UInt64 {
+        var status = statvfs()
+        return statvfs(directory, &status) == 0 ? Self.byteCount(ofBlocks: status.f_blocks, status) : 0
+    }
+
+    /// Saturates: some network file systems report the largest block count.
+    private static func byteCount(ofBlocks count: UInt, _ status: statvfs) -> UInt64 {
+        let (product, overflows) = UInt64(count).multipliedReportingOverflow(by: UInt64(status.f_frsize))
+        return overflows ? .max : product
     }
 
     private func check(_ result: Int32, _ operation: String, _ path: String) throws(StorageError) {

@@ -224,6 +224,8 @@ package final class CrashFileSystem: FileSystem, @unchecked Sendable {
         }
     }
 
+    package func volumeByteCount(_ directory: String) -> UInt64 { capacity }
+
     package func freeByteCount(_ directory: String) -> UInt64 {
         lock.withLock {
             var seen: Set<ObjectIdentifier> = []

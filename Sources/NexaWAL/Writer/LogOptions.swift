@@ -9,6 +9,8 @@ package struct LogOptions: Sendable {
     /// Whether a thread of its own prepares the next segment. Off in simulations, where calls must have the same order in every
     /// run.
     package var preparesInBackground: Bool
+    /// Called when the log needs a segment and the disk has no space for it. True: space was freed.
+    package var makeRoom: @Sendable () -> Bool = { false }
 
     package init(segmentByteCount: Int = 64 << 20, starterByteCount: Int = 4 << 20, preparesInBackground: Bool = true) {
         self.segmentByteCount = segmentByteCount

@@ -92,7 +92,18 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             return result
         }
         if case .success(let file) = prepared { return file }
-        return try prepare(id, byteCount: UInt64(min(options.segmentByteCount, options.starterByteCount)))
+        let byteCount = UInt64(min(options.segmentByteCount, options.starterByteCount))
+        return try makingRoom { () throws(StorageError) in try prepare(id, byteCount: byteCount) }
+    }
+
+    /// Repeats an allocation that found no space if `LogOptions.makeRoom` frees some.
+    func makingRoom<Value>(_ allocate: () throws(StorageError) -> Value) throws(StorageError) -> Value {
+        do {
+            return try allocate()
+        } catch {
+            guard error.isOutOfSpace, options.makeRoom() else { throw error }
+            return try allocate()
+        }
     }
 
     /// Takes over a file that the log does not need any more.
@@ -114,13 +125,16 @@ package final class LogSegmentPreparer: @unchecked Sendable {
     }
 
     /// Removes the spare segments beyond `target`. One that cannot be removed is retired again at the next start.
-    package func removeSpares(beyond target: LogDemand.Target) {
+    /// False: there was none.
+    @discardableResult
+    package func removeSpares(beyond target: LogDemand.Target) -> Bool {
         let paths: [String] = condition.withLock {
             let all: [String] = spares.map(\.path)
             spares = Array(spares.filter { fits($0.byteCount, target) }.prefix(target.spareCount))
             return all.filter { path in !spares.contains { $0.path == path } }
         }
         for path in paths { try? fileSystem.removeLarge(path) }
+        return !paths.isEmpty
     }
 
     /// Replaces a prepared file that is too large for `target`. False: there is none.

@@ -96,6 +96,17 @@ package final class LogSegments: @unchecked Sendable {
         lock.withLock { segments.reduce(0) { $0 + ($1.id < id ? $1.byteCount : 0) } }
     }
 
+    /// The oldest segment from which on the files take at most `byteCount`; nil if the last is larger.
+    package func oldest(within byteCount: UInt64) -> Segment? {
+        lock.withLock {
+            var total: UInt64 = 0
+            return segments.reversed().prefix {
+                total += $0.byteCount
+                return total <= byteCount
+            }.last
+        }
+    }
+
     /// Preallocated bytes behind the last record.
     package var unusedByteCount: UInt64 {
         lock.withLock {
@@ -118,6 +129,13 @@ package final class LogSegments: @unchecked Sendable {
         }
         byteCount = try file.byteCount()
         lock.withLock { if let index = segments.firstIndex(where: { $0.id == id }) { segments[index].byteCount = byteCount } }
+    }
+
+    /// Truncates the segments that a restart has left mostly empty, under the same conditions.
+    package func truncateEnded() throws(StorageError) {
+        for segment in all.dropLast() {
+            if let end = segment.end, end.offset < segment.byteCount / 2 { try truncateBehindEnd(segment.id) }
+        }
     }
 
     /// Bytes of log from the segment that holds `lsn`, or else the oldest one, up to what is durable.

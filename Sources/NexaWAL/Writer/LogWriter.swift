@@ -204,7 +204,7 @@ extension LogWriter {
             do throws(StorageError) {
                 let needed = UInt64(LogFileHeader.blockByteCount + recordByteCount) + LogWriter.tailRoom
                 if try next.byteCount() < needed {
-                    try next.preallocate(needed)
+                    try segments.preparer.makingRoom { () throws(StorageError) in try next.preallocate(needed) }
                     try next.sync()
                 }
                 let nextByteCount = try next.byteCount()

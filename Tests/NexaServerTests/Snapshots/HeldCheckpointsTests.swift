@@ -8,11 +8,12 @@ import NexaTestKit
 import Testing
 
 @Suite struct HeldCheckpointsTests {
-    private func engine(_ disk: any FileSystem) throws -> Engine {
+    private func engine(_ disk: any FileSystem, reserve: UInt64? = nil) throws -> Engine {
         var options = EngineOptions(memoryByteCount: 8 << 20)
         options.memTableByteCount = 256 << 10
         options.logBufferByteCount = 64 << 10
         options.segmentByteCount = 256 << 10
+        options.reserveByteCount = reserve
         options.backgroundWork = .manual
         let engine = try Engine.open(directory: "/data", fileSystem: disk, options: options)
         for index in 0..<500 { try engine.writeDurably { $0.put("key\(index)", "value \(index)") } }
@@ -23,7 +24,7 @@ import Testing
 
     @Test func whatIsDoneWithIsRemovedWhenItsLastHolderSaysSo() throws {
         let disk = CrashFileSystem()
-        let checkpoints = HeldCheckpoints(engine: try engine(disk), directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: try engine(disk))
         let held = try checkpoints.make(.follower, for: ["a"])
         #expect(checkpoints.join("b") { $0.id == held.id } != nil)
         #expect(checkpoints.join("c") { $0.id == held.id + 1 } == nil)
@@ -38,7 +39,7 @@ import Testing
 
     @Test func nobodyWhoGoesAwayLeavesAnythingBehind() throws {
         let disk = CrashFileSystem()
-        let checkpoints = HeldCheckpoints(engine: try engine(disk), directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: try engine(disk))
         let (backup, follower) = (try checkpoints.make(.backup, for: ["b"]), try checkpoints.make(.follower, for: ["f"]))
         let start = HeldCheckpoints.now()
         #expect(checkpoints.tidy(now: start + HeldCheckpoints.Purpose.backup.lifetime / 2).isEmpty)
@@ -56,7 +57,7 @@ import Testing
     @Test func theLogBehindAFollowersCopyIsKeptAsLongAsTheCopy() throws {
         let disk = CrashFileSystem()
         let engine = try engine(disk)
-        let checkpoints = HeldCheckpoints(engine: engine, directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: engine)
         _ = try checkpoints.make(.backup, for: ["x"])
         #expect(engine.retention.isEmpty)
         let held = try checkpoints.make(.follower, for: ["a"])
@@ -79,7 +80,7 @@ import Testing
         let disk = CrashFileSystem()
         let engine = try engine(disk)
         let checkpoints = HeldCheckpoints(
-            engine: engine, directory: "/data", fileSystem: disk, logByteCountMax: 1 << 20, logAgeMax: 60_000_000)
+            engine: engine, logByteCountMax: 1 << 20, logAgeMax: 60_000_000)
         let held = try checkpoints.make(.follower, for: ["a"])
         #expect(checkpoints.tidy().isEmpty)
         for index in 0..<3_000 { try engine.writeDurably { $0.put("key\(index)", String(repeating: "v", count: 500)) } }
@@ -92,7 +93,7 @@ import Testing
 
     @Test func aFewBackupsAtATimeAndFollowersBeside() throws {
         let disk = CrashFileSystem()
-        let checkpoints = HeldCheckpoints(engine: try engine(disk), directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: try engine(disk))
         let held = try (0..<HeldCheckpoints.backupCountMax).map { try checkpoints.make(.backup, for: ["\($0)"]) }
         #expect(throws: StorageError.self) { try checkpoints.make(.backup, for: ["one too many"]) }
         _ = try checkpoints.make(.follower, for: ["f"])
@@ -100,11 +101,11 @@ import Testing
         _ = try checkpoints.make(.backup, for: ["again"])
     }
 
-    @Test func aBackupThatKeepsMoreThanIsFreeIsGivenUp() throws {
+    @Test func aBackupThatKeepsTablesYieldsToTheDiskBudget() throws {
         let disk = CrashFileSystem(capacity: 16 << 20)
-        let engine = try engine(disk)
+        let engine = try engine(disk, reserve: 2 << 10)
         try engine.flush()
-        let checkpoints = HeldCheckpoints(engine: engine, directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: engine)
         let held = try checkpoints.make(.backup, for: ["b"])
         #expect(engine.byteCountKept(by: held.checkpoint) == 0 && checkpoints.tidy().isEmpty)
         // So many tables of the same keys that they are merged.
@@ -123,7 +124,7 @@ import Testing
 
     @Test func oneThatIsLetGoOfWhileItIsReadIsNotThere() throws {
         let disk = FaultFileSystem(CrashFileSystem())
-        let checkpoints = HeldCheckpoints(engine: try engine(disk), directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: try engine(disk))
         let held = try checkpoints.make(.backup, for: ["b"])
         let get = SnapshotGet(id: held.id, file: 0, offset: 0, byteCount: 10)
         #expect(try checkpoints.read(get)?.bytes.count == 10)
@@ -135,7 +136,7 @@ import Testing
 
     @Test func piecesEndWithTheirFileAndAreOfWhatIsThereOnly() throws {
         let disk = CrashFileSystem()
-        let checkpoints = HeldCheckpoints(engine: try engine(disk), directory: "/data", fileSystem: disk)
+        let checkpoints = HeldCheckpoints(engine: try engine(disk))
         let held = try checkpoints.make(.backup, for: ["b"])
         let files = held.checkpoint.manifest.files
         let byteCount = files[0].byteCount

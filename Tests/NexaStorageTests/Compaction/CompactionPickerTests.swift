@@ -19,6 +19,18 @@ import Testing
                 == "levelZero L0 #4 #3 #2 #1 -> L6 with #9 #10")
     }
 
+    @Test func aCompactionThatDoesNotFitTheDiskIsDoneInSteps() {
+        func fitted(_ text: String, room: UInt64) -> String {
+            let levels = parse("L0 #4 a-z 4 / L0 #3 a-z 4 / L0 #2 a-z 4 / L0 #1 a-z 4 / " + text)
+            let pick = CompactionPicker.pick(levels: levels, oldestBoundary: 0, policy: CompactionPolicy())
+            return describe(pick?.fitted(to: room << 20, levels: levels))
+        }
+        #expect(fitted("L6 #9 a-z 20", room: 36) == "levelZero L0 #4 #3 #2 #1 -> L6 with #9")
+        #expect(fitted("L6 #9 a-z 20", room: 30) == "levelZero L0 #2 #1 -> L6 with #9")
+        #expect(fitted("L6 #9 a-z 20", room: 10) == "levelZero L0 #1 -> L5")
+        #expect(fitted("L5 #7 a-b 9 / L5 #8 c-z 9 / L6 #9 a-b 5 / L6 #10 c-z 200", room: 15) == "levelZero L5 #7 -> L6 with #9")
+    }
+
     @Test func tablesOfL0ThatDoNotOverlapMoveOneByOne() {
         #expect(pick("L0 #4 p-z 16 / L0 #3 k-o 16 / L0 #2 f-j 16 / L0 #1 a-e 16") == "levelZero L0 #1 -> L6 move")
     }

@@ -74,22 +74,3 @@ struct SnapshotCommands {
         }
     }
 }
-
-extension NodeContext {
-    /// Seconds between two checks for expired checkpoints.
-    private static let tidyInterval: Int64 = 5
-
-    /// Repeats this until the event loop ends.
-    package func tidyCheckpoints(on eventLoop: any EventLoop, _ pool: WorkPool<Executor>) {
-        eventLoop.scheduleRepeatedTask(
-            initialDelay: .seconds(Self.tidyInterval), delay: .seconds(Self.tidyInterval)
-        ) { [checkpoints, logger] _ in
-            guard checkpoints.count > 0 else { return }
-            _ = pool.submit { _ in
-                for held in checkpoints.tidy() {
-                    logger.notice("checkpoint abandoned", metadata: ["lsn": "\(held.checkpoint.manifest.point.lsn)"])
-                }
-            }
-        }
-    }
-}

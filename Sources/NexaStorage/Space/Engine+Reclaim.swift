@@ -1,7 +1,7 @@
 // Returns the disk space that no compaction frees: obsolete tables, spare log segments, the
 // preallocated end of an idle log, and log that only an idle memtable keeps. One thread at a time.
 //
-// Retention floors and `retainedSegmentCount` always hold: no record that they keep is removed.
+// Retention floors and `retainedSegmentCount` hold here; only `enforceDiskBudget` overrides them.
 
 import NexaSystem
 import NexaWAL
@@ -39,6 +39,7 @@ extension Engine {
     package func reclaimSpace() throws(StorageError) {
         // The compaction thread does this too, but only between two compactions.
         removeObsoleteTables()
+        try enforceDiskBudget()
         guard let target = segments.preparer.sampleDemand() else { return }
         try shrinkLog(to: target, isForced: false)
     }
@@ -57,6 +58,7 @@ extension Engine {
         if preparer.replacePrepared(largerThan: target), !isForced { return }
         if segments.unusedByteCount > 2 * target.segmentByteCount { try endSegment(isForced: isForced) }
         guard target.segmentByteCount == preparer.smallestTarget.segmentByteCount else { return }
+        shrinkBallast()
         if logByteCountKeptByMemTables >= 4 * target.segmentByteCount, flushIsHarmless { try flush() }
         guard isForced else { return }
         try releaseLog()

@@ -1,0 +1,62 @@
+// A preallocated file that keeps a part of the reserve from other programs. It is removed only when
+// a write that the node cannot do without finds no space, so a program that keeps filling the volume
+// does not get it first. It has no content and is never synced.
+
+import NexaSystem
+import Synchronization
+
+final class Ballast: Sendable {
+    /// The write that needed the space has this long to take it.
+    private static let pauseNanoseconds: UInt64 = 5_000_000_000
+
+    private let path: String
+    private let fileSystem: any FileSystem
+    private let size: Atomic<UInt64>
+    /// When it was last released. The lock also serializes changes of the file.
+    private let releasedAt = Mutex<UInt64?>(nil)
+
+    init(path: String, fileSystem: any FileSystem) {
+        self.path = path
+        self.fileSystem = fileSystem
+        size = Atomic(0)
+    }
+
+    var byteCount: UInt64 { size.load(ordering: .relaxed) }
+
+    /// Does nothing shortly after a release. After a failure it keeps what it got.
+    func resize(to byteCount: UInt64) {
+        releasedAt.withLock { releasedAt in
+            if let releasedAt, MonotonicClock.nanoseconds() - releasedAt < Self.pauseNanoseconds { return }
+            guard let file = try? fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew) else { return }
+            defer { file.close() }
+            try? file.truncate(to: byteCount)
+            try? file.preallocate(byteCount)
+            size.store((try? file.byteCount()) ?? 0, ordering: .relaxed)
+        }
+    }
+
+    /// Takes over the file of an earlier run.
+    func adopt() { size.store((try? fileSystem.byteCount(of: path)) ?? 0, ordering: .relaxed) }
+
+    /// False if there was nothing to release.
+    @discardableResult
+    func release() -> Bool {
+        releasedAt.withLock { releasedAt in
+            guard byteCount > 0, (try? fileSystem.remove(path)) != nil else { return false }
+            size.store(0, ordering: .relaxed)
+            releasedAt = MonotonicClock.nanoseconds()
+            return true
+        }
+    }
+
+    /// Runs `write`, and once more without the ballast if it finds no space. It must be repeatable.
+    func backing<Value, Failure: Error>(_ write: () throws(Failure) -> Value) throws(Failure) -> Value {
+        do {
+            return try write()
+        } catch {
+            guard (error as? StorageError)?.isOutOfSpace == true, release() else { throw error }
+            defer { releasedAt.withLock { $0 = nil } }
+            return try write()
+        }
+    }
+}
