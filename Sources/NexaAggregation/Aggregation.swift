@@ -48,7 +48,7 @@ package final class Aggregation {
         let source: PipelineSource = PipelineSource(
             store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
             atLeast: spec.atLeast, shape: spec.shape, transaction: worker.transaction,
-            snapshot: worker.transaction?.makeSnapshot())
+            snapshot: worker.transaction?.makeSnapshot(), now: worker.store.clock.microseconds())
         // Other collections are found in this catalog. One that a rename has just published may have
         // no visible documents yet, so they are read no earlier than the catalog's position.
         var joined: PipelineSource = source

@@ -40,5 +40,5 @@ final class ExpressionFilter: FilterExpressions {
 /// For `WorkContext.makeExpressions`.
 @Sendable
 package func makeFilterExpressions(_ context: WorkContext, now: Int64?, collation: Collation) -> any FilterExpressions {
-    ExpressionFilter(context, now: now ?? WallClock.system.microseconds(), collation)
+    ExpressionFilter(context, now: now ?? (context.clock ?? .system).microseconds(), collation)
 }

@@ -18,7 +18,7 @@ struct PipelineSource {
     let transaction: Transaction?
     let snapshot: Snapshot?
     /// When the pipeline began, in microseconds since 1970.
-    let now: Int64 = WallClock.system.microseconds()
+    let now: Int64
 
     var engine: Engine { store.engine }
 

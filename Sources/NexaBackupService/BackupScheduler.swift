@@ -2,6 +2,8 @@ import Logging
 import NexaBackup
 import NexaCluster
 import NexaCommands
+import NexaDocumentModel
+import NexaDocuments
 import NexaObjectStore
 import NexaReplication
 import NexaSettings
@@ -124,7 +126,7 @@ struct BackupScheduler {
             $0.status.backupFailureCount += damage.isEmpty ? 0 : 1
         }
         guard !configuration.backupRetention.isOff else { return true }
-        let cutoff: Int64 = state.now - Int64(configuration.backupRetention.nanoseconds / 1_000)
+        let cutoff: Int64 = state.node.store.clock.expiryMicroseconds() - Int64(configuration.backupRetention.nanoseconds / 1_000)
         let removal: BackupRemoval.Outcome = try BackupRemoval.expire(before: cutoff, own: state.history, of: opened)
         if removal.objectCount > 0 {
             state.node.logger.info(

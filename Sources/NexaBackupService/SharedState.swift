@@ -3,6 +3,7 @@ import NexaBackup
 import NexaCluster
 import NexaCommands
 import NexaDocumentModel
+import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -80,7 +81,7 @@ final class SharedState: Sendable {
 
     // MARK: The node
 
-    var now: Int64 { WallClock.system.microseconds() }
+    var now: Int64 { node.store.clock.microseconds() }
     var history: EpochHistory { EpochHistory(node.engine.epochHistory) ?? EpochHistory() }
     var committed: LSN { node.changes.shownLSN }
 

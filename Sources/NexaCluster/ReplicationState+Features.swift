@@ -1,14 +1,21 @@
 import NexaDocumentModel
+import NexaReplication
 import NexaWire
 
 /// Refuses what a node of an older version would misread; see `ReplicaNode.olderNode`.
 extension ReplicationState {
-    /// UNSUPPORTED if this node leads an older one. `action` begins the message.
+    /// Throws if this node leads one that is, or may be, older. `action` begins the message.
     package func requireCurrentFormats(for action: String) throws(DocumentError) {
-        guard leads, let name = olderNode else { return }
-        throw DocumentError(
-            .unsupported, "\(action) needs a newer version on the node '\(name)': upgrade it first",
-            details: [.init("node", .string(name))])
+        guard leads, let older = olderNode else { return }
+        let node = MessagePackValue.Entry("node", .string(older.name))
+        let unknown = "\(action) needs every member to be upgraded, and the version of '\(older.name)' is not known"
+        switch older.cause {
+        case .olderVersion:
+            throw DocumentError(
+                .unsupported, "\(action) needs a newer version on the node '\(older.name)': upgrade it first", details: [node])
+        case .neverSeen: throw DocumentError(.unsupported, unknown + ": start it, or remove it from the members", details: [node])
+        case .awaited: throw DocumentError(.overloaded, unknown + " yet; try again", details: [node, .init("retryable", .bool(true))])
+        }
     }
 
     /// UNSUPPORTED for a request that writes and holds a `TypedValue` or may convert to one. It reads

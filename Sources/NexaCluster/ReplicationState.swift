@@ -53,18 +53,22 @@ package final class ReplicationState: Sendable {
     /// `ReplicaNode.leaseEnd`, on `BootTime`.
     private let leaseEnd = Atomic<Microseconds>(.max)
     private let failsOver = Atomic<Bool>(false)
-    private let isRejected = Atomic<Bool>(false)
+    /// Why reads are refused; see the bits below.
+    private let readRefusals: Atomic<UInt8>
     private let hasOlder = Atomic<Bool>(false)
     private let isClustered: Bool
+    /// Unbounded on a standalone node.
+    package let clock = ClusterClock()
     private let lock = NexaLock()
     nonisolated(unsafe) private var leader: (address: String?, epoch: Epoch) = (nil, 0)  // guarded by `lock`
     nonisolated(unsafe) private var published: NodeStatus?  // guarded by `lock`
-    nonisolated(unsafe) private var older: String?  // guarded by `lock`
+    nonisolated(unsafe) private var older: OlderNode?  // guarded by `lock`
     nonisolated(unsafe) private var history = History()  // guarded by `lock`
     nonisolated(unsafe) private var leaderships = LeadershipLedger()  // guarded by `lock`
 
     package init(isClustered: Bool) {
         refusals = Atomic(isClustered ? Self.notLeading : 0)
+        readRefusals = Atomic(isClustered ? Self.notCaughtUp : 0)
         self.isClustered = isClustered
         onNodes = .allocate(capacity: WriteConcern.nodeCountMax + 1)
         for index in 0...WriteConcern.nodeCountMax { (onNodes + index).initialize(to: Atomic(0)) }
@@ -133,13 +137,21 @@ package final class ReplicationState: Sendable {
     package var hasAutomaticFailover: Bool { failsOver.load(ordering: .relaxed) }
 
     /// The upstream has rejected this node with BAD_CLUSTER, and the node has not followed or led since.
-    package var isOfAnotherCluster: Bool { isRejected.load(ordering: .relaxed) }
+    package var isOfAnotherCluster: Bool { readRefusals.load(ordering: .relaxed) & Self.otherCluster != 0 }
+
+    private static let otherCluster: UInt8 = 1
+    /// See `ReplicaNode.holdsClusterData`.
+    private static let notCaughtUp: UInt8 = 2
+
+    /// The node does not hold the cluster's data. One load; the branch that reads pay.
+    @inline(__always)
+    package var refusesReads: Bool { readRefusals.load(ordering: .relaxed) != 0 }
 
     /// Whether there is an `olderNode`.
     @inline(__always)
     package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
     /// `ReplicaNode.olderNode`.
-    var olderNode: String? { lock.withLock { older } }
+    var olderNode: OlderNode? { lock.withLock { older } }
 
     package static let otherClusterAdvice =
         "this node and its upstream belong to different clusters (BAD_CLUSTER). Compare them with nexadb cluster status. "
@@ -200,9 +212,9 @@ package final class ReplicationState: Sendable {
                 .overloaded, "The write timed out waiting for a leadership transfer; try again",
                 details: [.init("retryable", .bool(true))])
         }
-        return DocumentError(
-            .overloaded, "The replication lag of the commit quorum is too high; try again later",
-            details: [.init("retryable", .bool(true))])
+        var cause = "The replication lag of the commit quorum is too high"
+        if case .diskStalled? = status?.problems.first { cause = "The leader's disk is stalled" }
+        return DocumentError(.overloaded, cause + "; try again later", details: [.init("retryable", .bool(true))])
     }
 
     /// On a node that does not lead.
@@ -282,12 +294,21 @@ package final class ReplicationState: Sendable {
 
     /// Returns the previous value.
     @discardableResult
-    func publish(isOfAnotherCluster: Bool) -> Bool { isRejected.exchange(isOfAnotherCluster, ordering: .relaxed) }
+    func publish(isOfAnotherCluster: Bool) -> Bool { setReadRefusal(Self.otherCluster, to: isOfAnotherCluster) }
 
-    func publish(olderNode name: String?) {
-        guard name != nil || hasOlderNode else { return }
-        lock.withLock { older = name }
-        hasOlder.store(name != nil, ordering: .relaxed)
+    func publish(holdsClusterData: Bool) { _ = setReadRefusal(Self.notCaughtUp, to: !holdsClusterData) }
+
+    /// Stores only a change, so that readers keep the cache line.
+    private func setReadRefusal(_ bit: UInt8, to isSet: Bool) -> Bool {
+        let wasSet = readRefusals.load(ordering: .relaxed) & bit != 0
+        if wasSet != isSet { readRefusals.bitwiseXor(bit, ordering: .releasing) }
+        return wasSet
+    }
+
+    func publish(olderNode node: OlderNode?) {
+        guard node != nil || hasOlderNode else { return }
+        lock.withLock { older = node }
+        hasOlder.store(node != nil, ordering: .relaxed)
     }
 
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }

@@ -89,16 +89,18 @@ import Testing
         #expect(bench.node.role == .leader)
     }
 
-    /// It is heard, and says in each frame that it has not heard this node since.
+    /// It is heard, and says in each frame that it has not heard this node since. Frames that were
+    /// queued on a slow link have an old echo too, but one that advances.
     @Test func aLeaderThatHearsNobodyIsMissed() {
         let interval = ReplicationOptions().heartbeatInterval
-        for (isDeaf, heartbeatCount) in [(true, 8), (false, 20)] {
+        for (isDeaf, delay, heartbeatCount) in [(true, 0, 8), (false, 0, 20), (false, 5_000_000 as Microseconds, 20)] {
             var bench = follower("b")
             let session = SessionID(ReplicaNode.ownSessionBit | 1)
             let begin = bench.now
             var asks = false
-            for _ in 0..<heartbeatCount where !asks {
-                let stamp = FrameStamp(epoch: 1, committed: 1, end: 1, sentAt: 7, echo: isDeaf ? begin : bench.now)
+            for count in 1...heartbeatCount where !asks {
+                let echo = isDeaf ? begin : bench.now - min(bench.now - Microseconds(count), delay)
+                let stamp = FrameStamp(epoch: 1, committed: 1, end: 1, sentAt: Microseconds(count) * interval, echo: echo)
                 bench.tell(
                     .upstream(session, .heartbeat(Heartbeat(stamp: stamp, leader: Self.a, topologyVersion: 1))), after: interval)
                 asks = voteRequests(bench.tell(.tick)).contains(where: \.isPreVote)

@@ -64,6 +64,20 @@ import Testing
             Topology(
                 epoch: 9, leader: node, leaderAddress: "h:1", version: 3,
                 members: [Member(name: "a", address: "h:1"), Member(name: "b", address: "h:2", isVoter: false)], commitQuorum: 1)),
+        .topology(
+            {
+                var topology = Topology(epoch: 9, leader: node, leaderAddress: "h:1", version: 3, members: [], commitQuorum: 1)
+                var report = NodeReport(name: "r", address: "h:3", formatCount: 3)
+                (report.age, report.clock, report.isLowOnSpace) = (5, 6...7, true)
+                (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 2, held: 3))
+                return topology
+            }()),
+        .ack(
+            {
+                var ack = Ack(epoch: 9, written: 3, durable: 1, applied: 1, sentAt: 5, echo: 6)
+                (ack.synced, ack.isReceiving) = (2, true)
+                return ack
+            }()),
         .voteRequest(VoteRequest(clusterID: cluster, epoch: 9, candidate: node, isPreVote: true)),
         .voteResponse(
             VoteResponse(

@@ -13,11 +13,11 @@ swift_test() {
         Tests/scripts/release.sh test --skip-build --no-parallel --filter "$1"
 }
 
-all=(swift end_to_end clients spark differential simulation index_keys faults failovers requests memory fuzz asan tsan ubsan)
+all=(swift end_to_end clients spark differential simulation index_keys faults gray failovers requests memory fuzz asan tsan ubsan)
 run() {
     case $1 in
     swift) swift_test . ;;
-    end_to_end) e2e Tests/e2e ;;
+    end_to_end) e2e Tests/e2e --ignore Tests/e2e/test_gray_rounds.py ;;
     clients) (export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}; echo "NEXA_TEST_SEED=$NEXA_TEST_SEED"
         for client in python javascript go java rust; do "clients/$client/test.sh" || exit; done) ;;
     spark) clients/python/test-spark.sh ;;
@@ -25,6 +25,7 @@ run() {
     simulation) NEXA_SIMULATION_SEEDS=${SEEDS:-1000000} swift_test keepsItsInvariantsUnderEverySeed ;;
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
+    gray) e2e Tests/e2e/test_gray_rounds.py ;;
     failovers) NEXA_CHAOS_ROUNDS=17 NEXA_BUSY_SECONDS=3600 e2e Tests/e2e/test_failover.py ;;
     requests) NEXA_FUZZ_REQUESTS=500000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory) NEXA_STRESS_SECONDS=1800 e2e Tests/e2e/test_memory_stress.py ;;

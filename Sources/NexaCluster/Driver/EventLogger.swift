@@ -52,8 +52,22 @@ struct EventLogger {
             logger.notice("members", metadata: ["members": "\(names)"])
         case .joinsExistingCluster(let peer):
             logger.notice("the members already form a cluster: joining it", metadata: ["through": "\(name(of: peer))"])
+        case .yielding(let peer, let reason):
+            logger.warning("giving up the leadership", metadata: ["to": "\(peer.map(name) ?? "any")", "reason": "\(reason)"])
+        case .fencedByOtherCluster(let address):
+            replicationState.publish(isOfAnotherCluster: true)
+            logger.error(
+                "fenced: this node has founded a cluster at the address of a member of another one",
+                metadata: ["leader": "\(address)", "remedy": "restart it with an empty data directory and --follow \(address)"])
         case .recordOutdated: logger.warning("the coordination record is lost or rolled back: writing it again")
         case .electionLost(let failure): logger.notice("not elected", metadata: ["reason": "\(text(failure))"])
+        }
+    }
+
+    func logChange(from old: [NodeProblem], to new: [NodeProblem]) {
+        for problem in new where !old.contains(where: { $0.kind == problem.kind }) { logger.warning("\(problem.text)") }
+        for problem in old where !new.contains(where: { $0.kind == problem.kind }) {
+            logger.notice("resolved", metadata: ["problem": "\(problem.kind)"])
         }
     }
 

@@ -31,6 +31,7 @@ final class ReplicationDriver: ReplicaDelegate {
     private let eventLogger: EventLogger
     private let publisher: StatusPublisher
     private let hardState: HardStateStore
+    private let host: HostMonitor
     private let slots: SlotStore
     private let verifier: Verifier
     private let applier: WALApplier
@@ -42,6 +43,7 @@ final class ReplicationDriver: ReplicaDelegate {
     private let router: MessageRouter
     private let acceptor: ConnectionAcceptor
     private var readIndexWaiters = ReadIndexWaiters()
+    private var loggedProblems: [NodeProblem] = []
     private var timer: RepeatedTask?
 
     /// - Parameters:
@@ -65,6 +67,7 @@ final class ReplicationDriver: ReplicaDelegate {
         eventLogger = EventLogger(replica, environment, connections: connections)
         publisher = StatusPublisher(replica, environment, wakeRequestLoops: wakeRequestLoops)
         hardState = HardStateStore(replica, environment, state, worker: walWorker, connections: connections)
+        host = HostMonitor(environment.engine, hardState: hardState)
         slots = SlotStore(replica, environment, stored: state.slots, worker: walWorker)
         verifier = Verifier(replica, environment, worker: snapshotWorker)
         applier = WALApplier(
@@ -88,6 +91,7 @@ final class ReplicationDriver: ReplicaDelegate {
 
     func start() {
         replica.start()
+        replica.handle(.host(host.sample()))
         reportDamage()
         if environment.counters.repairs.isRequested { replica.handle(.resync) }
         timer = environment.eventLoop.scheduleRepeatedTask(initialDelay: Self.tickInterval, delay: Self.tickInterval) {
@@ -151,6 +155,10 @@ final class ReplicationDriver: ReplicaDelegate {
         applier.reportProgress()
         retention.reportOldestLSN()
         reportDamage()
+        replica.handle(.host(host.sample()))
+        for connection in connections.all where connection.takePartialFrameProgress() {
+            replica.handle(.receiving(connection.session))
+        }
         if Replica.now() >= replica.node.nextDeadline { replica.handle(.tick) }
         peers.closeIdle()
         retention.releaseStartupHoldIfDue()
@@ -164,6 +172,8 @@ final class ReplicationDriver: ReplicaDelegate {
         }
         acceptor.closeIdle()
         publisher.publishStatus()
+        let problems = environment.replicationState.status?.problems ?? []
+        eventLogger.logChange(from: exchange(&loggedProblems, with: problems), to: problems)
     }
 
     private func reportDamage() {
@@ -191,6 +201,7 @@ final class ReplicationDriver: ReplicaDelegate {
         case .sealWrites: applier.sealWrites { .writesSealed(end: $0, chain: $1) }
         case .persistVote(let vote, let cluster): hardState.persist(vote, cluster)
         case .persistMembers(let members): hardState.persist(members)
+        case .persistTopology(let topology): hardState.persist(topology)
         case .retain(let lsn): retention.retainForSlots(from: lsn)
         case .show(let lsn): publisher.makeVisible(upTo: lsn)
         case .readChain(let question, let lsn):
@@ -220,6 +231,7 @@ final class ReplicationDriver: ReplicaDelegate {
         case .alarm(let alarm): eventLogger.log(alarm)
         case .note(let note):
             eventLogger.log(note)
+            if case .handshake = note { publisher.publishOlderNode() }
             // The members' addresses may have changed.
             if case .newMembers = note { peers.closeAll() }
         }

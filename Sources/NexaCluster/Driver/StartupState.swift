@@ -69,6 +69,7 @@ struct StartupState {
             leaderDurable: environment.engine.shownLSN)
         state.slots = slots
         state.configuration = members
+        state.topology = TopologyFile.load(directory: environment.directory, fileSystem: environment.fileSystem)
         // The cluster ID of a founder that never led is tentative: `follow` overrules it.
         if vote.standing == .founder, point.lsn == 0, setup.follow != nil { state.clusterID = .none }
         if state.clusterID == .none, setup.follow == nil {

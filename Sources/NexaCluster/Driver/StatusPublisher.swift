@@ -34,14 +34,19 @@ final class StatusPublisher {
         let status = replica.node.status()
         if status.isStreaming || replica.node.role == .leader { replicationState.publish(isOfAnotherCluster: false) }
         replicationState.publish(status)
+        publishOlderNode()
+        replicationState.clock.publish(replica.node.clockBounds)
         replicationState.publish(leaseEnd: replica.node.leaseEnd, hasAutomaticFailover: replica.node.hasAutomaticFailover)
     }
+
+    /// Must run before a follower gets records, and so before any effect of a handshake.
+    func publishOlderNode() { replicationState.publish(olderNode: replica.node.olderNode) }
 
     /// Publishes what any event may have changed.
     func publishProgress() {
         publishDurableLSNs()
         replicationState.publish(feedsUnsynced: replica.node.feedsUnsynced)
-        replicationState.publish(olderNode: replica.node.olderNode)
+        replicationState.publish(holdsClusterData: replica.node.holdsClusterData)
         publishHistory()
         // No effect announces the commit point that was recovered from disk, and an idle cluster never raises it.
         if replicationState.committedLSN == 0, replica.node.log.committed > 0 { publishCommitted(replica.node.log.committed) }

@@ -1,9 +1,10 @@
 // Persists what must survive a crash besides the WAL: the vote (Raft's `currentTerm` and
-// `votedFor`), the cluster ID, the membership and a hint of the commit point.
+// `votedFor`), the cluster ID, the membership, the topology and a hint of the commit point.
 //
 // Writes run on the WAL worker, so an append that was decided before a vote is durable before it.
 // Confined to the replication loop.
 
+import Logging
 import NIOCore
 import NexaReplication
 import NexaStorage
@@ -11,6 +12,7 @@ import NexaSystem
 
 final class HardStateStore {
     private static let commitHintInterval: Microseconds = 5_000_000
+    private static let probeInterval: Microseconds = 1_000_000
 
     private let replica: Replica
     private let environment: ReplicationEnvironment
@@ -20,6 +22,9 @@ final class HardStateStore {
     private var vote: Vote
     private var pendingVoteCount = 0
     private var commitHint: (lsn: LSN, writtenAt: Microseconds) = (0, 0)
+    /// The start times of the votes and probes in flight, which complete in order.
+    private var awaited: [Microseconds] = []
+    private var isWritingHint = false
 
     init(
         _ replica: Replica, _ environment: ReplicationEnvironment, _ state: DurableState, worker: WALWorker,
@@ -36,7 +41,11 @@ final class HardStateStore {
     /// While this is true, input from the upstream is held back.
     var isPersistingVote: Bool { pendingVoteCount > 0 }
 
+    /// When the oldest vote or probe in flight began.
+    var awaitedSince: Microseconds? { awaited.first }
+
     func persist(_ vote: Vote, _ cluster: ClusterID) {
+        awaited.append(Replica.now())
         self.vote = vote
         if cluster != .none { clusterID = cluster }
         pendingVoteCount += 1
@@ -52,6 +61,7 @@ final class HardStateStore {
             }
         } completion: { [self] event in
             pendingVoteCount -= 1
+            awaited.removeFirst()
             replica.handle(event)
             for connection in connections.all where connection.side == .upstream { connection.resumeInput() }
         }
@@ -74,13 +84,35 @@ final class HardStateStore {
         }
     }
 
+    func persist(_ topology: StoredTopology) {
+        worker.run { [environment] in
+            do {
+                try TopologyFile.store(topology, directory: environment.directory, fileSystem: environment.fileSystem)
+            } catch {
+                environment.logger.warning("the topology cannot be written", metadata: ["error": "\(error)"])
+            }
+        }
+    }
+
     /// Records up to the stored commit point are never truncated. It may lag but is never ahead.
     func persistCommitHintIfDue() {
-        guard Replica.now() - commitHint.writtenAt > Self.commitHintInterval, replica.node.log.committed > commitHint.lsn
-        else { return }
+        guard replica.node.log.committed > commitHint.lsn else { return }
+        persistCommitHint(interval: Self.commitHintInterval, isProbe: false)
+    }
+
+    /// Gives a leader's disk something to do. A follower's worker may itself be waiting for room.
+    func probeDisk() {
+        if replica.node.role == .leader { persistCommitHint(interval: Self.probeInterval, isProbe: true) }
+    }
+
+    private func persistCommitHint(interval: Microseconds, isProbe: Bool) {
+        guard Replica.now() - commitHint.writtenAt > interval, isProbe ? awaited.isEmpty : !isWritingHint else { return }
         commitHint = (replica.node.log.committed, Replica.now())
-        worker.run { [environment, state] in
+        if isProbe { awaited.append(Replica.now()) } else { isWritingHint = true }
+        worker.run(returningTo: environment.eventLoop) { [environment, state] () -> Void in
             try? CoordinationFile.store(state, directory: environment.directory, fileSystem: environment.fileSystem)
+        } completion: { [self] in
+            if isProbe { awaited.removeFirst() } else { isWritingHint = false }
         }
     }
 

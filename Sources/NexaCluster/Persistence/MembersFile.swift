@@ -2,16 +2,15 @@
 // whole under a new name, synced and renamed. A damaged file is refused: a node that counts the wrong members could help to elect
 // two leaders.
 //
-//      0  8  magic "NXMEMBR\n"          8  a MEMBERS message (docs/internals/replication.md)          n  8  XXH3-64 of all before, little-endian
+// A MEMBERS message in a `ChecksummedFile` with the magic "NXMEMBR\n".
 
-import CSupport
 import NexaReplication
 import NexaSystem
 import NexaWire
 
 package enum MembersFile {
     static let name = "members"
-    private static let magic = Array("NXMEMBR\n".utf8)
+    private static let file = ChecksummedFile(magic: "NXMEMBR\n")
     private static let byteCountMax = 64 << 10
 
     /// The members kept in `directory`; nil when they are what the setting says.
@@ -35,22 +34,11 @@ package enum MembersFile {
         try fileSystem.replace(Path.join(directory, name), with: encode(notice))
     }
 
-    package static func encode(_ notice: MembersNotice) -> [UInt8] {
-        let output = OutputBytes(capacity: 1024)
-        ReplicationMessage.members(notice).encode(into: output)
-        var bytes = magic + Array(output.bytes)
-        let hash = bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
-        withUnsafeBytes(of: hash.littleEndian) { bytes += $0 }
-        return bytes
-    }
+    package static func encode(_ notice: MembersNotice) -> [UInt8] { file.encode(ReplicationMessage.members(notice).encode) }
 
     /// Nil when the bytes are not a whole list. Pure and total.
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> MembersNotice? {
-        guard bytes.count > magic.count + 8, bytes.prefix(magic.count).elementsEqual(magic) else { return nil }
-        let end = bytes.count - 8
-        guard bytes.loadUnaligned(fromByteOffset: end, as: UInt64.self).littleEndian == nexa_xxh3(bytes.baseAddress, end, 0),
-            case .members(let notice)? = try? ReplicationMessage(
-                .members, decoding: UnsafeRawBufferPointer(rebasing: bytes[magic.count..<end]))
+        guard let payload = file.payload(of: bytes), case .members(let notice)? = try? ReplicationMessage(.members, decoding: payload)
         else { return nil }
         return notice
     }

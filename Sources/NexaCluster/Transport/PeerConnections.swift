@@ -1,4 +1,4 @@
-// Connections to other members for messages outside a replication stream: vote requests and
+// Connections to other nodes for messages outside a replication stream: vote requests and
 // responses (FENCE, FENCED), PROMOTED and SWITCHOVER. Delivery is best effort, because the state
 // machine retransmits. A connection is opened on demand and closed when idle.
 //
@@ -38,8 +38,9 @@ final class PeerConnections {
     }
 
     func send(_ message: ReplicationMessage, to peer: NodeID, delegate: any ReplicationConnectionDelegate) {
-        guard let member = replica.node.member(peer), peer != replica.node.setup.id else { return }
-        let link = links[peer] ?? Link(address: member.address)
+        guard let address = replica.node.address(of: peer), peer != replica.node.setup.id else { return }
+        if links[peer]?.address != address { links.removeValue(forKey: peer)?.close() }
+        let link = links[peer] ?? Link(address: address)
         links[peer] = link
         let now = Replica.now()
         link.lastUsedAt = now
@@ -55,7 +56,10 @@ final class PeerConnections {
 
     func closeIdle() {
         let now = Replica.now()
-        for link in links.values where now - min(now, link.lastUsedAt) > Self.idleTimeout { link.close() }
+        for (peer, link) in links where now - min(now, link.lastUsedAt) > Self.idleTimeout {
+            links[peer] = nil
+            link.close()
+        }
     }
 
     func closeAll() {

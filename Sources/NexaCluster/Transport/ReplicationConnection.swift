@@ -65,6 +65,7 @@ final class ReplicationConnection: ChannelInboundHandler {
     private var parser: FrameParser
     private var isProcessingInput = false
     private var isReadingPaused = false
+    private var hasPartialFrameProgress = false
     private let inflater = FrameInflater()
     private let scratch = OutputBytes(capacity: 1024)
     /// Messages to send once the handshake is complete.
@@ -108,6 +109,7 @@ final class ReplicationConnection: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         lastReadAt = Replica.now()
+        hasPartialFrameProgress = true
         var buffer = unwrapInboundIn(data)
         if inbound == nil { inbound = buffer } else { inbound!.writeBuffer(&buffer) }
         processInput()
@@ -140,6 +142,9 @@ final class ReplicationConnection: ChannelInboundHandler {
 
     // MARK: Input
 
+    /// Whether bytes that completed no frame have arrived from the upstream since the last call.
+    func takePartialFrameProgress() -> Bool { exchange(&hasPartialFrameProgress, with: false) && side == .upstream }
+
     /// Processes the frames that were held back while a vote was being persisted.
     func resumeInput() { processInput() }
 
@@ -169,6 +174,7 @@ final class ReplicationConnection: ChannelInboundHandler {
             switch result {
             case .frame(let count):
                 lastFrameAt = lastReadAt
+                hasPartialFrameProgress = false
                 inbound!.moveReaderIndex(forwardBy: count)
                 if inbound!.readableBytes == 0 { inbound = nil }
             case .incomplete:

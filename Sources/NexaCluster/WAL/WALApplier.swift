@@ -27,6 +27,7 @@ final class WALApplier {
     private var byteCount: UInt64
     /// The engine's `loggedByteCount` when it was last added to `byteCount`.
     private var loggedByteCount: UInt64 = 0
+    private var reportedSyncingLSN: LSN = 0
 
     /// `onProgress` is called at the end of every `reportProgress`.
     init(
@@ -52,7 +53,8 @@ final class WALApplier {
             loggedByteCount = logged
             // Records are shipped while the leader is still syncing them.
             let syncing = engine.syncingLSN
-            if syncing > replica.node.log.end {
+            if syncing > reportedSyncingLSN {
+                reportedSyncingLSN = syncing
                 replica.handle(.appended(end: syncing, byteCount: byteCount, durable: engine.durableLSN))
             }
         }

@@ -1,6 +1,7 @@
 import NexaCluster
 import NexaDocumentModel
 import NexaReplication
+import NexaSettings
 import NexaStorage
 import NexaSystem
 import NexaWire
@@ -12,6 +13,14 @@ import NexaWire
 struct ReadConcernCheck {
     let node: NodeContext
     let fields: RequestFields
+    /// `default-read-concern`. On a standalone node all read concerns are the same.
+    let defaultConcern: DefaultReadConcern
+
+    init(node: NodeContext, fields: RequestFields) {
+        self.node = node
+        self.fields = fields
+        defaultConcern = node.replication == nil ? .local : node.configuration.defaultReadConcern
+    }
 
     /// How long a read on a node of a cluster waits for its token, when it does not say.
     private static let waitMillisecondsDefault = 1_000
@@ -22,28 +31,18 @@ struct ReadConcernCheck {
     @inline(never)
     func position(_ call: inout Call, visible lsn: LSN) throws(DocumentError) -> LSN {
         var request = ReadRequest()
-        // A read index is a lower bound: what is read may be newer, and not committed yet.
-        var mustBeCommitted = false
         request.after = try fields.token()
         if let bound = try fields.count(.maxStalenessMilliseconds) {
             request.stalenessMax = Microseconds(min(bound, Self.stalenessMillisecondsMax)) * 1000
         }
-        if let concern = try fields.text(.readConcern) {
-            if concern.isEqual(to: "committed") {
-                mustBeCommitted = true
-            } else if concern.isEqual(to: "linearizable") {
-                try addReadIndex(&call, &request)
-                mustBeCommitted = true
-            } else if !concern.isEqual(to: "local") {
-                throw DocumentError(
-                    .badRequest, "'read_concern' must be \"local\", \"committed\" or \"linearizable\"",
-                    details: [.init("field", "read_concern")])
-            }
-        }
+        let concern = try concern()
+        try refuseWithoutData(visible: lsn)
+        if concern == .linearizable { try addReadIndex(&call, &request) }
         let view = node.replicationState.readView(node.engine, visible: lsn)
         switch ReadGate.decide(request, view) {
         case .read:
-            if mustBeCommitted, node.replication != nil {
+            // A read index is a lower bound: what is read may be newer, and not committed yet.
+            if concern != .local, node.replication != nil {
                 call.concern = PendingConcern(
                     need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,
                     isWrite: false,
@@ -79,6 +78,25 @@ struct ReadConcernCheck {
         call.concern = PendingConcern(
             need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,
             isWrite: false, lsn: lsn)
+    }
+
+    private func concern() throws(DocumentError) -> DefaultReadConcern {
+        guard let text = try fields.text(.readConcern) else { return defaultConcern }
+        if text.isEqual(to: "local") { return .local }
+        if text.isEqual(to: "committed") { return .committed }
+        if text.isEqual(to: "linearizable") { return .linearizable }
+        throw DocumentError(
+            .badRequest, "'read_concern' must be \"local\", \"committed\" or \"linearizable\"",
+            details: [.init("field", "read_concern")])
+    }
+
+    /// Without the cluster's data the node would report existing documents as missing.
+    private func refuseWithoutData(visible lsn: LSN) throws(DocumentError) {
+        guard node.replicationState.refusesReads else { return }
+        let cause =
+            node.replicationState.isOfAnotherCluster
+            ? ReplicationState.otherClusterAdvice : "it started with an empty data directory and has not caught up yet"
+        throw stale(.position, "This node serves no reads: " + cause, node.replicationState.readView(node.engine, visible: lsn))
     }
 
     private func waitMilliseconds() throws(DocumentError) -> Int {
@@ -135,7 +153,10 @@ extension Executor {
     @inline(__always)
     func readPosition(_ call: inout Call) throws(DocumentError) -> LSN {
         let lsn = readLSN(call)
-        guard fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern) else { return lsn }
+        guard
+            fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern)
+                || readConcern.defaultConcern != .local || replicationState.refusesReads
+        else { return lsn }
         return try readConcern.position(&call, visible: lsn)
     }
 

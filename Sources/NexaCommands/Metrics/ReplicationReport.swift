@@ -63,6 +63,11 @@ struct ReplicationReport {
                             .init("voter", .bool($0.isVoter)),
                         ])
                     })),
+            .init("read_replica", .bool(status.isReadReplica)),
+            .init(
+                "replicas",
+                .array(status.replicas.map { .map([.init("name", .string($0.name)), .init("address", .string($0.address))]) })),
+            .init("clock_offsets_seconds", .map(clockOffsets.map { .init($0.name, .double($0.seconds)) })),
             .init("coordination", coordination.map { .string($0.text) } ?? .null),
             .init("flow_control", .string(["open", "slow", "refuse"][flowStage])),
             .init("sent_bytes", .uint(counters.shippedByteCount)),
@@ -83,6 +88,10 @@ struct ReplicationReport {
             .init("lag_seconds", .double(seconds(peer.lag))), .init("voter", .bool(peer.isVoter)),
             .init("candidate", .bool(peer.isElectable)),
         ])
+    }
+
+    private var clockOffsets: [(name: String, seconds: Double)] {
+        status.clockOffsets.sorted { $0.key < $1.key }.map { ($0.key, Double($0.value) / 1e6) }
     }
 
     private func seconds(_ value: Microseconds) -> Double { Double(value) / 1e6 }
@@ -116,6 +125,12 @@ struct ReplicationReport {
         if isFollower, let staleness = status.staleness {
             text.gauge("nexadb_repl_staleness_seconds", "Upper bound on the staleness of reads on this node.", seconds(staleness))
         }
+        text.family("nexadb_problem", "gauge", "1 while this problem fails /health.")
+        for kind in NodeProblem.kinds {
+            text.sample("nexadb_problem", "kind=\"\(kind)\"", status.problems.contains { $0.kind == kind } ? 1 : 0)
+        }
+        text.family("nexadb_clock_offset_seconds", "gauge", "How far a member's clock is ahead of this node's, at least.")
+        for (name, seconds) in clockOffsets { text.sample("nexadb_clock_offset_seconds", "peer=\"\(name)\"", seconds) }
         text.family("nexadb_repl_resync_total", "counter", "Replication resyncs by kind and reason.")
         for how in ReplicationCounters.Resync.allCases {
             text.sample("nexadb_repl_resync_total", "kind=\"\(how.kind)\",reason=\"\(how.reason)\"", counters.resyncCount(how))

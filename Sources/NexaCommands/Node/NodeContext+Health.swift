@@ -10,20 +10,26 @@ extension NodeContext {
         return (metrics.refusal ?? engine.spaceProblem).map { "writes are refused: \($0)" } ?? damageReport?.description
             ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
             ?? (replicationState.isOfAnotherCluster ? ReplicationState.otherClusterAdvice : nil)
+            ?? replicationState.status?.problems.first?.text
     }
 
     package func isDamaged() -> Bool { !engine.damagedTables.isEmpty }
 
-    /// A follower is ready when it has been in touch with its leader and is not damaged. A damaged node that takes writes stays
-    /// ready: clients have no other node to go to.
+    /// A follower is ready while it follows a leader and is not damaged. A damaged node that takes
+    /// writes stays ready: clients have no other node to go to.
     package func isReady() -> Bool {
-        !isDraining && (replication == nil || isLeader() || (stalenessMilliseconds() != nil && !isDamaged()))
+        !isDraining && (replication == nil || isLeader() || (stalenessMilliseconds() != nil && !isDamaged() && keepsUp))
+    }
+
+    /// A wrong clock is corrected, and so affects no read.
+    private var keepsUp: Bool {
+        replicationState.status?.problems.allSatisfy { if case .clockSkew = $0 { true } else { false } } ?? false
     }
 
     package func isLeader() -> Bool { replicationState.holdsLease }
 
     package func stalenessMilliseconds() -> Int? {
-        guard replication != nil, !replicationState.leads else { return nil }
+        guard replication != nil, !replicationState.leads, !replicationState.refusesReads else { return nil }
         return replicationState.readView(engine, visible: engine.visibleLSN).staleness.map { Int(clamping: $0 / 1000) }
     }
 }

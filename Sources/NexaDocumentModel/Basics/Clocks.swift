@@ -17,9 +17,12 @@ import NexaSystem
 package struct WallClock: Sendable {
     /// Microseconds since 1970-01-01 UTC. May jump.
     package let microseconds: @Sendable () -> Int64
+    /// The time by which data expires. In a cluster whose clocks disagree it may be earlier.
+    package let expiryMicroseconds: @Sendable () -> Int64
 
-    package init(microseconds: @escaping @Sendable () -> Int64) {
+    package init(microseconds: @escaping @Sendable () -> Int64, expiryMicroseconds: (@Sendable () -> Int64)? = nil) {
         self.microseconds = microseconds
+        self.expiryMicroseconds = expiryMicroseconds ?? microseconds
     }
 
     /// The clock of the machine.

@@ -29,7 +29,7 @@ package final class TTLSweep {
         self.collection = collection
         self.index = index
         reader = worker.engine.makeReader()
-        let limit = worker.store.clock.microseconds() / 1_000_000 - seconds
+        let limit = worker.store.clock.expiryMicroseconds() / 1_000_000 - seconds
         ranges = Self.dates(through: limit).map { lower, upper in
             let isDescending = index.definition.keys[0].isDescending
             let bounds = [lower, upper].map { Self.encoded($0, isDescending) }
@@ -108,7 +108,7 @@ extension DocumentWorker {
             for (key, hash) in zip(engineKeys, hashes) where seen.insert(key).inserted {
                 try key.span.withUnsafeBytes { key throws(DocumentError) in
                     guard let stored = try stored(key, hash: hash, at: .max, mayBlock: true),
-                        ttl.isExpired(stored.bytes, at: nowMicroseconds)
+                        ttl.isExpired(stored.bytes, at: expiryMicroseconds)
                     else { return }
                     try changes.delete(key, in: collection, stored, at: nowMicroseconds)
                     count += 1

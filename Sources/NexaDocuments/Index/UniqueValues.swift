@@ -131,7 +131,7 @@ final class UniqueValues {
                 guard let stored = try reader.get(key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock) else {
                     return true
                 }
-                let now: Int64 = reader.transaction?.workspace.microseconds ?? store.clock.microseconds()
+                let now: Int64 = reader.transaction?.workspace.microseconds ?? store.clock.expiryMicroseconds()
                 return ttl.isExpired(UnsafeRawBufferPointer(rebasing: stored.bytes.dropFirst()), at: now)
             }
         } catch {

@@ -160,7 +160,8 @@ extension DocumentWorker {
         for write in writes where write.collection.hasTTL && !write.entry.isDelete {
             guard let ttl = write.collection.ttl, let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
             else { continue }
-            if ttl.isExpired(old.bytes, at: nowMicroseconds), !ttl.isExpired(old.bytes, at: begin) { return write }
+            let now = store.clock.expiryMicroseconds()
+            if ttl.isExpired(old.bytes, at: now), !ttl.isExpired(old.bytes, at: begin) { return write }
         }
         return nil
     }

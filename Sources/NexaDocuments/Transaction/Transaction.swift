@@ -33,7 +33,7 @@ package final class Transaction: @unchecked Sendable {
         let snapshot: Snapshot = store.engine.makeSnapshot(atLeast: max(lsn, catalog.lsn))
         guard snapshot.lsn <= store.engine.appliedLSN, catalog === store.catalog.view else { return nil }
         workspace = Workspace(
-            snapshot, microseconds: store.clock.microseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
+            snapshot, microseconds: store.clock.expiryMicroseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
         ) { KeySpace.id(of: $0) != KeySpace.catalogID && (!IndexNote.isKey($0) || IndexNote.affectsScans($0)) }
     }
 

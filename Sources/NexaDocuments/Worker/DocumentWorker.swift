@@ -202,7 +202,7 @@ package final class DocumentWorker {
     }
 
     /// The time at which TTLs are judged. A transaction keeps that of its snapshot.
-    var expiryMicroseconds: Int64 { transaction?.workspace.microseconds ?? store.clock.microseconds() }
+    var expiryMicroseconds: Int64 { transaction?.workspace.microseconds ?? store.clock.expiryMicroseconds() }
 
     /// Sets `now` to the current time.
     package func stampNow() { stamp(store.clock.microseconds()) }

@@ -14,6 +14,7 @@ extension DocumentWorker {
         beginWrite()
         try budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
+        context.clock = store.clock
         return try FilterChange(collection, spec, context, isResumable: transaction == nil)
     }
 

@@ -75,7 +75,7 @@ package final class FilterChange {
             try filterMemory.grow(to: filterMemory.byteCount + projection.byteCount)
         }
         self.filterMemory = filterMemory
-        startTime = given.isPipeline ? WallClock.system.microseconds() : nil
+        startTime = given.isPipeline ? (context.clock ?? .system).microseconds() : nil
         sort = try SortSpec(given.sort, collation: given.collation)
         var spec = given
         let filterCopy = RequestCopy(given.filter)

@@ -28,6 +28,9 @@ package struct Member: Hashable, Sendable {
         self.address = address
         self.isVoter = isVoter
     }
+
+    /// False for a wildcard address, which a node advertises unless `advertise` is set.
+    var isDialable: Bool { !address.hasPrefix("0.0.0.0:") && !address.hasPrefix("[::]:") }
 }
 
 /// The members of a cluster and how many of them make a commit. The same on every node, except while they are being changed

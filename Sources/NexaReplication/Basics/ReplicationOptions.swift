@@ -29,13 +29,18 @@ package struct ReplicationOptions: Sendable {
     /// A follower that truncates its log or copies a snapshot sends something only when a piece is on its disk, and may check files in
     /// between. After this long its connection is closed: the snapshot is then removed as well.
     package var preparingSilenceMax: Microseconds = 900_000_000
-    /// A follower that is alive but has not written anything of what is on its way for this long begins anew. Long enough for the largest record
-    /// on a slow line.
+    /// A follower that is alive, but has received no byte of what is on its way for this long, reconnects.
     package var stuckAfter: Microseconds = 120_000_000
     /// Before a lost or refused upstream is dialled again.
     package var reconnectDelay: Microseconds = 200_000
     /// Stored bytes that may be on their way to one follower. One record always may, however large.
     package var windowByteCount: UInt64 = 4 << 20
+    /// A follower with this many windows of records that its disk has not taken accepts no more.
+    package var backlogWindowCountMax: UInt64 = 8
+    /// A leader's sync is never slow if its followers waited for it for less than this.
+    package var slowSyncMin: Microseconds = 100_000
+    /// Wall clocks that differ by no more than this agree.
+    package var clockTolerance: Microseconds = 1_000_000
     /// Bytes that one ship order may take before the log is left to the other followers.
     package var shipByteCountMax = 512 << 10
     /// Connections that may follow this node at the same time.

@@ -1,4 +1,4 @@
-// The rules that protect acknowledged data. All are always on. The simulation tests disable one at a
+// The rules that protect data and liveness. All are always on. The simulation tests disable one at a
 // time (`PlantedReplicationBug`) to show that they would detect it; nothing else may.
 
 /// Rules that a planted bug leaves out.
@@ -51,6 +51,22 @@ package struct SafetyRules: OptionSet, Sendable {
     package static let installsNoOlderSnapshot = SafetyRules(rawValue: 1 << 20)
     /// A node with a damaged table transfers leadership and is not electable.
     package static let yieldsWhenDamaged = SafetyRules(rawValue: 1 << 21)
+
+    /// A leader gives up the leadership when its disk is stalled, slow or full.
+    package static let yieldsWhenStalled = SafetyRules(rawValue: 1 << 22)
+    package static let yieldsWhenSlow = SafetyRules(rawValue: 1 << 23)
+    package static let yieldsWhenFull = SafetyRules(rawValue: 1 << 24)
+    /// It does so only for followers whose disks do better.
+    package static let comparesDisks = SafetyRules(rawValue: 1 << 25)
+    /// Part of a frame shows that the upstream is alive.
+    package static let countsPartialFrames = SafetyRules(rawValue: 1 << 26)
+    /// A follower's memory holds a bounded number of records that its disk has not taken.
+    package static let boundsBacklog = SafetyRules(rawValue: 1 << 27)
+    /// Read replicas are told of a new leader, and look for one.
+    package static let announcesToReplicas = SafetyRules(rawValue: 1 << 28)
+    package static let replicasFindLeader = SafetyRules(rawValue: 1 << 29)
+    /// The wall clock is clamped to what the other voters allow.
+    package static let boundsClock = SafetyRules(rawValue: 1 << 30)
 
     package static let all = SafetyRules(rawValue: .max)
 }

@@ -65,10 +65,11 @@ extension ReplicaNode {
         to peer: NodeID, epoch: Epoch, isGranted: Bool, isPreVote: Bool = false, into effects: inout [NodeEffect]
     ) {
         let active = activeLeader
-        let response = VoteResponse(
+        var response = VoteResponse(
             node: setup.id, epoch: epoch, isGranted: isGranted, isPreVote: isPreVote, votedEpoch: vote.epoch,
             last: log.durablePosition, committed: log.committed, leader: active?.node, leaderEpoch: active?.epoch ?? 0,
             isNewcomer: vote.standing == .newcomer)
+        response.report = ownReport
         effects.append(.sendPeer(peer, .voteResponse(response)))
     }
 

@@ -20,7 +20,7 @@ extension ReplicaNode {
 
     var mayCampaign: Bool {
         hasElections && role == .follower && configuration.isVoter(setup.id) && clusterID != .none
-            && vote.standing != .newcomer && pendingVote == nil && !following.isChangingLog
+            && vote.standing != .newcomer && pendingVote == nil && !following.isChangingLog && diskStall == nil
     }
 
     /// When the pre-vote starts if the leader stays silent; later with a lower priority. With
@@ -29,8 +29,8 @@ extension ReplicaNode {
         let timeout = setup.options.electionTimeout
         if let promptedAt = election.promptedAt { return isElectable ? promptedAt : promptedAt + timeout }
         guard setup.options.failover == .auto else { return .max }
-        // A damaged node lets every healthy one go first, but a damaged leader is better than none.
-        let yields = avoidsLeadership && election.yieldedTo.isEmpty
+        // A damaged or full node lets every healthy one go first, but such a leader is better than none.
+        let yields = (avoidsLeadership || host.isLowOnSpace) && election.yieldedTo.isEmpty
         let rank = ReplicationOptions.priorityMax - setup.options.priority + (yields ? 150 : 0)
         return election.expiry(of: setup.id, timeout: leaderTimeout, spread: timeout) + timeout * UInt64(rank) / 50
     }

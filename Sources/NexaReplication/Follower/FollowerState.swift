@@ -30,6 +30,8 @@ struct FollowerState: Sendable {
     var phase = Phase.idle
     /// The address of the node to follow; nil while none is known.
     var address: String?
+    /// The address that was dialed last, until it responds with a welcome.
+    var failedAddress: String?
     /// The present connection; nil when there is none, also while `truncating` or `installing` outlives its connection.
     var session: SessionID?
     var welcome: Welcome?
@@ -44,10 +46,16 @@ struct FollowerState: Sendable {
     var lastHeard: Microseconds = 0
     /// When the leader was last alive according to the upstream, which may itself have lost it.
     var leaderStreamedAt: Microseconds = 0
+    /// The same, but the start of a stream does not count: the upstream may have no leader either.
+    var leaderSeenAt: Microseconds = 0
     /// A leader that has announced itself to this node, and when; used until the stream begins.
     var announcement: (leader: LeaderHint, at: Microseconds)?
     /// The address of the last stream, if that came straight from the leader.
     var directAddress: String?
+    /// The last epoch whose leader this node has followed directly, or tried to; 0 for none.
+    var directEpoch: Epoch = 0
+    /// The last stream came from the configured upstream, and none ever came from a leader.
+    var isConfiguredCascade = false
     /// No leader is known, so the members are tried in turn: when the next one is due, and how many
     /// were tried.
     var isSearching = false
@@ -59,6 +67,13 @@ struct FollowerState: Sendable {
     var lastAck: Microseconds = 0
     /// The `sentAt` of the last frame of this connection. One of another node's clock could confirm a linearizable read.
     var theirClock: Microseconds = 0
+    /// The last `echo` from the upstream, and the `sentAt` of the first frame that had it.
+    var echo: (value: Microseconds, since: Microseconds) = (0, 0)
+    /// Part of a frame has arrived since the last ACK.
+    var isReceiving = false
+    /// The `written` of the last ACK.
+    var acknowledged: LSN = 0
+    var gossip = GossipLink(openedAt: 0)
     /// The next hello asks for a snapshot: chains differ.
     var wantsSnapshot = false
     var staleness = Staleness()

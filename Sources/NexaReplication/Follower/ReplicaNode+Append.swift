@@ -42,8 +42,10 @@ extension ReplicaNode {
     }
 
     private mutating func handleStamp(_ stamp: FrameStamp, into effects: inout [NodeEffect]) {
+        if stamp.echo != following.echo.value { following.echo = (stamp.echo, stamp.sentAt) }
         let age = stamp.endAge + ackOverdue(stamp)
         following.leaderStreamedAt = max(following.leaderStreamedAt, now - min(now, age))
+        following.leaderSeenAt = max(following.leaderSeenAt, now - min(now, age))
         election.reset(at: now - min(now, age))
         following.theirClock = stamp.sentAt
         let isNews = stamp.end > log.leaderDurable
@@ -59,12 +61,31 @@ extension ReplicaNode {
 
     /// How long the leader has been missing an ACK from this node. A leader that receives nothing
     /// cannot commit and counts as silent. Its frames echo the last ACK; the next is due a
-    /// heartbeat later, plus half of one in transit.
+    /// heartbeat later. This is measured on the leader's clock, so that the time for which frames
+    /// queue on a slow link does not count.
     private func ackOverdue(_ stamp: FrameStamp) -> Microseconds {
         // Only for a direct connection: nodes in between report how old their own knowledge of the leader is.
         guard following.via.count == 1, stamp.echo > 0 else { return 0 }
-        let due = stamp.echo + 3 * setup.options.heartbeatInterval / 2
-        return now - min(now, due)
+        let unchanged = stamp.sentAt - min(stamp.sentAt, following.echo.since)
+        return unchanged - min(unchanged, setup.options.heartbeatInterval)
+    }
+
+    /// On a slow link one frame may take longer than any timeout, with heartbeats queued behind it.
+    mutating func notePartialFrame(_ session: SessionID) {
+        guard isUpstream(session), setup.rules.contains(.countsPartialFrames) else { return }
+        following.lastHeard = now
+        following.isReceiving = true
+        guard following.phase == .streaming else { return }
+        (following.leaderStreamedAt, following.leaderSeenAt) = (now, now)
+        election.reset(at: now)
+    }
+
+    /// Records wait in memory until the disk takes them. When there are too many, ACKs stop opening
+    /// the upstream's window. One record of any size is never too many.
+    var isBacklogFull: Bool {
+        let limit = setup.options.backlogWindowCountMax * setup.options.windowByteCount
+        return log.end > log.durable + 1 && marks.last.byteCount - marks.byteCount(at: log.durable) > limit
+            && setup.rules.contains(.boundsBacklog)
     }
 
     mutating func learnCommitted(_ committed: LSN, into effects: inout [NodeEffect]) {
@@ -84,24 +105,27 @@ extension ReplicaNode {
         else { return }
         following.lastAck = now
         let durable = setup.rules.contains(.acknowledgesOnlyDurable) ? min(log.durable, log.leaderDurable) : log.end
-        effects.append(
-            .send(
-                session,
-                .ack(
-                    Ack(
-                        epoch: vote.epoch, written: log.end, durable: durable, applied: log.applied, sentAt: max(1, now),
-                        echo: following.theirClock, downstream: relayedPositions,
-                        isNewcomer: vote.standing == .newcomer, recordEpoch: following.recordEpoch))))
+        following.acknowledged = isBacklogFull ? max(following.acknowledged, log.durable, durable) : log.end
+        var ack = Ack(
+            epoch: vote.epoch, written: following.acknowledged, durable: durable, applied: log.applied, sentAt: max(1, now),
+            echo: following.theirClock, downstream: relayedPositions, isNewcomer: vote.standing == .newcomer,
+            recordEpoch: following.recordEpoch)
+        ack.synced = log.durable
+        ack.isReceiving = exchange(&following.isReceiving, with: false)
+        effects.append(.send(session, .ack(ack)))
     }
 
     // MARK: - Time
 
     mutating func tickFollower(into effects: inout [NodeEffect]) {
         expireRelayedReads(into: &effects)
+        redirectFollowersIfStalled(into: &effects)
         if following.session != nil, now - following.lastHeard > setup.options.deadAfter, !following.isChangingLog {
+            following.failedAddress = following.address
             return stop(.silent, "no message received for \(setup.options.deadAfter / 1000) ms", into: &effects)
         }
         lookForMember(into: &effects)
+        leaveOrphanedUpstream(into: &effects)
         stepRepair(into: &effects)
         verifyCoordinator(into: &effects)
         if now - following.lastAck >= setup.options.heartbeatInterval {

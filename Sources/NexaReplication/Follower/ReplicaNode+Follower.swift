@@ -10,21 +10,26 @@ extension ReplicaNode {
 
     /// Dials the upstream if there is one, nothing else is under way, and it is time.
     mutating func connect(into effects: inout [NodeEffect]) {
-        if following.phase == .idle { steerUpstream() }
-        guard role == .follower, following.phase == .idle, pendingVote == nil, now >= following.retryAt,
-            let address = following.address
+        guard following.phase == .idle else { return }
+        if now >= following.retryAt { rotateUpstream() }
+        steerUpstream()
+        guard role == .follower, pendingVote == nil, now >= following.retryAt, !isBacklogFull, let address = following.address
         else { return }
         let session = nextSession()
         following.session = session
         following.phase = .connecting
         following.lastHeard = now
         following.theirClock = 0
+        following.echo = (0, 0)
+        following.failedAddress = address
+        following.gossip = GossipLink(openedAt: now)
         effects.append(.connectUpstream(session, address: address))
     }
 
     mutating func follow(_ address: String?, into effects: inout [NodeEffect]) {
         guard role == .follower || role == .fenced else { return }
         following.address = address
+        following.failedAddress = nil
         following.isSearching = false
         guard !following.isChangingLog else { return }
         dropUpstream(.quiet, into: &effects)
@@ -88,9 +93,7 @@ extension ReplicaNode {
         switch message {
         case .welcome(let welcome): handleWelcome(welcome, session, into: &effects)
         case .heartbeat(let heartbeat): handleHeartbeat(heartbeat, into: &effects)
-        case .topology(let topology):
-            guard following.phase == .streaming, topology.epoch == following.epoch else { return }
-            leader = LeaderHint(node: topology.leader, address: topology.leaderAddress, epoch: topology.epoch)
+        case .topology(let topology): handleTopology(topology, session, into: &effects)
         case .members(let notice): handleMembers(notice, from: notice.sender, into: &effects)
         case .readIndexReply(let reply): handleReadIndexResponse(reply, into: &effects)
         case .stop(let stop): handleStop(stop, into: &effects)
@@ -128,7 +131,10 @@ extension ReplicaNode {
         guard welcome.epoch > 0, welcome.epoch < .tooHigh, welcome.history.lastEpoch <= welcome.epoch else {
             return stop(.protocolError, "a welcome without an epoch", into: &effects)
         }
-        noteFeatures(welcome.features, of: welcome.node)
+        // An upstream without gossip tells its formats only here.
+        if let member = configuration.member(welcome.node) {
+            record(NodeReport(name: member.name, address: member.address, features: welcome.features), transit: now - following.gossip.openedAt)
+        }
         sawEpoch(welcome.epoch)
         guard welcome.epoch >= vote.epoch else {
             return stop(.staleEpoch, "epoch \(welcome.epoch) is below the voted epoch \(vote.epoch)", into: &effects)
@@ -142,6 +148,8 @@ extension ReplicaNode {
             effects.append(.alarm(.duplicateEpoch(welcome.epoch)))
             return stop(.staleEpoch, "voted for another leader in epoch \(welcome.epoch)", into: &effects)
         }
+        if welcome.decision != .wait { following.failedAddress = nil }
+        if moveToLeader(of: welcome, into: &effects) { return }
         let isNew = clusterID != welcome.clusterID
         clusterID = welcome.clusterID
         following.welcome = welcome
@@ -235,6 +243,7 @@ extension ReplicaNode {
     /// The truncation or snapshot is complete: request the stream, if the connection is still open.
     mutating func resumeStream(into effects: inout [NodeEffect]) {
         following.staleness = Staleness()
+        following.leaderSeenAt = now
         following.phase = .idle
         guard let session = following.session, role == .follower, following.epoch == vote.epoch, let chain = log.chain else {
             return connect(into: &effects)
@@ -249,9 +258,12 @@ extension ReplicaNode {
 
     private mutating func beginStreaming(into effects: inout [NodeEffect]) {
         following.phase = .streaming
+        following.acknowledged = log.end
         following.lastHeard = now
         following.leaderStreamedAt = now
         following.directAddress = following.via.count == 1 ? following.address : nil
+        if following.via.count == 1 { following.directEpoch = following.epoch }
+        following.isConfiguredCascade = following.directEpoch == 0 && following.address == setup.follow
         following.isSearching = false
         election.streamBegan(at: now)
         log.verifiedEpoch = following.epoch

@@ -19,6 +19,9 @@ struct LeaderState: Sendable {
     var membershipChange: MembershipChange?
     /// When a leader that is not electable next looks for a transfer target.
     var resignAt: Microseconds?
+    var slowSyncs: SlowSyncs?
+    /// Paces the transfers that the disk causes.
+    var yielding = RetryTimer()
     /// A voter with automatic failover has followed this leader.
     var hasElectableFollower = false
     /// Scratch space of `durable(onNodes:)`, kept to avoid an allocation for each ACK.

@@ -15,7 +15,7 @@ extension ReplicaNode {
         return hasAutomaticFailover(leading)
     }
 
-    private func hasAutomaticFailover(_ leading: LeaderState) -> Bool {
+    func hasAutomaticFailover(_ leading: LeaderState) -> Bool {
         hasElections || (leading.hasElectableFollower && allowsElections)
     }
 

@@ -22,6 +22,9 @@ extension ReplicaNode {
                 present: voters, isSettled: campaign.record?.isSettled ?? true, failedLeader: isFailover ? leader?.node : nil))
         if isFailover && setup.options.failover == .noCandidate { leading.resignAt = now + setup.options.electionTimeout }
         if avoidsLeadership { leading.resignAt = now }
+        // A read replica that was promoted by force must not draw the others away from their cluster.
+        if isReadReplica { directory = NodeDirectory() }
+        learnedMembers = []
         leader = LeaderHint(node: setup.id, address: setup.address, epoch: campaign.epoch)
         following.address = nil
         become(.leader(leading), into: &effects)
@@ -44,15 +47,16 @@ extension ReplicaNode {
         }
     }
 
-    /// Sends PROMOTED to the members that are not connected.
+    /// Sends PROMOTED to the members and read replicas that are not connected.
     private func announce(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
         guard let firstLSN = leading.firstLSN, leading.announcement.fire(at: now, interval: setup.options.heartbeatInterval)
         else { return }
-        let promoted = Promoted(
-            clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address)
-        for member in configuration.members
-        where member.id != setup.id && !downstreams.contains(where: { $0.node == member.id || relays($0, member.id) }) {
-            effects.append(.sendPeer(member.id, .promoted(promoted)))
+        for node in configuration.members + (setup.rules.contains(.announcesToReplicas) ? readReplicas() : [])
+        where node.id != setup.id && !downstreams.contains(where: { $0.node == node.id || relays($0, node.id) }) {
+            let promoted = Promoted(
+                clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address,
+                member: configuration.member(node.id)?.id)
+            effects.append(.sendPeer(node.id, .promoted(promoted)))
         }
     }
 
@@ -116,7 +120,7 @@ extension ReplicaNode {
             hasQuorum = node.checkQuorum(&leading)
             if hasQuorum { node.stepLeader(&leading, into: &effects) }
         }
-        guard !hasQuorum else { return }
+        guard !hasQuorum else { return stepDownIfStalled(into: &effects) }
         stepDown(to: nil, reason: "no quorum has responded: there may be another leader", resumeAfter: 0, into: &effects)
     }
 
@@ -128,6 +132,7 @@ extension ReplicaNode {
         if leading.isOpen {
             announce(&leading, into: &effects)
             resignIfDue(&leading, into: &effects)
+            yieldIfLowOnSpace(&leading, into: &effects)
         }
         stepTransfer(&leading, into: &effects)
         let verdict = flowVerdict(leading.commit)
@@ -159,6 +164,7 @@ extension ReplicaNode {
         leader = hint
         following.address = hint?.address
         following.retryAt = now
+        following.leaderSeenAt = now
         following.resumeAt = hint == nil ? resumeAfter.map { now + $0 } : nil
         become(.fenced, into: &effects)
         effects.append(.gate(.closed(leader: hint?.node, address: hint?.address, epoch: highestEpochSeen)))

@@ -61,7 +61,7 @@ extension ReplicaNode {
         withLeaderState { node, leading in node.beginTransfer(to: target, timeout: timeout, &leading, into: &effects) }
     }
 
-    private func beginTransfer(
+    func beginTransfer(
         to target: NodeID, timeout: Microseconds, _ leading: inout LeaderState, into effects: inout [NodeEffect]
     ) {
         if let refusal = transferRefusal(target, leading) { return reportAbortedTransfer(refusal, into: &effects) }
@@ -94,9 +94,8 @@ extension ReplicaNode {
         if now >= transfer.deadline {
             // The target may still win: its higher epoch then deposes this leader.
             leading.transfer = nil
-            let reason =
-                isIndispensableFounder(leading)
-                ? "too few nodes have caught up with the bootstrap node" : "timed out"
+            var reason = isIndispensableFounder(leading) ? "too few nodes have caught up with the bootstrap node" : "timed out"
+            if diskStall != nil { reason = "the leader's disk has stalled; promote the target instead" }
             reportAbortedTransfer(reason, into: &effects)
             return effects.append(.gate(.open(vote.epoch)))
         }

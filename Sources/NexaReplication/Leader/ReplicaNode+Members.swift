@@ -55,8 +55,8 @@ extension ReplicaNode {
             if let known = downstreams.first(where: { $0.node == id }), known.address != request.address {
                 return refuse("\(request.name) advertises the address \(known.address), not \(request.address)")
             }
-            if let own = configuration.member(setup.id)?.address, own.hasPrefix("0.0.0.0:") || own.hasPrefix("[::]:") {
-                return refuse("this node advertises \(own), which others cannot reach: set advertise")
+            if let own = configuration.member(setup.id), !own.isDialable {
+                return refuse("this node advertises \(own.address), which others cannot reach: set advertise")
             }
         case .remove:
             if configuration.member(id) == nil { return refuse("\(request.name) is not a member") }
@@ -163,10 +163,12 @@ extension ReplicaNode {
         stepMembershipChange(&leading, into: &effects)
     }
 
-    /// A member, or a removed one that counts until the change is complete.
-    package func member(_ id: NodeID) -> Member? {
-        guard case .leader(let leading) = state else { return configuration.member(id) }
-        return configuration.member(id) ?? leading.membershipChange?.previous.member(id)
+    /// The address of a member. A leader also reaches a removed one until the change is complete, and
+    /// the read replicas.
+    package func address(of id: NodeID) -> String? {
+        guard case .leader(let leading) = state else { return configuration.member(id)?.address }
+        return (configuration.member(id) ?? leading.membershipChange?.previous.member(id))?.address
+            ?? directory[id]?.report.address
     }
 
     // MARK: - Every node
@@ -209,13 +211,12 @@ extension ReplicaNode {
         effects.append(.sendPeer(leader, .membersKept(MembersKept(node: setup.id, stamp: configuration.stamp))))
     }
 
-    /// A removed node gets no announcement of the leader and may not know that it was removed, so
-    /// it tries the members in turn.
+    /// A node that was removed while it was down gets no announcement of the leader and takes itself
+    /// for a member, so it tries the others in turn.
     mutating func lookForMember(into effects: inout [NodeEffect]) {
-        let isMember = configuration.member(setup.id) != nil
         let isForgotten = now - max(following.leaderStreamedAt, startedAt) > 4 * setup.options.deadAfter
         guard following.phase == .idle, now >= following.nextMemberAt, configuration.members.count > 1,
-            isForgotten || following.isSearching || (!isMember && configuration.epoch > 0 && following.address == nil)
+            isForgotten || following.isSearching, !isReadReplica
         else { return }
         tryNextMember(into: &effects)
     }

@@ -65,6 +65,13 @@ package struct NodeStatus: Equatable, Sendable {
     package var isStreaming: Bool = false
     /// The node started with an empty disk and does not count for quorums until it has caught up.
     package var isNewcomer: Bool = false
+    package var isReadReplica = false
+    /// The read replicas that are connected to the cluster.
+    package var replicas: [Member] = []
+    /// By name of a voter: how many microseconds its clock is ahead of this node's, at least.
+    package var clockOffsets: [String: Int64] = [:]
+    /// Most serious first.
+    package var problems: [NodeProblem] = []
 
     package init(
         node: NodeID, name: String, role: String, clusterID: ClusterID, votedEpoch: Epoch, history: EpochHistory, end: LSN,
@@ -129,10 +136,7 @@ package struct NodeStatus: Equatable, Sendable {
         for element in try fields.array("slots", countMax: NodeStatus.peerCountMax) {
             slots.append(try ReplicationSlot.Status(ControlFields(element, in: "slots")))
         }
-        guard fields.optional("members") != nil else { return }
-        for element in try fields.array("members", countMax: ClusterConfiguration.memberCountMax) {
-            members.append(try Member(ControlFields(element, in: "members")))
-        }
+        members = try fields.members()
     }
 }
 

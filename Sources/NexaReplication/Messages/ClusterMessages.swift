@@ -1,4 +1,4 @@
-// Messages about leadership and reads: PROMOTED, TOPOLOGY, SWITCHOVER, READ_INDEX. They may be lost,
+// Messages about leadership and reads: PROMOTED, SWITCHOVER, READ_INDEX. They may be lost,
 // duplicated or delayed, so each carries its epoch.
 
 import NexaSystem
@@ -11,8 +11,11 @@ package struct Promoted: Equatable, Sendable {
     package var firstLSN: LSN
     package var leader: NodeID
     package var address: String
+    /// The member for which the sender takes the recipient; nil for a read replica.
+    package var member: NodeID?
 
-    package init(clusterID: ClusterID, epoch: Epoch, firstLSN: LSN, leader: NodeID, address: String) {
+    package init(clusterID: ClusterID, epoch: Epoch, firstLSN: LSN, leader: NodeID, address: String, member: NodeID? = nil) {
+        self.member = member
         self.clusterID = clusterID
         self.epoch = epoch
         self.firstLSN = firstLSN
@@ -23,7 +26,7 @@ package struct Promoted: Equatable, Sendable {
     var value: MessagePackValue {
         .fields([
             ("cluster", .cluster(clusterID)), ("epoch", .number(epoch)), ("first", .number(firstLSN)), ("leader", .node(leader)),
-            ("address", .string(address)),
+            ("address", .string(address)), ("member", member.map { .node($0) }),
         ])
     }
 
@@ -33,56 +36,8 @@ package struct Promoted: Equatable, Sendable {
         firstLSN = try fields.uint("first")
         leader = try fields.node("leader")
         address = try fields.text("address", byteCountMax: Member.addressByteCountMax)
+        member = try fields.optionalNode("member")
         guard epoch < .tooHigh else { throw .badField("epoch") }
-    }
-}
-
-/// E7 TOPOLOGY, upstream -> follower, after the welcome and when it changes: who is there.
-package struct Topology: Equatable, Sendable {
-    package var epoch: Epoch
-    package var leader: NodeID
-    package var leaderAddress: String
-    package var version: UInt64
-    package var members: [Member]
-    package var commitQuorum: Int
-
-    package init(epoch: Epoch, leader: NodeID, leaderAddress: String, version: UInt64, members: [Member], commitQuorum: Int) {
-        self.epoch = epoch
-        self.leader = leader
-        self.leaderAddress = leaderAddress
-        self.version = version
-        self.members = members
-        self.commitQuorum = commitQuorum
-    }
-
-    var value: MessagePackValue {
-        .fields([
-            ("epoch", .number(epoch)), ("leader", .node(leader)), ("leader_address", .string(leaderAddress)),
-            ("version", .number(version)),
-            (
-                "members",
-                .array(
-                    members.map {
-                        .fields([("name", .string($0.name)), ("address", .string($0.address)), ("voter", .bool($0.isVoter))])
-                    })
-            ), ("commit_quorum", .number(commitQuorum)),
-        ])
-    }
-
-    init(_ fields: ControlFields) throws(MessageError) {
-        epoch = try fields.uint("epoch")
-        leader = try fields.node("leader")
-        leaderAddress = try fields.text("leader_address", byteCountMax: Member.addressByteCountMax)
-        version = try fields.uint("version")
-        members = []
-        for element in try fields.array("members", countMax: ClusterConfiguration.memberCountMax) {
-            let row = try ControlFields(element, in: "members")
-            members.append(
-                Member(
-                    name: try row.text("name", byteCountMax: Member.nameByteCountMax),
-                    address: try row.text("address", byteCountMax: Member.addressByteCountMax), isVoter: try row.flag("voter")))
-        }
-        commitQuorum = try fields.int("commit_quorum", default: 1, max: ClusterConfiguration.memberCountMax)
     }
 }
 

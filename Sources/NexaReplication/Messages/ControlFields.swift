@@ -51,6 +51,19 @@ struct ControlFields {
         return Int(number)
     }
 
+    /// Microseconds, small enough that sums of a few cannot overflow.
+    func time(_ name: String) throws(MessageError) -> Int64? {
+        guard let number = try optionalUInt(name) else { return nil }
+        guard number <= MessagePackValue.timeMax else { throw .badField(name) }
+        return Int64(number)
+    }
+
+    func members() throws(MessageError) -> [Member] {
+        try array("members", countMax: ClusterConfiguration.memberCountMax).map { element throws(MessageError) in
+            try Member(ControlFields(element, in: "members"))
+        }
+    }
+
     func flag(_ name: String) throws(MessageError) -> Bool {
         guard let found = optional(name) else { return false }
         guard let flag = found.boolValue else { throw .badField(name) }
@@ -137,6 +150,8 @@ extension MessagePackValue {
 
     static func number(_ value: UInt64) -> MessagePackValue { Int64(exactly: value).map { .int($0) } ?? .uint(value) }
     static func number(_ value: Int) -> MessagePackValue { .int(Int64(value)) }
+    static let timeMax: Int64 = 1 << 59
+    static func time(_ value: Int64) -> MessagePackValue { .int(min(max(value, 0), timeMax)) }
     static func node(_ id: NodeID) -> MessagePackValue { .number(id.rawValue) }
     static func position(_ value: LogPosition) -> MessagePackValue { .array([.number(value.epoch), .number(value.lsn)]) }
 

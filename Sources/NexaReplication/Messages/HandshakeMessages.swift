@@ -24,6 +24,7 @@ package enum ReplicationFeature {
     /// The sender decodes the keys of ids that are not strings.
     package static let typedIDs = "typed-ids"
     /// The features without which a follower would misread some records. A leader refuses to write those.
+    /// New ones are appended: `NodeReport` counts them.
     package static let formats: [String] = [collections, typedValues, typedIDs]
 }
 

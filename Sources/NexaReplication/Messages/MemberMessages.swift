@@ -27,10 +27,7 @@ package struct MembersNotice: Equatable, Sendable {
     init(_ fields: ControlFields) throws(MessageError) {
         clusterID = try fields.cluster("cluster")
         sender = try fields.node("sender")
-        var members: [Member] = []
-        for element in try fields.array("members", countMax: ClusterConfiguration.memberCountMax) {
-            members.append(try Member(ControlFields(element, in: "members")))
-        }
+        let members = try fields.members()
         guard members.contains(where: \.isVoter), Set(members.map(\.id)).count == members.count else {
             throw .badField("members")
         }

@@ -31,7 +31,7 @@ package enum MessageError: Error, Equatable, Sendable {
 
 /// A message that is no bulk: everything but WAL_BATCH and SNAPSHOT_CHUNK, whose headers are `BatchHeader` and `ChunkHeader`.
 package enum ReplicationMessage: Equatable, Sendable {
-    // The three largest are indirect: every event and effect has the size of the largest message, and these are rare.
+    // The largest are indirect: every event and effect has the size of the largest message, and these are rare.
     indirect case hello(Hello)
     indirect case welcome(Welcome)
     case snapshotBegin(SnapshotBegin)
@@ -43,9 +43,9 @@ package enum ReplicationMessage: Equatable, Sendable {
     case heartbeat(Heartbeat)
     case readIndex(ReadIndex)
     case readIndexReply(ReadIndexReply)
-    case topology(Topology)
+    indirect case topology(Topology)
     case voteRequest(VoteRequest)
-    case voteResponse(VoteResponse)
+    indirect case voteResponse(VoteResponse)
     case promoted(Promoted)
     case switchover(Switchover)
     case switchoverProgress(SwitchoverProgress)

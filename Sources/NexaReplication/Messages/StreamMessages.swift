@@ -140,7 +140,7 @@ package struct Heartbeat: Hashable, Sendable {
 
 /// 65 ACK, follower -> upstream, unasked, after each group sync: what is on this disk.
 ///
-///     [epoch, written, durable, applied, sent_at, echo, [[node, durable]...]]
+///     [epoch, written, durable, applied, sent_at, echo, [[node, durable]...], newcomer, record_epoch, synced, receiving]
 package struct Ack: Equatable, Sendable {
     package struct Downstream: Hashable, Sendable {
         package var node: NodeID
@@ -153,7 +153,7 @@ package struct Ack: Equatable, Sendable {
     }
 
     /// The first seven are always there.
-    static let elementCount = 9
+    static let elementCount = 11
     static let elementCountMin = 7
     package static let downstreamCountMax = 64
 
@@ -171,6 +171,10 @@ package struct Ack: Equatable, Sendable {
     package var isNewcomer: Bool
     /// The epoch in which its witness or etcd has the same leader as the sender; 0 when it has not seen that.
     package var recordEpoch: Epoch
+    /// What is on the sender's disk. `durable` ends at what it knows to be on the leader's, too.
+    package var synced: LSN = 0
+    /// Part of a frame has arrived since the last ACK.
+    package var isReceiving = false
 
     package init(
         epoch: Epoch, written: LSN, durable: LSN, applied: LSN, sentAt: Microseconds, echo: Microseconds,
@@ -203,6 +207,8 @@ package struct Ack: Equatable, Sendable {
         }
         output.writeBool(isNewcomer)
         output.writeUInt(recordEpoch)
+        output.writeUInt(synced)
+        output.writeBool(isReceiving)
     }
 
     init(_ payload: UnsafeRawBufferPointer) throws(MessageError) {
@@ -226,6 +232,10 @@ package struct Ack: Equatable, Sendable {
             }
             isNewcomer = elementCount > Ack.elementCountMin && !tooMany ? try reader.readBool() : false
             recordEpoch = elementCount > Ack.elementCountMin + 1 && !tooMany ? try reader.readUInt64() : 0
+            if elementCount >= Ack.elementCount && !tooMany {
+                synced = try reader.readUInt64()
+                isReceiving = try reader.readBool()
+            }
         } catch {
             throw .malformed(error)
         }

@@ -73,6 +73,8 @@ package struct VoteResponse: Equatable, Sendable {
     package var isNewcomer: Bool
     /// The peer's cluster, if that is not the candidate's: this is no vote then.
     package var otherCluster = ClusterID.none
+    /// About the peer. A leader that has just started thus has other clocks than its own.
+    package var report: NodeReport?
 
     package init(
         node: NodeID, epoch: Epoch, isGranted: Bool, isPreVote: Bool = false, votedEpoch: Epoch, last: LogPosition,
@@ -97,6 +99,7 @@ package struct VoteResponse: Equatable, Sendable {
             ("promised", .number(votedEpoch)), ("last", .position(last)), ("committed", .number(committed)),
             ("leader", leader.map { .node($0) }), ("leader_epoch", .number(leaderEpoch)),
             ("newcomer", .bool(isNewcomer)), ("other_cluster", otherCluster == .none ? nil : .cluster(otherCluster)),
+            ("report", report?.value),
         ])
     }
 
@@ -112,6 +115,7 @@ package struct VoteResponse: Equatable, Sendable {
         leaderEpoch = try fields.uint("leader_epoch", default: 0)
         isNewcomer = try fields.flag("newcomer")
         if fields.optional("other_cluster") != nil { otherCluster = try fields.cluster("other_cluster") }
+        if let value = fields.optional("report") { report = try NodeReport(ControlFields(value, in: "report")) }
         guard votedEpoch < .tooHigh else { throw .badField("promised") }
     }
 }

@@ -102,6 +102,8 @@ package enum NodeEffect: Sendable {
     case persistVote(Vote, ClusterID)
     /// Persist this configuration, which overrides the configured members.
     case persistMembers(ClusterConfiguration)
+    /// Persist this, best effort. No event follows.
+    indirect case persistTopology(StoredTopology)
     /// No record at or after `lsn` may be recycled.
     case retain(from: LSN)
     case readChain(ChainQuestion, lsn: LSN)
@@ -153,4 +155,8 @@ package enum NodeNote: Equatable, Sendable {
     case joinsExistingCluster(through: NodeID)
     /// The external coordinator has lost the coordination record, or has an outdated one.
     case recordOutdated
+    /// The leader gives up the leadership because of its disk.
+    case yielding(to: NodeID?, reason: String)
+    /// The leader at `address` counts this node as a member of another cluster.
+    case fencedByOtherCluster(address: String)
 }

@@ -51,6 +51,8 @@ package enum PromotionForce: Sendable {
 package enum NodeEvent: Sendable {
     /// Time has passed. At `nextDeadline` at the latest, and at least every `heartbeatInterval`.
     case tick
+    /// At least as often as `tick`.
+    case host(HostState)
 
     // MARK: The log
     /// Local commits took the log to `end`, and a sync is under way that covers it. Only while the node leads. `durable` as in the next event, where
@@ -98,6 +100,8 @@ package enum NodeEvent: Sendable {
     /// A control message on the upstream connection.
     case upstream(SessionID, ReplicationMessage)
     case batch(SessionID, BatchArrival)
+    /// More bytes of an incomplete frame have arrived on the upstream connection.
+    case receiving(SessionID)
     /// The bytes on the upstream connection are no batch: hash, density or framing is wrong.
     case damagedBatch(SessionID, reason: String)
     /// A control message on a follower's connection. The first one is `hello`.

@@ -4,6 +4,9 @@
 // cluster, or a member of an existing one that has lost its disk. It cannot tell which, so the cluster
 // ID that it draws stays tentative until it has written a record. If it hears from a member with the
 // records of another cluster before that, it drops the ID and joins as a newcomer.
+//
+// A node without `members` has nobody to ask, and founds a cluster of one at once. If it has taken
+// the address of a member of another cluster, that cluster's leader fences it with an announcement.
 
 extension ReplicaNode {
     /// Handles a message from a member of another cluster. Returns false for any other message.
@@ -11,7 +14,9 @@ extension ReplicaNode {
         // A store with records and no cluster, such as a restored one, is foreign to all.
         func isForeign(_ id: ClusterID) -> Bool { id != .none && id != clusterID && (clusterID != .none || log.end > 0) }
         switch message {
-        case .promoted(let promoted) where isForeign(promoted.clusterID): join(through: peer, into: &effects)
+        case .promoted(let promoted) where isForeign(promoted.clusterID):
+            join(through: peer, into: &effects)
+            fence(by: promoted, into: &effects)
         case .voteResponse(let response) where response.otherCluster != .none:
             // After a quick restart the peer may still take this node for its leader.
             let leader: NodeID? = response.leader == setup.id ? nil : response.leader
@@ -39,6 +44,15 @@ extension ReplicaNode {
         following.resumeAt = nil
         become(.follower, into: &effects)
         follow(member.address, into: &effects)
+    }
+
+    /// The node follows the announced leader, which rejects it as foreign. So it serves nothing and
+    /// redirects its clients, but keeps whatever it has accepted for the operator.
+    private mutating func fence(by promoted: Promoted, into effects: inout [NodeEffect]) {
+        guard role == .leader, configuration.members.count == 1, promoted.member == setup.id || startedEmpty else { return }
+        effects.append(.note(.fencedByOtherCluster(address: promoted.address)))
+        let hint = LeaderHint(node: promoted.leader, address: promoted.address, epoch: vote.epoch)
+        stepDown(to: hint, reason: "this node has the address of a member of another cluster", into: &effects)
     }
 
     // MARK: - Standing

@@ -1,23 +1,32 @@
-/// Which nodes lack one of `ReplicationFeature.formats`.
-///
-/// Only a handshake shows that. Such a member is remembered while it is down, until it returns
-/// upgraded or is removed. One that this process has never talked to counts as upgraded: otherwise
-/// a failed member would block these writes after each restart of the leader.
+// Which node may lack one of `ReplicationFeature.formats`. A member counts as upgraded only once it
+// has said so. That spreads by gossip and is persisted, so a member that fails later blocks nothing.
+
+/// A node that may misread records of the newer formats.
+package struct OlderNode: Equatable, Sendable {
+    package enum Cause: Sendable {
+        case olderVersion
+        /// No report of it has ever arrived.
+        case neverSeen
+        /// The same, but the leader is new and the member may be about to connect.
+        case awaited
+    }
+
+    package let name: String
+    package let cause: Cause
+}
+
 extension ReplicaNode {
-    /// The name of such a member or direct follower.
-    package var olderNode: String? {
-        for node in olderNodes {
-            if let name = nameIfInvolved(node) { return name }
+    /// On a leader: a member, or a read replica that is connected.
+    package var olderNode: OlderNode? {
+        guard case .leader(let leading) = state else { return nil }
+        let older = directory.entries.first { entry in
+            entry.report.formatCount < ReplicationFeature.formats.count
+                && (configuration.member(entry.id) != nil || durable(on: entry.id) != nil
+                    || downstreams.contains { $0.node == entry.id })
         }
-        return nil
-    }
-
-    mutating func noteFeatures(_ features: [String], of node: NodeID) {
-        olderNodes = olderNodes.filter { $0 != node && nameIfInvolved($0) != nil }
-        if !ReplicationFeature.formats.allSatisfy(features.contains) { olderNodes.append(node) }
-    }
-
-    private func nameIfInvolved(_ node: NodeID) -> String? {
-        configuration.member(node)?.name ?? downstreams.first { $0.node == node }?.name
+        if let older { return OlderNode(name: older.report.name, cause: .olderVersion) }
+        return configuration.members.first { $0.id != setup.id && directory[$0.id] == nil }.map {
+            OlderNode(name: $0.name, cause: now - leading.since < setup.options.deadAfter ? .awaited : .neverSeen)
+        }
     }
 }

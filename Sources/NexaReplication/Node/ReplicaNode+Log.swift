@@ -5,8 +5,9 @@ import NexaSystem
 
 extension ReplicaNode {
     mutating func logAppended(_ end: LSN, _ byteCount: UInt64, _ durable: LSN, into effects: inout [NodeEffect]) {
-        guard role == .leader || role == .fenced, end > log.end else { return }
-        log.end = end
+        guard role == .leader || role == .fenced else { return }
+        // `applied` may have reported these records already, but only now can they be shipped.
+        log.end = max(log.end, end)
         marks.append(lsn: end, byteCount: byteCount, at: now)
         if durable > log.durable { return logSynced(durable, log.generation, into: &effects) }
         pumpAll(into: &effects)
@@ -18,9 +19,14 @@ extension ReplicaNode {
         if role == .leader || role == .fenced { log.end = max(log.end, lsn) }
         let lsn = min(lsn, log.end)
         guard lsn > log.durable else { return }
+        let previous = log.durable
         log.durable = lsn
         switch role {
-        case .leader: withLeaderState { node, leading in node.leaderLogSynced(&leading, into: &effects) }
+        case .leader:
+            withLeaderState { node, leading in
+                node.leaderLogSynced(&leading, into: &effects)
+                node.compareSync(from: previous, &leading, into: &effects)
+            }
         case .follower:
             following.staleness.shown(log.visible)
             updateStanding(into: &effects)

@@ -5,7 +5,8 @@ extension ReplicaNode {
     mutating func fromPeer(_ peer: NodeID, _ message: ReplicationMessage, into effects: inout [NodeEffect]) {
         guard !handleForeign(message, from: peer, into: &effects) else { return }
         switch message {
-        case .voteRequest(let request): handleVoteRequest(request, from: peer, into: &effects)
+        // A node whose disk has stalled can neither persist a vote nor campaign instead.
+        case .voteRequest(let request) where diskStall == nil: handleVoteRequest(request, from: peer, into: &effects)
         case .voteResponse(let response): handleVoteResponse(response, from: peer, into: &effects)
         case .promoted(let promoted): handleAnnouncement(promoted, from: peer, into: &effects)
         case .switchover(let request): handleTimeoutNow(request, from: peer, into: &effects)
@@ -20,7 +21,8 @@ extension ReplicaNode {
         recordStanding(of: peer, isNewcomer: response.isNewcomer)
         guard isReachable(response.votedEpoch) else { return }
         sawEpoch(response.votedEpoch)
-        guard response.node == peer, configuration.member(peer) != nil else { return }
+        guard response.node == peer, let member = configuration.member(peer) else { return }
+        if let report = response.report, report.name == member.name { record(report, transit: setup.options.campaignTimeout) }
         switch state {
         case .follower where response.isPreVote: followerHandlePreVoteResponse(response, into: &effects)
         case .preCandidate(let preVote) where response.isPreVote:
@@ -32,7 +34,7 @@ extension ReplicaNode {
         }
     }
 
-    /// PROMOTED: a leader announces itself to a member that is not connected to it.
+    /// PROMOTED: a leader announces itself to a node that is not connected to it.
     private mutating func handleAnnouncement(_ promoted: Promoted, from peer: NodeID, into effects: inout [NodeEffect]) {
         guard promoted.leader == peer, promoted.leader != setup.id, promoted.clusterID == clusterID || clusterID == .none,
             isReachable(promoted.epoch)
@@ -58,6 +60,8 @@ extension ReplicaNode {
             follow(promoted.address, into: &effects)
         case .follower: followerHandleAnnouncement(hint, into: &effects)
         case .fenced:
+            // With a stalled disk the node stays fenced, and its clients need to know where to go.
+            if leader != hint { effects.append(.gate(.closed(leader: hint.node, address: hint.address, epoch: hint.epoch))) }
             leader = hint
             following.address = promoted.address
         case .failed: break
@@ -74,7 +78,7 @@ extension ReplicaNode {
         let hearsLeader =
             following.phase != .connecting && following.phase != .greeting && following.epoch >= hint.epoch
             && (following.phase != .streaming || now - following.leaderStreamedAt < timeout)
-        if following.session != nil && (hearsLeader || following.address == hint.address) { return }
+        if following.session != nil && (hearsLeader || following.address == hint.address) || keepsCascade { return }
         follow(hint.address, into: &effects)
     }
 }

@@ -42,7 +42,11 @@ extension ReplicaNode {
             leader: leader?.node, leaderAddress: leader?.address, staleness: staleness(now: now), isDegraded: isDegraded,
             peers: peers,
             slots: slots.statuses(endByteCount: end, options: setup.options, now: now))
-        status.members = configuration.members
+        status.members = clusterMembers
+        status.isReadReplica = isReadReplica
+        status.replicas = Array(readReplicas(ageMax: 2 * setup.options.deadAfter).prefix(setup.options.downstreamCountMax))
+        status.clockOffsets = Dictionary(clockOffsets) { first, _ in first }
+        status.problems = problems
         status.isStreaming = isStreaming
         status.isNewcomer = vote.standing == .newcomer
         if role == .leader { status.unconnectedPeers = unconnectedPeers(slots: status.slots) }

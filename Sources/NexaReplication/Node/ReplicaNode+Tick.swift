@@ -14,6 +14,7 @@ extension ReplicaNode {
         case .modifyingLeader, .fenced, .failed: break
         }
         tickServing(into: &effects)
+        tickGossip(into: &effects)
     }
 
     /// When the next `tick` is due at the latest. It counts from the last tick, not from the last

@@ -12,8 +12,8 @@
 //     no-op of a new leader   EPOCH_START
 //     commitIndex             `LogState.committed`, the commit point
 //
-// `RoleState` has the roles and their transitions. Election/, Leader/ and Follower/ have their steps,
-// and Serving/ feeds followers, which a leader and a follower both do.
+// `RoleState` has the roles and their transitions. Election/, Leader/ and Follower/ have their steps.
+// Serving/ feeds followers and Gossip/ spreads what nodes know of each other, in either role.
 
 import NexaSystem
 
@@ -86,7 +86,13 @@ package struct ReplicaNode: Sendable {
     /// On the founder: the voters that have reported, since it started, that they are not newcomers.
     var knownMembers: [NodeID] = []
     var downstreams: [Downstream] = []
-    var olderNodes: [NodeID] = []
+    var host = HostState()
+    var directory = NodeDirectory()
+    /// The members according to the upstream; see `clusterMembers`.
+    var learnedMembers: [Member] = []
+    var storedTopology: StoredTopology?
+    /// The store had no record when the process started.
+    let startedEmpty: Bool
     var slots = SlotTable()
     var repair = RepairState()
     var retainedFrom: LSN = .max
@@ -105,6 +111,7 @@ package struct ReplicaNode: Sendable {
         configuration = stored.configuration ?? setup.configuration
         self.now = now
         startedAt = now
+        startedEmpty = stored.end == 0
         tickedAt = now
         clusterID = stored.clusterID
         log = LogState(stored)
@@ -118,6 +125,7 @@ package struct ReplicaNode: Sendable {
         highestEpochSeen = vote.epoch
         marks = LagMarks(lsn: stored.end, byteCount: stored.byteCount, at: now)
         slots = SlotTable(stored.slots, endByteCount: stored.byteCount, oldestLSN: stored.oldestLSN, now: now)
+        restore(stored.topology)
     }
 
     /// A node with an upstream connects to it. One without becomes a pre-candidate, because it may
@@ -147,6 +155,7 @@ package struct ReplicaNode: Sendable {
         guard role != .failed else { return stepFailed(event, into: &effects) }
         switch event {
         case .tick: tick(into: &effects)
+        case .host(let state): host = state
 
         case .appended(let end, let byteCount, let durable): logAppended(end, byteCount, durable, into: &effects)
         case .durable(let lsn, let generation): logSynced(lsn, generation, into: &effects)
@@ -172,6 +181,7 @@ package struct ReplicaNode: Sendable {
         case .closed(let session): connectionClosed(session, into: &effects)
         case .upstream(let session, let message): fromUpstream(session, message, into: &effects)
         case .batch(let session, let batch): handleBatch(batch, session, into: &effects)
+        case .receiving(let session): notePartialFrame(session)
         case .damagedBatch(let session, let reason): refuseDamaged(session, reason, into: &effects)
         case .downstream(let session, let message): fromDownstream(session, message, into: &effects)
         case .shipped(let session, let last, let byteCount): shipped(session, last, byteCount, into: &effects)

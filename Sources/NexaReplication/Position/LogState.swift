@@ -53,6 +53,7 @@ package struct DurableState: Hashable, Sendable {
     package var slots: [KeptSlot] = []
     /// The members, if they were changed since they were configured.
     package var configuration: ClusterConfiguration?
+    package var topology: StoredTopology?
 
     package init(
         clusterID: ClusterID = .none, vote: Vote = Vote(epoch: 0, leader: nil), history: EpochHistory = EpochHistory(),

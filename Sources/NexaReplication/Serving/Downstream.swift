@@ -35,6 +35,15 @@ struct Downstream: Sendable {
     var written: LSN = 0
     var durable: LSN = 0
     var applied: LSN = 0
+    /// See `Ack.synced`.
+    var synced: LSN = 0
+    /// When records were last shipped after it had synced all earlier ones, and when it had synced
+    /// them all; nil while it has not.
+    var busySince: Microseconds
+    var idleSince: Microseconds?
+    var gossip: GossipLink
+    /// What its hello said.
+    let report: NodeReport
     var relayed: [Ack.Downstream] = []
     /// It campaigns when its election timeout expires.
     let isElectable: Bool
@@ -52,7 +61,7 @@ struct Downstream: Sendable {
     /// When the last frame was sent, and the last one heard.
     var lastSent: Microseconds
     var lastHeard: Microseconds
-    /// When it last wrote something of what was on its way.
+    /// When it last received something of what was on its way.
     var lastProgress: Microseconds
     /// `sentAt` of its last ACK, on its clock.
     var theirClock: Microseconds = 0
@@ -74,7 +83,15 @@ struct Downstream: Sendable {
         lastSent = now
         lastHeard = now
         lastProgress = now
+        busySince = now
+        gossip = GossipLink(openedAt: now)
+        report = NodeReport(name: hello.name, address: hello.address, features: hello.features)
     }
+
+    /// For how long it has been waiting for records.
+    func idleTime(at now: Microseconds) -> Microseconds { now - (idleSince ?? now) }
+    /// How long it took to receive and sync the last ones.
+    var syncTime: Microseconds { (idleSince ?? busySince) - busySince }
 
     /// Whether a ship order may go out: one record always may be on its way, however large.
     var hasRoom: Bool { inFlight.byteCount == 0 || inFlight.byteCount < windowByteCount }

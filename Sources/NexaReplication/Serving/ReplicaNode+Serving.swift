@@ -11,7 +11,7 @@ extension ReplicaNode {
     var servingEpoch: Epoch {
         switch role {
         case .leader: log.verifiedEpoch
-        case .follower: log.verifiedEpoch == vote.epoch && !following.isChangingLog ? log.verifiedEpoch : 0
+        case .follower: log.verifiedEpoch == vote.epoch && !following.isChangingLog && diskStall == nil ? log.verifiedEpoch : 0
         case .candidate, .fenced, .failed: 0
         }
     }
@@ -51,6 +51,7 @@ extension ReplicaNode {
         downstreams[index].lastHeard = now
         switch message {
         case .ack(let ack): handleAck(ack, index, into: &effects)
+        case .topology(let topology): handleTopologyResponse(topology, index)
         case .streamStartAt(let start): receive(start, index, into: &effects)
         case .stop(let stop):
             effects.append(.note(.downstreamLost(downstreams[index].node, reason: "\(stop.code.rawValue): \(stop.message)")))
@@ -84,7 +85,6 @@ extension ReplicaNode {
         guard downstreams.count < room(for: hello.node, of: setup.options.downstreamCountMax) else {
             return refuse(session, ReplicationStop(.tooMany, "too many followers"), into: &effects)
         }
-        noteFeatures(hello.features, of: hello.node)
         downstreams.append(
             Downstream(session: session, hello: hello, windowByteCount: window(asked: hello.windowByteCount), now: now))
         if let lsn = HelloDecision.question(view, hello) {
@@ -150,6 +150,7 @@ extension ReplicaNode {
         into effects: inout [NodeEffect]
     ) {
         let downstream = downstreams[index]
+        record(downstream.report)
         effects.append(.note(.handshake(peer: downstream.node, decision: decision.rawValue, reason: reason)))
         var end = log.durable
         var history = log.history
@@ -202,17 +203,7 @@ extension ReplicaNode {
         downstreams[index].phase = .streaming
         downstreams[index].sentThrough = from - 1
         downstreams[index].written = from - 1
-        if let leader, role != .candidate {
-            let configuration = configuration
-            effects.append(
-                .send(
-                    downstreams[index].session,
-                    .topology(
-                        Topology(
-                            epoch: servingEpoch, leader: leader.node, leaderAddress: leader.address,
-                            version: configuration.version,
-                            members: configuration.members, commitQuorum: configuration.commitQuorum))))
-        }
+        sendTopology(index, into: &effects)
         if configuration.epoch > 0, downstreams[index].knowsMembers {
             // It may have been away while they changed.
             let notice = MembersNotice(clusterID: clusterID, sender: setup.id, configuration: configuration)

@@ -30,6 +30,7 @@ extension ReplicaNode {
         downstreams[index].isShipping = false
         guard last > downstreams[index].sentThrough, last <= shipLimit(for: index) else { return }
         downstreams[index].sentThrough = last
+        if downstreams[index].idleSince.take() != nil { downstreams[index].busySince = now }
         downstreams[index].lastSent = now
         if downstreams[index].inFlight.byteCount == 0 { downstreams[index].lastProgress = now }
         downstreams[index].inFlight.shipped(last: last, byteCount: byteCount)
@@ -55,7 +56,11 @@ extension ReplicaNode {
                 .alarm(.followerAheadOfLeader(downstreams[index].node, LogPosition(epoch: ack.epoch, lsn: ack.written))))
             return close(index, .aheadOfLeader, "LSN \(ack.written) was never sent", into: &effects)
         }
-        if ack.written > downstreams[index].written { downstreams[index].lastProgress = now }
+        if ack.written > downstreams[index].written || ack.isReceiving { downstreams[index].lastProgress = now }
+        downstreams[index].synced = ack.synced
+        if downstreams[index].idleSince == nil, ack.synced >= max(1, downstreams[index].sentThrough) {
+            downstreams[index].idleSince = now
+        }
         downstreams[index].written = max(downstreams[index].written, ack.written)
         downstreams[index].durable = max(downstreams[index].durable, ack.durable)
         downstreams[index].applied = max(downstreams[index].applied, ack.applied)

@@ -176,8 +176,10 @@ package final class NexaNode: Sendable {
         do {
             // End-to-end tests start the ids of collections and indexes just below a byte carry.
             let firstID: UInt32 = getenv("NEXA_TEST_FIRST_ID").flatMap { UInt32(String(cString: $0)) } ?? 1
+            let replicationState = ReplicationState(isClustered: configuration.replicates)
             let store = try DocumentStore(
-                engine: engine, idempotency: configuration.idempotencyOptions, firstID: firstID,
+                engine: engine, clock: configuration.replicates ? replicationState.clock.wallClock : .system,
+                idempotency: configuration.idempotencyOptions, firstID: firstID,
                 grants: GrantPolicy(memoryByteCount: options.memoryByteCount, threadCount: workerCount(configuration)),
                 temporaryByteCountMax: configuration.temporaryByteCountMax.value)
             // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
@@ -194,7 +196,6 @@ package final class NexaNode: Sendable {
                 logger.notice(
                     "records that only the replaced data had were saved in a rollback file", metadata: ["kept_in": "\(path)"])
             }
-            let replicationState = ReplicationState(isClustered: configuration.replicates)
             let checkpoints = HeldCheckpoints(
                 engine: engine, logByteCountMax: configuration.replicationOptions.slotByteCountMax,
                 logAgeMax: configuration.replicationOptions.slotAgeMax)

@@ -182,6 +182,9 @@ package struct ServerConfiguration: Equatable, Sendable {
             \.defaultWriteConcern, parse: { DefaultWriteConcern(parsing: $0) }, show: { $0.text }))
     package var defaultWriteConcern: DefaultWriteConcern = .auto
     @Configured(
+        .choice("default-read-concern", "default read_concern of reads: local, committed or linearizable", \.defaultReadConcern))
+    package var defaultReadConcern: DefaultReadConcern = .local
+    @Configured(
         .choice("failover", "on leader failure: auto (start an election), no-candidate (only vote), or off", \.failover))
     package var failover: Failover = .auto
     @Configured(.limit("failover-timeout", "election timeout after the last leader contact", \.failoverTimeout))

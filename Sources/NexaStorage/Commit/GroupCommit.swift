@@ -54,6 +54,8 @@ final class GroupCommit: Sendable {
     let syncCount = Atomic<UInt64>(0)
     let byteCount = Atomic<UInt64>(0)
     let nanoseconds = Atomic<UInt64>(0)
+    /// See `Engine.logOperationCount`.
+    let operationCount = Atomic<UInt64>(0)
 
     init(pipeline: CommitPipeline, writer: LogWriter) {
         self.pipeline = pipeline
@@ -268,6 +270,9 @@ final class GroupCommit: Sendable {
     /// Runs `body`; a failure poisons the WAL.
     @discardableResult
     private func attempt(_ body: (LogWriter) throws(StorageError) -> Void) -> Bool {
+        let count = operationCount.load(ordering: .relaxed)
+        operationCount.store(count + 1, ordering: .relaxed)
+        defer { operationCount.store(count + 2, ordering: .relaxed) }
         do {
             try body(confined.pointee.writer)
             return true

@@ -63,7 +63,8 @@ extension ClusterSimulation {
     /// Disconnects one follower from the leader in a cluster that has converged. Nothing else happens.
     func beginCalm() {
         let leader = machines.firstIndex { $0.role == .leader }!
-        let other = (leader + 1 + random.below(machines.count - 1)) % machines.count
+        let memberCount = machines.count { $0.replica == nil }
+        let other = (leader + 1 + random.below(memberCount - 1)) % memberCount
         note("calm; n\(other) does not hear n\(leader)")
         cut[leader][other] = true
         cut[other][leader] = true

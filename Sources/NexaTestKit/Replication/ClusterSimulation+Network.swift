@@ -36,7 +36,11 @@ extension ClusterSimulation {
             if toServer { connections[number].toServerIsDead = true } else { connections[number].toClientIsDead = true }
         }
         guard !(toServer ? connections[number].toServerIsDead : connections[number].toClientIsDead) else { return }
-        let time = max(toServer ? connections[number].lastToServer : connections[number].lastToClient, now + latency())
+        let start = max(toServer ? connections[number].lastToServer : connections[number].lastToClient, now + latency())
+        let time = start + transmissionTime(of: frame, to: other)
+        for moment in stride(from: start + 20_000, to: time, by: 20_000) {
+            schedule.add(.frame(connection: number, toServer: toServer, .fragment), at: moment)
+        }
         if toServer { connections[number].lastToServer = time } else { connections[number].lastToClient = time }
         schedule.add(.frame(connection: number, toServer: toServer, frame), at: time)
     }
@@ -50,6 +54,7 @@ extension ClusterSimulation {
         let session = toServer ? connection.serverSession : connection.clientSession
         guard machines[index].connections[session] == number else { return }
         switch frame {
+        case .fragment: deliver(.receiving(session), to: index)
         case .batch(let header, let records): arrive(header, records, session, on: index)
         case .message(.readIndex(let question)):
             deliver(.readIndex(session, question, visible: machines[index].disk.synced), to: index)
@@ -89,7 +94,9 @@ extension ClusterSimulation {
     // MARK: - Datagrams
 
     func sendDatagram(_ message: ReplicationMessage, from index: Int, to peer: NodeID) {
-        guard let target = machines.firstIndex(where: { $0.id == peer }), !isCut(index, target) else { return }
+        guard let target = machines.firstIndex(where: { $0.id == peer }), !isCut(index, target),
+            machines[target].replica != .unreachable
+        else { return }
         if random.below(100) < lossPercent { return }
         schedule.add(.datagram(from: index, to: target, message), at: now + latency())
         // A duplicate, possibly much later.
@@ -101,7 +108,7 @@ extension ClusterSimulation {
     func receive(_ message: ReplicationMessage, from: Int, to: Int) {
         // A delayed message of a switchover that was abandoned long ago could replace the leader during the calm phase, and
         // that would not be an error.
-        if calm != .before, case .switchover = message { return }
+        if calm != .before, gray == nil, case .switchover = message { return }
         deliver(.peer(machines[from].id, message), to: to)
     }
 }

@@ -30,6 +30,7 @@ extension ClusterSimulation {
         case .persistVote(let vote, let cluster):
             queue(.vote(vote, cluster, committed: machines[index].core.log.commitHint), on: index)
         case .persistMembers(let members): queue(.members(members), on: index)
+        case .persistTopology(let topology): machines[index].disk.topology = topology
         case .membersChanged(let reply): if reply.isDone { report.memberChangeCount += 1 }
         case .retain(let lsn): machines[index].retainFrom = lsn
         case .show(let lsn): machines[index].shownLimit = lsn
@@ -85,7 +86,7 @@ extension ClusterSimulation {
 
     /// Adds work to the end of the machine's log queue.
     func queue(_ work: SimulatedWork, on index: Int, slowly: Bool = false) {
-        let duration = UInt64(random.below(slowly ? 100_000 : random.chance(0.02) ? 40_000 : 800))
+        let duration = UInt64(random.below(slowly ? 100_000 : isOutlier(0.02) ? 40_000 : 800))
         let time = max(machines[index].queueBusyUntil, now) + duration
         machines[index].queueBusyUntil = time
         schedule.add(.work(index, life: machines[index].life, work), at: time)
@@ -112,18 +113,25 @@ extension ClusterSimulation {
 
     /// Starts a group sync unless one is running. It covers the records that were appended before it began.
     func sync(_ index: Int) {
-        guard !machines[index].isSyncing, machines[index].disk.end > machines[index].disk.synced else { return }
-        machines[index].isSyncing = true
+        guard machines[index].syncing == nil, machines[index].disk.end > machines[index].disk.synced else { return }
+        machines[index].syncing = (machines[index].disk.end, now)
         let work = SimulatedWork.sync(upTo: machines[index].disk.end, generation: machines[index].generation)
-        let duration = 100 + UInt64(random.below(random.chance(0.03) ? 50_000 : 1_500))
+        let duration = 100 + UInt64(random.below(isOutlier(0.03) ? 50_000 : 1_500)) + machines[index].ailments.syncDelay
         schedule.add(.work(index, life: machines[index].life, work), at: now + duration)
+        // Never within an effect, because a leader appends no batches.
+        guard hasGrayFailures, machines[index].role == .leader else { return }
+        let end = machines[index].disk.end
+        deliver(.appended(end: end, byteCount: end * SimulatedDisk.recordByteCount), to: index)
     }
 
     func carryOut(_ work: SimulatedWork, on index: Int) {
         guard machines[index].isRunning else { return }
+        if machines[index].ailments.stalledUntil > now {
+            return schedule.add(.work(index, life: machines[index].life, work), at: machines[index].ailments.stalledUntil)
+        }
         switch work {
         case .sync(let lsn, let generation):
-            machines[index].isSyncing = false
+            machines[index].syncing = nil
             if generation == machines[index].generation {
                 let before = machines[index].disk.synced
                 machines[index].disk.synced = max(before, lsn)
@@ -147,7 +155,7 @@ extension ClusterSimulation {
             machines[index].disk.truncate(to: lsn)
             machines[index].disk.synced = lsn
             machines[index].generation = generation
-            machines[index].isSyncing = false
+            machines[index].syncing = nil
             deliver(
                 .truncated(end: lsn, chain: machines[index].disk.chain(at: lsn)!, generation: generation), to: index)
         case .epochStart(let epoch): appendEpochStart(epoch, on: index)
@@ -208,7 +216,7 @@ extension ClusterSimulation {
         machines[index].disk.snapshotEnd = source.synced
         machines[index].disk.clusterID = source.clusterID
         machines[index].generation = generation
-        machines[index].isSyncing = false
+        machines[index].syncing = nil
         let disk = machines[index].disk
         deliver(
             .snapshotInstalled(
@@ -234,11 +242,13 @@ extension ClusterSimulation {
         let countMax = max(1, order.byteCountMax / Int(SimulatedDisk.recordByteCount))
         var next = order.first
         var sent = 0
-        while next <= min(order.limit, disk.end), sent < countMax {
+        // The engine ships no record before a sync covers it.
+        let limit = min(order.limit, hasGrayFailures ? machines[index].syncing?.upTo ?? disk.synced : disk.end)
+        while next <= limit, sent < countMax {
             let epoch = disk.epoch(at: next)
             var last = next
             let room = min(countMax - sent, 1 + random.below(6))
-            while last < min(order.limit, disk.end), Int(last - next) + 1 < room, disk.epoch(at: last + 1) == epoch { last += 1 }
+            while last < limit, Int(last - next) + 1 < room, disk.epoch(at: last + 1) == epoch { last += 1 }
             let records = Array(disk.log[Int(next) - 1..<Int(last)])
             let header = BatchHeader(
                 stamp: order.stamp, recordEpoch: epoch, first: next, last: last, previousChain: disk.chain(at: next - 1) ?? 0)

@@ -35,11 +35,12 @@ extension ClusterSimulation {
         if random.chance(0.6) || isHealed { write(client) }
         if random.chance(0.5) { read(client) }
         if random.chance(0.15) { askReadIndex() }
+        checkLiveness()
     }
 
     private func write(_ client: Int) {
         // Every node that believes it is the leader accepts writes; there may be two.
-        let leaders = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].isRunning }
+        let leaders = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].isRunning && !machines[$0].ailments.isFull }
         guard !leaders.isEmpty else { return }
         let index = leaders[random.below(leaders.count)]
         let admitted = SimulatedClient.Admitted(
@@ -224,7 +225,7 @@ extension ClusterSimulation {
             return
         }
         switch random.below(4) {
-        case 0: deliver(.promote(.none), to: random.below(machines.count))
+        case 0: deliver(.promote(.none), to: random.below(machines.count { $0.replica == nil }))
         case 1, 2: if open.isEmpty { promoteBest() }
         default:
             guard let leader = open.first else { return }

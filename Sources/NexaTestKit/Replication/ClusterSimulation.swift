@@ -5,7 +5,7 @@
 //
 //     0 ----------- faults ----------- healAt ----------- converges within `patience`
 //
-// With elections, a majority is healed first (+Elections).
+// With elections, a majority is healed first (+Elections), and some runs end with gray failures (+GrayFailures).
 //
 // `ClusterJudge` checks every step. The same seed always gives the same run; a failing one is repeated with a trace.
 
@@ -36,6 +36,8 @@ package final class ClusterSimulation {
         package var calmCount = 0
         package var cleanStopCount = 0
         package var rollbackCount = 0
+        /// Faults under which liveness was checked.
+        package var grayFaultCount = 0
         /// Leaderships that an operator forced, and committed records that were lost with destroyed disks.
         package var forcedCount = 0
         package var burntCount = 0
@@ -64,6 +66,7 @@ package final class ClusterSimulation {
             total.calmCount += part.calmCount
             total.cleanStopCount += part.cleanStopCount
             total.rollbackCount += part.rollbackCount
+            total.grayFaultCount += part.grayFaultCount
             total.forcedCount += part.forcedCount
             total.burntCount += part.burntCount
             total.violations += part.violations
@@ -114,6 +117,9 @@ package final class ClusterSimulation {
     let changesMembers: Bool
     /// Tables are damaged (+Corruption).
     let hasCorruption: Bool
+    /// The run has read replicas, stalled, slow and full disks, slow links and wrong clocks.
+    let hasGrayFailures: Bool
+    var gray: SimulatedGrayPhase?
     /// The witness or etcd; nil if there is none.
     var coordinator: SimulatedCoordinator?
     var calm = SimulatedCalm.before
@@ -175,6 +181,8 @@ package final class ClusterSimulation {
         var rot = SeededGenerator(seed: ~seed &* 23)
         hasCorruption = hasElections && !changesMembers && rot.chance(0.25)
         let hasOldNodes = dice.chance(0.2)
+        var fog = SeededGenerator(seed: ~seed &* 29)
+        hasGrayFailures = isElective && coordinator == nil && !changesMembers && !hasCorruption && !hasOldNodes && fog.chance(0.6)
         self.random = random
         let cluster = ClusterID(high: 1, low: 1)
         for index in 0..<count {
@@ -184,6 +192,15 @@ package final class ClusterSimulation {
             machine.isOld = hasOldNodes && dice.chance(0.5)
             machines.append(machine)
         }
+        guard hasGrayFailures else { return }
+        for name in ["r0", "r1"].prefix(1 + fog.below(2)) {
+            let machine = SimulatedMachine(name: name, id: NodeID(name: name), disk: SimulatedDisk(clusterID: .none))
+            machine.replica = fog.chance(0.7) ? .reachable : .unreachable
+            machine.knowsMembers = fog.chance(0.5)
+            machines.append(machine)
+        }
+        cut = Array(repeating: Array(repeating: false, count: machines.count), count: machines.count)
+        disaster = SimulatedDisaster(count: machines.count)
     }
 
     /// Runs one seed to its end.
@@ -212,6 +229,7 @@ package final class ClusterSimulation {
         if coordinator != nil { schedule.add(.coordinatorTrouble, at: 300_000) }
         if hasCorruption { schedule.add(.corrupt, at: 500_000) }
         if hasSlowMachines { schedule.add(.slowDown, at: 400_000) }
+        if hasGrayFailures { schedule.add(.ail, at: 300_000) }
         if changesMembers { schedule.add(.changeMembers, at: 300_000) }
         // A separate generator, so that seeds without a disaster keep their runs.
         var fate = SeededGenerator(seed: ~seed)
@@ -221,6 +239,7 @@ package final class ClusterSimulation {
             now = max(now, time)
             if !isHealed && now >= ClusterSimulation.healAt {
                 unreachable = nil
+                for machine in machines { machine.ailments = SimulatedAilments() }
                 abandonRollback()
             }
             if !isHealed && now >= ClusterSimulation.healAt && !mustElect { heal() }
@@ -229,8 +248,12 @@ package final class ClusterSimulation {
             if !judge.violations.isEmpty { break }
             if isHealed {
                 if hasCorruption { restoreIfUnrepairable() }
-                if hasElections && calm != .before {
-                    if isCalmOver { break }
+                if gray != nil {
+                    if isGrayPhaseOver { break }
+                } else if hasElections && calm != .before {
+                    guard isCalmOver else { continue }
+                    guard hasGrayFailures, judge.violations.isEmpty else { break }
+                    beginGrayPhase()
                 } else if hasConverged {
                     if !hasElections { break }
                     beginCalm()
@@ -248,10 +271,11 @@ package final class ClusterSimulation {
     /// Usually the node that is taken for the leader; sometimes another one, so that followers follow followers.
     func upstreamOf(_ index: Int) -> String {
         if random.chance(0.2) {
-            let other = random.below(machines.count)
+            // A read replica that has never reached a member cannot know of the others.
+            let other = random.below(machines.count { $0.replica == nil })
             if other != index { return machines[other].name }
         }
-        return machines[believedLeader == index ? (index + 1) % machines.count : believedLeader].name
+        return machines[believedLeader == index ? (index + 1) % machines.count { $0.replica == nil } : believedLeader].name
     }
 
     private func happen(_ what: SimulatedHappening) {
@@ -261,6 +285,7 @@ package final class ClusterSimulation {
         switch what {
         case .tick(let index, let life):
             guard machines[index].life == life, machines[index].isRunning else { return }
+            if hasGrayFailures { deliver(.host(hostState(of: index)), to: index) }
             deliver(.tick, to: index)
             checkSingleLeader(index)
             scheduleTick(index)
@@ -280,10 +305,11 @@ package final class ClusterSimulation {
             execute(admitted)
         case .trouble: makeTrouble()
         case .operate: operate()
-        case .disaster: if !changesMembers && !hasCorruption { strike() }
+        case .disaster: if !changesMembers && !hasCorruption && !hasGrayFailures { strike() }
         case .changeMembers: changeMembers()
         case .slowDown: slowDown()
         case .corrupt: corrupt()
+        case .ail: ail()
         case .scrub(let index): scrub(index)
         case .coordinate(let index, let life, let request): coordinate(request, from: index, life: life)
         case .restartApart: restartApart()
@@ -295,15 +321,15 @@ package final class ClusterSimulation {
     // MARK: - Life and death
 
     func start(_ index: Int, follow: String?) {
-        var setup = NodeSetup(
-            name: machines[index].name, address: machines[index].name, configuration: configuration,
-            options: options, follow: follow)
+        let name = machines[index].name
+        let members = machines[index].knowsMembers ? configuration : ClusterConfiguration(members: [Member(name: name, address: name)])
+        var setup = NodeSetup(name: name, address: name, configuration: members, options: options, follow: follow)
         setup.rules = rules
         setup.hasCoordinator = coordinator != nil
         setup.takesUnsynced = !machines[index].isOld
         machines[index].life += 1
         machines[index].connections = [:]
-        machines[index].isSyncing = false
+        machines[index].syncing = nil
         machines[index].queueBusyUntil = now
         machines[index].generation = 0
         machines[index].retainFrom = .max
@@ -400,7 +426,10 @@ package final class ClusterSimulation {
 
     func clock(_ index: Int) -> Microseconds { now + machines[index].clockOffset }
 
-    func latency() -> Microseconds { 50 + UInt64(random.below(random.chance(0.02) ? 60_000 : 900)) }
+    func latency() -> Microseconds { 50 + UInt64(random.below(isOutlier(0.02) ? 60_000 : 900)) }
+
+    /// Whether a message or a disk is unusually slow. Never in the gray phase, whose bounds are tight.
+    func isOutlier(_ chance: Double) -> Bool { gray == nil && random.chance(chance) }
 
     // MARK: - Driving the core
 
@@ -422,7 +451,7 @@ package final class ClusterSimulation {
 
     /// Short times, so that every time limit passes within a run of a few virtual seconds. In a duel the windows are small too,
     /// so that a leadership ends while followers are still catching up.
-    private var options: ReplicationOptions {
+    var options: ReplicationOptions {
         var options = ReplicationOptions()
         options.heartbeatInterval = 60_000
         options.deadAfter = hasElections ? 500_000 : 300_000
@@ -434,6 +463,7 @@ package final class ClusterSimulation {
         options.windowByteCount = isDuel ? 200 : 1_000
         options.shipByteCountMax = isDuel ? 200 : 800
         options.slotByteCountMax = 4_000
+        options.slowSyncMin = 60_000
         options.failover = hasElections ? .auto : .off
         options.electionTimeout = 150_000
         // More than the longest round trip of a datagram.

@@ -1,6 +1,6 @@
 import NexaReplication
 
-/// A safety rule that a test disables, to check that the simulation detects it.
+/// A rule that a test disables, to check that the simulation detects it.
 package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case acknowledgesBeforeSync = "acknowledge before fsync"
     case comparesLSNOnly = "order by LSN only"
@@ -20,6 +20,15 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case trustsRolledBackRecord = "the voters of a rolled-back record are not compared"
     case installsOlderSnapshot = "a repair installs a snapshot that lacks acknowledged records"
     case leadsWhenDamaged = "a damaged node stays the leader"
+    case leadsWhenStalled = "a leader with a stalled disk stays"
+    case leadsWhenSlow = "a leader with a far slower disk stays"
+    case leadsWhenFull = "a leader with a full disk stays"
+    case yieldsToEquallySlow = "equally slow disks cause an election"
+    case timesWholeFrames = "a timeout covers a whole frame"
+    case queuesWithoutBound = "a stalled follower queues records without bound"
+    case forgetsReplicas = "a new leader does not announce itself to read replicas"
+    case replicasWaitForUpstream = "a read replica waits for its dead upstream"
+    case trustsOwnClock = "data expires by one clock"
 
     /// All rules except the disabled one.
     package var rules: SafetyRules {
@@ -42,6 +51,15 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .trustsRolledBackRecord: SafetyRules.all.subtracting(.comparesRecordVoters)
         case .installsOlderSnapshot: SafetyRules.all.subtracting(.installsNoOlderSnapshot)
         case .leadsWhenDamaged: SafetyRules.all.subtracting(.yieldsWhenDamaged)
+        case .leadsWhenStalled: SafetyRules.all.subtracting(.yieldsWhenStalled)
+        case .leadsWhenSlow: SafetyRules.all.subtracting(.yieldsWhenSlow)
+        case .leadsWhenFull: SafetyRules.all.subtracting(.yieldsWhenFull)
+        case .yieldsToEquallySlow: SafetyRules.all.subtracting(.comparesDisks)
+        case .timesWholeFrames: SafetyRules.all.subtracting(.countsPartialFrames)
+        case .queuesWithoutBound: SafetyRules.all.subtracting(.boundsBacklog)
+        case .forgetsReplicas: SafetyRules.all.subtracting(.announcesToReplicas)
+        case .replicasWaitForUpstream: SafetyRules.all.subtracting(.replicasFindLeader)
+        case .trustsOwnClock: SafetyRules.all.subtracting(.boundsClock)
         }
     }
 }

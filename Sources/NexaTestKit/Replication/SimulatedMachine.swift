@@ -30,6 +30,7 @@ struct SimulatedDisk: Sendable {
     var commitHint: LSN = 0
     var slots: [KeptSlot] = []
     var members: ClusterConfiguration?
+    var topology: StoredTopology?
     /// A table is damaged, whether the node knows it or not.
     var isDamaged = false
 
@@ -70,6 +71,7 @@ struct SimulatedDisk: Sendable {
             oldestLSN: oldest, commitHint: min(commitHint, end), byteCount: end * SimulatedDisk.recordByteCount,
             leaderDurable: max(snapshotEnd, log.last?.witness ?? 0))
         state.configuration = members
+        state.topology = topology
         state.slots = slots.map { slot in
             var slot = slot
             slot.retainedByteCount = (end + 1 - min(end + 1, slot.restartLSN)) * SimulatedDisk.recordByteCount
@@ -83,6 +85,9 @@ struct SimulatedDisk: Sendable {
 
 /// One node of the simulated cluster. A class, because every step accesses machines and none is ever copied.
 final class SimulatedMachine {
+    /// Whether the members can open a connection to a read replica.
+    enum Replica { case reachable, unreachable }
+
     let name: String
     let id: NodeID
     var disk: SimulatedDisk
@@ -110,7 +115,13 @@ final class SimulatedMachine {
     var retainFrom: LSN = .max
     /// The log queue works in order and is busy until this time.
     var queueBusyUntil: Microseconds = 0
-    var isSyncing = false
+    /// The sync in flight.
+    var syncing: (upTo: LSN, since: Microseconds)?
+    var ailments = SimulatedAilments()
+    /// Nil for a member.
+    var replica: Replica?
+    /// A read replica may have been started with `follow` alone.
+    var knowsMembers = true
     var generation: UInt64 = 0
     /// How far its clock is ahead of the simulation's time. Clocks sometimes jump forward, but never back.
     var clockOffset: Microseconds = 0

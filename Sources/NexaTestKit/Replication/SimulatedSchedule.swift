@@ -7,6 +7,8 @@ import NexaSystem
 /// A frame on a simulated connection.
 enum SimulatedFrame: Sendable {
     case message(ReplicationMessage)
+    /// Part of the next frame.
+    case fragment
     case batch(BatchHeader, [SimulatedRecord])
 }
 
@@ -44,6 +46,7 @@ enum SimulatedHappening: Sendable {
     case changeMembers
     case slowDown
     case corrupt
+    case ail
     case scrub(Int)
     case restart(Int)
 }

@@ -40,12 +40,15 @@ struct NodeReport {
             ?? status["engine"]?["background_failure"]?.stringValue
     }
 
-    var members: [Member] {
-        (replication["members"]?.arrayValue ?? []).compactMap { member -> Member? in
+    var members: [Member] { nodes(in: "members") }
+    var replicas: [Member] { nodes(in: "replicas") }
+
+    private func nodes(in field: String) -> [Member] {
+        (replication[field]?.arrayValue ?? []).compactMap { member -> Member? in
             guard let name = member["name"]?.stringValue, let address = member["address"]?.stringValue,
                 let endpoint = Endpoint(parsing: address)
             else { return nil }
-            return Member(name: name, endpoint: endpoint, isVoter: member["voter"] != .bool(false))
+            return Member(name: name, endpoint: endpoint, isVoter: field == "members" && member["voter"] != .bool(false))
         }
     }
 }
@@ -73,6 +76,8 @@ struct ClusterHealth {
     var members: [NodeReport.Member] {
         leader?.members ?? reports.filter(belongs).map(\.members).max { $0.count < $1.count } ?? []
     }
+
+    var replicas: [NodeReport.Member] { leader?.replicas ?? reports.filter(belongs).flatMap(\.replicas) }
 
     var isHealthy: Bool { leader != nil && reports.allSatisfy { problem(of: $0) == nil } }
 
@@ -110,5 +115,5 @@ struct ClusterHealth {
         }
     }
 
-    private func member(at endpoint: Endpoint) -> NodeReport.Member? { members.first { $0.endpoint == endpoint } }
+    private func member(at endpoint: Endpoint) -> NodeReport.Member? { (members + replicas).first { $0.endpoint == endpoint } }
 }

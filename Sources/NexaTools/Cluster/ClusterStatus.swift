@@ -8,7 +8,8 @@ struct ClusterStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the role, epoch, position, lag, vote and health of each member.",
         discussion: """
-            With one address it finds and checks all members of that node's cluster. With several it checks exactly those nodes.
+            With one address it finds and checks all members of that node's cluster, and also lists its read replicas, \
+            which do not affect the exit code. With several it checks exactly those nodes.
 
             EXAMPLES
               nexadb cluster status db1
@@ -30,7 +31,7 @@ struct ClusterStatus: ParsableCommand {
         while true {
             health = nodes.count == 1 ? discover(known: health.members) : ClusterHealth(nodes.map { report(of: $0.endpoint) })
             if watch != nil, Console.isOutputTerminal { print("\u{1B}[2J\u{1B}[H", terminator: "") }
-            for line in Console.columns(Self.table(health)) { Console.say(line) }
+            for line in Console.columns(Self.table(nodes.count == 1 ? addingReplicas(to: health) : health)) { Console.say(line) }
             let unchecked: [String] = health.members.filter { !health.covers($0) }.map(\.name)
             if !unchecked.isEmpty { Console.note("members not checked: \(unchecked.joined(separator: ", "))") }
             if health.leader == nil { Console.complain("no node leads") }
@@ -57,6 +58,10 @@ struct ClusterStatus: ParsableCommand {
             health = ClusterHealth(health.reports + missing.map { report(of: $0.endpoint) })
         }
         return ClusterHealth(health.reports.sorted { health.name(of: $0) < health.name(of: $1) })
+    }
+
+    private func addingReplicas(to health: ClusterHealth) -> ClusterHealth {
+        health.replicas.reduce(health) { $0.covers($1) ? $0 : ClusterHealth($0.reports + [report(of: $1.endpoint)]) }
     }
 
     private func report(of endpoint: Endpoint) -> NodeReport {

@@ -1,0 +1,66 @@
+// Read replicas: followers that are not members. They find a new leader in two ways.
+//
+//     push   the leader announces itself to every replica in its directory that is not connected
+//     pull   a replica whose upstream gives it no stream, or has lost the leader, tries the members
+//
+// Push takes one message, however the old leader failed. Pull covers replicas that the members
+// cannot reach, and those that were down for the election.
+
+extension ReplicaNode {
+    package var isReadReplica: Bool { !clusterMembers.contains { $0.id == setup.id } }
+
+    /// The read replicas in the directory, this node included, that were heard within `ageMax` and
+    /// advertise an address that others can dial.
+    func readReplicas(ageMax: Microseconds = .max) -> [Member] {
+        let members = clusterMembers.map(\.id)
+        var nodes = directory.entries.filter { $0.age(at: now) <= ageMax }.map { ($0.report.name, $0.report.address) }
+        if following.phase == .streaming { nodes.append((setup.name, setup.address)) }
+        return nodes.map { Member(name: $0, address: $1, isVoter: false) }.filter { !members.contains($0.id) && $0.isDialable }
+            .sorted { $0.name < $1.name }
+    }
+
+    /// Whether the node follows another follower because it was configured so. It then waits for
+    /// that one to find the leader, so that a failover does not flatten a cascade.
+    var keepsCascade: Bool {
+        isReadReplica && following.isConfiguredCascade && following.address == setup.follow
+            && now - following.leaderStreamedAt < setup.options.deadAfter
+    }
+
+    /// A replica that followed the last leader directly goes on to the new one, instead of depending
+    /// on the follower that it found first. It tries once, because it may not reach that leader.
+    mutating func moveToLeader(of welcome: Welcome, into effects: inout [NodeEffect]) -> Bool {
+        guard isReadReplica, following.directEpoch > 0, welcome.epoch > following.directEpoch, welcome.node != welcome.leader,
+            !needsRepair, setup.rules.contains(.replicasFindLeader)
+        else { return false }
+        following.directEpoch = welcome.epoch
+        follow(welcome.leaderAddress, into: &effects)
+        return true
+    }
+
+    /// Before a connection: moves on to the next member if the last attempt at this address failed.
+    mutating func rotateUpstream() {
+        guard following.address == nil || following.address == following.failedAddress, !keepsCascade else { return }
+        following.address = nextUpstream() ?? following.address
+    }
+
+    /// Leaves an upstream that is alive but has lost the leader.
+    mutating func leaveOrphanedUpstream(into effects: inout [NodeEffect]) {
+        guard following.phase == .streaming, now - following.leaderStreamedAt > setup.options.deadAfter + leaderTimeout,
+            let next = nextUpstream()
+        else { return }
+        follow(next, into: &effects)
+    }
+
+    /// The members and the configured upstream in turn; nil if there is no choice.
+    private mutating func nextUpstream() -> String? {
+        guard setup.rules.contains(.replicasFindLeader), isReadReplica, clusterMembers.count > 1 else { return nil }
+        var addresses = clusterMembers.filter(\.isDialable).map(\.address)
+        if let configured = setup.follow, !addresses.contains(configured) { addresses.append(configured) }
+        for _ in addresses {
+            following.triedMemberCount += 1
+            let address = addresses[following.triedMemberCount % addresses.count]
+            if address != following.address { return address }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,136 @@
+// Leadership requires progress. Heartbeats do not touch the disk, so a leader whose disk has stalled
+// would keep its followers from electing another one. It therefore gives up the leadership itself.
+//
+//     stalled   a write has been in flight for `diskStallTimeout`        steps down at once
+//     slow      sync after sync ends long after the followers' syncs     transfers the leadership
+//     full      writes that add data are refused                         transfers the leadership
+//
+// As in Pebble's disk health checks, a stall is measured on the operation in flight. Unlike there,
+// the verdict is relative: followers sync the same records at the same time, and the leader yields
+// only to a quorum that has been waiting for it. Equally slow disks therefore cause no election.
+
+import NexaSystem
+
+/// What the shell observes of the machine.
+package struct HostState: Equatable, Sendable {
+    /// The wall clock minus the monotonic clock, in microseconds.
+    package var wallClockOffset: Int64?
+    /// The start of the disk write in flight for which commits or a vote wait.
+    package var diskBusySince: Microseconds?
+    /// Writes that add data are refused for lack of space.
+    package var isLowOnSpace = false
+
+    package init() {}
+}
+
+/// Consecutive syncs of the leader for which its followers had to wait.
+struct SlowSyncs: Sendable {
+    let since: Microseconds
+    var count = 0
+}
+
+extension ReplicaNode {
+    private var diskStallTimeout: Microseconds { 2 * setup.options.electionTimeout }
+
+    /// For how long the disk has been stalled; nil if it is not.
+    var diskStall: Microseconds? {
+        guard let since = host.diskBusySince, now > since + min(diskStallTimeout, setup.options.deadAfter) else { return nil }
+        return now - since
+    }
+
+    // MARK: - Stalls
+
+    /// Steps down if the disk has stalled and the followers can do better. A transfer would have to
+    /// seal the log, which needs the disk. TimeoutNow spares the followers their election timeout.
+    mutating func stepDownIfStalled(into effects: inout [NodeEffect]) {
+        guard case .leader(let leading) = state, let stall = diskStall, stall > diskStallTimeout,
+            setup.rules.contains(.yieldsWhenStalled)
+        else { return }
+        // A handshake or a snapshot may be waiting for this disk as well.
+        let followers = healthyFollowers { $0.idleTime(at: now) >= diskStallTimeout / 2 }
+        guard canTakeOver(followers + downstreams.filter { $0.phase != .streaming }, leading) else { return }
+        let target = successor(among: followers, leading)
+        effects.append(.note(.yielding(to: target?.node, reason: "its disk has stalled for \(stall / 1_000) ms")))
+        stepDown(to: nil, reason: "the leader's disk has stalled", resumeAfter: setup.options.deadAfter, into: &effects)
+        guard let target else { return }
+        let timeoutNow = Switchover(
+            target: target.node, timeout: setup.options.deadAfter, epoch: vote.epoch, finalLSN: target.durable)
+        effects.append(.sendPeer(target.node, .switchover(timeoutNow)))
+    }
+
+    /// A follower passes on only what it has synced, so those behind a stalled one go to the leader.
+    mutating func redirectFollowersIfStalled(into effects: inout [NodeEffect]) {
+        guard diskStall != nil, let leader else { return }
+        let stop = ReplicationStop(
+            .notLeader, "this node's disk has stalled", epoch: leader.epoch, leader: leader.node, leaderAddress: leader.address)
+        closeDownstreams(stop, into: &effects)
+    }
+
+    // MARK: - Slow and full disks
+
+    /// After each sync of the leader. It is slow if the followers waited for it for a noticeable
+    /// time, and three times as long as they needed themselves, including the network.
+    mutating func compareSync(from previous: LSN, _ leading: inout LeaderState, into effects: inout [NodeEffect]) {
+        func hasWaited(_ follower: Downstream) -> Bool {
+            follower.idleTime(at: now) >= max(setup.options.slowSyncMin, 3 * follower.syncTime)
+        }
+        // Nearly every sync ends here, without copying a follower.
+        guard
+            downstreams.indices.contains(where: {
+                downstreams[$0].synced > previous && downstreams[$0].idleTime(at: now) >= setup.options.slowSyncMin
+            }), setup.rules.contains(.yieldsWhenSlow), let target = successor(leading, where: hasWaited), target.synced > previous
+        else { return leading.slowSyncs = nil }
+        var slow = leading.slowSyncs ?? SlowSyncs(since: now - target.idleTime(at: now))
+        slow.count += 1
+        leading.slowSyncs = slow
+        guard slow.count >= 3, now - slow.since >= diskStallTimeout else { return }
+        let (own, theirs) = ((target.idleTime(at: now) + target.syncTime) / 1_000, target.syncTime / 1_000)
+        yield(to: target.node, "its disk takes \(own) ms for a sync, the follower's \(theirs) ms", &leading, into: &effects)
+    }
+
+    func yieldIfLowOnSpace(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
+        guard host.isLowOnSpace, setup.rules.contains(.yieldsWhenFull),
+            let target = successor(leading, where: { $0.durable >= log.committed || $0.idleTime(at: now) > 0 })
+        else { return }
+        yield(to: target.node, "its disk is full", &leading, into: &effects)
+    }
+
+    /// Writes wait during a transfer, so a failed one is not repeated at once.
+    private func yield(to target: NodeID, _ reason: String, _ leading: inout LeaderState, into effects: inout [NodeEffect]) {
+        guard leading.isOpen, leading.transfer == nil, leading.membershipChange == nil,
+            leading.yielding.fire(at: now, interval: 2 * setup.options.deadAfter)
+        else { return }
+        effects.append(.note(.yielding(to: target, reason: reason)))
+        beginTransfer(to: target, timeout: setup.options.deadAfter, &leading, into: &effects)
+    }
+
+    // MARK: - Who can do better
+
+    private func successor(_ leading: LeaderState, where isBetter: (Downstream) -> Bool) -> Downstream? {
+        let followers = healthyFollowers(where: isBetter)
+        return canTakeOver(followers, leading) ? successor(among: followers, leading) : nil
+    }
+
+    private func healthyFollowers(where isBetter: (Downstream) -> Bool) -> [Downstream] {
+        downstreams.filter {
+            $0.gossip.hasResponded && !$0.isNewcomer && now - $0.lastHeard <= setup.options.electionTimeout
+                && directory[$0.node]?.report.isLowOnSpace != true && (isBetter($0) || !setup.rules.contains(.comparesDisks))
+        }
+    }
+
+    /// Whether these followers, with those behind them, can elect a leader and commit without this node.
+    private func canTakeOver(_ followers: [Downstream], _ leading: LeaderState) -> Bool {
+        guard hasAutomaticFailover(leading) else { return false }
+        if setup.hasCoordinator { return successor(among: followers, leading) != nil }
+        let voterCount = configuration.voterIDs.count { voter in
+            followers.contains { $0.node == voter || $0.relayed.contains { $0.node == voter } }
+        }
+        return voterCount >= configuration.commitQuorum
+    }
+
+    private func successor(among followers: [Downstream], _ leading: LeaderState) -> Downstream? {
+        followers.filter {
+            $0.isElectable && configuration.isVoter($0.node) && (!setup.hasCoordinator || leading.voters.allows($0.node))
+        }.max { $0.synced < $1.synced }
+    }
+}

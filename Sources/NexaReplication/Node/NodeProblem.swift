@@ -1,0 +1,34 @@
+// What keeps a node from serving as it should, for health checks, STATUS and alerts.
+
+package enum NodeProblem: Equatable, Sendable {
+    /// A write to the disk has been in flight for this long.
+    case diskStalled(Microseconds)
+    /// The node does not lead and has not heard a leader for this long.
+    case noLeader(Microseconds)
+    /// The wall clock is this many microseconds ahead of most other voters'.
+    case clockSkew(Int64)
+}
+
+extension ReplicaNode {
+    var problems: [NodeProblem] {
+        [diskStall.map(NodeProblem.diskStalled), leaderSilence.map(NodeProblem.noLeader), clockSkew.map(NodeProblem.clockSkew)]
+            .compactMap { $0 }
+    }
+
+    /// Nil for as long as an election may take, so that a failover fails no check.
+    private var leaderSilence: Microseconds? {
+        guard role != .leader, role != .failed, !following.isChangingLog else { return nil }
+        let silence = now - max(following.leaderSeenAt, startedAt)
+        return silence > setup.options.deadAfter ? silence : nil
+    }
+
+    /// False until a node that started with an empty disk has caught up with a leader, or leads.
+    /// It would otherwise report existing documents as missing.
+    package var holdsClusterData: Bool {
+        switch vote.standing {
+        case .member: true
+        case .newcomer: following.staleness.freshAt != nil
+        case .founder: log.end > 0
+        }
+    }
+}

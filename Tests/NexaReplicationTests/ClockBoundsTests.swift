@@ -1,0 +1,40 @@
+import NexaReplication
+import NexaTestKit
+import Testing
+
+@Suite struct ClockBoundsTests {
+    @Test func aNodeWithoutPeersTrustsItsClock() {
+        let bounds = ClockBounds(peers: [], tolerance: 10)
+        #expect(bounds.offset(own: 5_000) == 5_000 && bounds.expiryOffset(own: -5_000) == -5_000)
+    }
+
+    @Test func ofTwoClocksTheEarlierOneExpiresDataAndTheOwnOneStampsIt() {
+        let bounds = ClockBounds(peers: [100...120], tolerance: 10)
+        #expect(bounds.expiryOffset(own: 5_000) == 130 && bounds.offset(own: 5_000) == 5_000)
+        #expect(bounds.expiryOffset(own: -5_000) == -5_000 && bounds.offset(own: -5_000) == -5_000)
+    }
+
+    /// With exact clocks and no tolerance, expiry goes by the lower median of all of them.
+    @Test func clampingYieldsTheMedian() {
+        var random = SeededGenerator(seed: 7)
+        for _ in 0..<2_000 {
+            let clocks = (0...random.below(7)).map { _ in Int64(random.below(50)) }
+            let (own, sorted) = (clocks[0], clocks.sorted())
+            let bounds = ClockBounds(peers: clocks.dropFirst().map { $0...$0 }, tolerance: 0)
+            let (lower, upper) = (sorted[(sorted.count - 1) / 2], sorted[sorted.count / 2])
+            #expect(bounds.expiryOffset(own: own) == lower, "\(clocks)")
+            #expect(bounds.offset(own: own) == min(max(own, lower), upper), "\(clocks)")
+        }
+    }
+
+    /// It has had no stream, so its first sweep would otherwise go by its own clock.
+    @Test func aLeaderThatHasJustStartedHasTheClocksOfItsVoters() {
+        var bench = Bench("a", of: ["a", "b", "c"])
+        var response = bench.reply(of: "b", epoch: 0, isGranted: false, isPreVote: true)
+        response.report = NodeReport(name: "b", address: "b:1", formatCount: 0)
+        response.report?.clock = 60_000_000...60_000_000
+        bench.tell(.peer(NodeID(name: "b"), .voteResponse(response)))
+        let expiry = Int64(bench.now) + bench.node.clockBounds.expiryOffset(own: 86_400_000_000)
+        #expect((60_000_000...70_000_000).contains(expiry))
+    }
+}

@@ -1,0 +1,193 @@
+"""Faults that leave a process alive: stalled and slow disks, slow links, wrong clocks, and a node that
+returns with an empty disk. test_gray_rounds.py mixes them, and checks the time bounds."""
+import random
+import shutil
+import time
+
+import pytest
+
+from rig import wire
+from rig.changes import Watcher
+from rig.cluster import Cluster, ClusterNode, admin, create, ids
+from rig.gray import STALL_SECONDS, GrayCluster, Writer, count
+from rig.pagecache import needs_compiler
+from rig.proxy import Proxy
+from rig.waiting import holds
+
+DAY = 86_400
+pytestmark = needs_compiler
+
+
+@pytest.fixture
+def gray(tmp_path, rng):
+    made = []
+
+    def make(replica_count=0):
+        made.append(GrayCluster(tmp_path, Proxy(rng), replica_count))
+        return made[-1].start()
+
+    yield make
+    for each in made:
+        each.kill()
+        each.proxy.close()
+
+
+def test_a_leader_with_a_stalled_disk_is_replaced_and_replicas_follow(gray):
+    c = gray(replica_count=2)
+    old = c[0]
+    with Writer(c.uri) as writer:
+        c.wait(lambda: writer.acknowledged, "a first write")
+        c.delay_syncs(old, STALL_SECONDS)
+        new = c.wait(lambda: c.leader_among(c.members[1:]), "another leader")
+        elected = time.monotonic()
+        c.wait(lambda: writer.count_since(elected), "a write to the new leader")
+        status, text = old.http("/health")
+        assert status == 503 and "the disk is stalled" in text
+        assert old.http("/readyz")[0] == 503 and old.metric('nexadb_problem{kind="disk_stalled"}') == 1
+        c.wait_followers(*c.replicas, leader=new)
+        c.delay_syncs(old, 0)
+    assert not writer.errors
+    c.settle(new)
+    assert all(ids(node, "numbers") == sorted(key for key, _ in writer.acknowledged) for node in c.nodes)
+    c.wait(lambda: old.http("/health") == (200, "ok\n"), "health")
+
+
+def test_a_leader_yields_to_faster_disks_but_not_to_equally_slow_ones(gray):
+    c = gray()
+    with Writer(c.uri) as writer:
+        for node in c.nodes:
+            c.delay_syncs(node, 0.4)
+        since = time.monotonic()
+        c.wait(lambda: writer.count_since(since) >= 12, "more slow syncs than a transfer needs")
+        assert "giving up the leadership" not in c[0].output() and c[0].takes_writes()
+        for node in c.nodes[1:]:
+            c.delay_syncs(node, 0)
+        c.wait(lambda: c.leader_among(c.nodes[1:]), "a leader with a fast disk")
+    assert "ms for a sync" in c[0].output() and not writer.errors
+
+
+def test_a_record_that_takes_longer_than_any_timeout_is_sent_once(gray):
+    c = gray()
+    epoch = c[0].replication()["epoch"]
+    for way in c.ways(c[0], "out"):
+        way.bytes_per_second = 500_000
+    with c[0].wire(timeout=60) as link:
+        create(link, "files", "large", pad=random.Random(1).randbytes(3_500_000))
+    c.wait_caught_up(c[1], c[2])
+    assert [way.record_bytes_again for way in c.ways(c[0], "out")] == [0, 0]
+    assert {node.replication()["promised_epoch"] for node in c.nodes} == {epoch}
+
+
+@pytest.mark.parametrize("skew, direction", [(3 * DAY, "ahead of"), (-3 * DAY, "behind")])
+def test_one_wrong_clock_deletes_nothing(gray, skew, direction):
+    """A clock that is ahead would expire old documents, and one that is behind would backdate new ones."""
+    c = gray()
+    with c[0].wire() as link, Watcher(c[0], collection="short") as watcher:
+        create(link, "sessions", "before")
+        create(link, "short", "first")
+        for collection, seconds in (("sessions", DAY), ("short", 0)):
+            index = {"collection": collection, "keys": "_created_at", "expire_after": seconds}
+            assert link.ask(wire.CREATE_INDEX, index).type == wire.SUCCESS
+        c.skew_clock(c[0], skew)
+        create(link, "sessions", "during")
+        create(link, "short", "second")
+        assert ids(c[0], "sessions") == ["before", "during"]
+        c.wait(lambda: f"{direction} the other members' clocks" in c[0].http("/health")[1], "a report of the skew")
+        c.wait(lambda: abs(c[1].metric('nexadb_clock_offset_seconds{peer="n1"}') - skew) < 10, "the offset on a follower")
+        status = admin(c[1], "cluster", "status")
+        assert status.returncode == 1 and "the clock is" in status.stdout
+        watcher.wait(lambda events: sum(event["operationType"] == "delete" for event in events) == 2, "expiry by the right time", within=60)
+    c.skew_clock(c[0], 0)
+    c.wait(lambda: c[0].http("/health")[0] == 200, "health")
+    c.wait_caught_up(c[1], c[2])
+    assert all(ids(node, "sessions") == ["before", "during"] for node in c.nodes)
+
+
+def test_replicas_are_listed_and_remember_the_members(gray):
+    c = gray(replica_count=2)
+    replica = c.replicas[0]
+    expected = [{"name": node.name, "address": node.advertised} for node in c.replicas]
+    c.wait(lambda: all(node.replication()["replicas"] == expected for node in c.nodes), "both replicas on every node")
+    assert [node.replication()["read_replica"] for node in c.nodes] == [False] * 3 + [True] * 2
+    status = admin(replica, "cluster", "status")
+    assert status.returncode == 0 and [line.split()[0] for line in status.stdout.splitlines()[1:]] == ["n1", "n2", "n3", "r1", "r2"]
+    c.wait((replica.data / "topology").exists, "the stored topology")
+    # No member remembers the replica, and the only address that it was given stays down.
+    c.kill()
+    replica.start()
+    c.wait(lambda: "no leader has been heard" in replica.http("/health")[1], "a report of the lost leader")
+    assert replica.http("/readyz")[0] == 503
+    c[1].start()
+    c[2].start()
+    with c.wait(lambda: c.leader_among([c[1], c[2]]), "a leader").wire() as link:
+        create(link, "c", "after")
+    c.wait(lambda: count(replica, "c") == 1 and replica.http("/readyz")[0] == 200, "a current replica")
+
+
+def test_an_empty_node_serves_no_reads_until_it_has_caught_up(cluster):
+    c = cluster(3)
+    with c[0].wire() as link:
+        create(link, "c", "a")
+    c.kill()
+    shutil.rmtree(c[2].data)
+    with c[2].start().wire() as link:
+        refused = link.ask(wire.READ, {"collection": "c", "key": "a"})
+    assert refused.code == "STALE_READ" and "has not caught up" in refused.value["error"]
+    c[0].start()
+    c[1].start()
+    c.wait(lambda: count(c[2], "c") == 1, "the document")
+
+
+def test_members_fence_an_empty_node_at_the_address_of_a_member(cluster):
+    c = cluster(3)
+    wiped = c[0]
+    wiped.kill()
+    leader = c.wait_leader()
+    shutil.rmtree(wiped.data)
+    wiped.options = []
+    wiped.start()
+    c.wait(lambda: "different clusters" in wiped.http("/health")[1], "the fence")
+    with wiped.wire() as link:
+        write = link.ask(wire.CREATE, {"collection": "c", "data": {}})
+        read = link.ask(wire.COUNT, {"collection": "c"})
+    assert (write.code, write.value["leader"], read.code) == ("NOT_LEADER", leader.advertised, "STALE_READ")
+    holds(lambda: wiped.http("/leader")[0] == 503 and leader.takes_writes(), "one leader", 1)
+
+
+def test_new_formats_wait_for_a_member_that_was_never_seen(tmp_path):
+    c = Cluster(tmp_path, 3)
+
+    def write(node: ClusterNode, key: int) -> wire.Answer:
+        with node.wire() as link:
+            return link.ask(wire.CREATE, {"collection": "c", "data": {"_id": key}})
+
+    try:
+        c[0].start()
+        c[1].start()
+        c.wait(c[0].takes_writes, "a leader")
+        c.wait_followers(c[1])
+        refused = write(c[0], 1)
+        assert refused.type == wire.ERROR and refused.value["node"] == "n3"
+        c[2].start()
+        c.wait(lambda: write(c[0], 1).type == wire.SUCCESS, "a write with a typed id")
+        c.wait(lambda: all((node.data / "topology").read_bytes().count(b"formats") == 2 for node in c.nodes), "stored formats")
+        c.wait(c[1].votes, "a second voter")
+        c.kill()
+        c[0].start()
+        c[1].start()
+        leader = c.wait(lambda: next((node for node in c.nodes[:2] if node.takes_writes()), None), "a leader")
+        assert write(leader, 2).type == wire.SUCCESS
+    finally:
+        c.kill()
+
+
+def test_the_default_read_concern_applies_to_reads_that_name_none(cluster):
+    c = cluster(3, "--default-read-concern", "linearizable")
+    with c[0].wire() as link:
+        create(link, "c", "a")
+    with c[1].wire() as link:
+        assert link.ask(wire.READ, {"collection": "c", "key": "a"}).type == wire.SUCCESS
+        c[0].kill()
+        c[2].kill()
+        assert link.ask(wire.READ, {"collection": "c", "key": "a"}).code == "STALE_READ"
+        assert link.ask(wire.READ, {"collection": "c", "key": "a", "read_concern": "local"}).type == wire.SUCCESS
