@@ -14,7 +14,8 @@ extension ReplicationState {
             throw DocumentError(
                 .unsupported, "\(action) needs a newer version on the node '\(older.name)': upgrade it first", details: [node])
         case .neverSeen: throw DocumentError(.unsupported, unknown + ": start it, or remove it from the members", details: [node])
-        case .awaited: throw DocumentError(.overloaded, unknown + " yet; try again", details: [node, .init("retryable", .bool(true))])
+        case .awaited:
+            throw DocumentError(.overloaded, unknown + " yet; try again", details: [node, .init("retryable", .bool(true))])
         }
     }
 

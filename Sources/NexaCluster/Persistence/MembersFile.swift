@@ -38,7 +38,8 @@ package enum MembersFile {
 
     /// Nil when the bytes are not a whole list. Pure and total.
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> MembersNotice? {
-        guard let payload = file.payload(of: bytes), case .members(let notice)? = try? ReplicationMessage(.members, decoding: payload)
+        guard let payload = file.payload(of: bytes),
+            case .members(let notice)? = try? ReplicationMessage(.members, decoding: payload)
         else { return nil }
         return notice
     }

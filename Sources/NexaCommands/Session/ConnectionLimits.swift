@@ -3,6 +3,9 @@
 import NexaSettings
 
 package struct ConnectionLimits: Sendable, Equatable {
+    /// `frame-timeout` restarts whenever this much more of a request has arrived.
+    package static let progressByteCount = 1 << 20
+
     /// Largest announced frame length.
     package var frameByteCountMax: Int
     /// No more requests are read while more bytes of responses than this wait to be sent.

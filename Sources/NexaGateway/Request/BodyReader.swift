@@ -1,5 +1,5 @@
 /// Reads the body of a request, with three limits: its size (`max-frame`), checked by Content-Length before a byte is read; its
-/// time (`frame-timeout`), so that a client that sends very slowly does not occupy memory for long; and the size of all buffers
+/// time (`frame-timeout` for each MiB), so that a client that sends very slowly does not occupy memory for long; and the size of all buffers
 /// together (`max-buffers`), in which a large body waits for its turn.
 
 import HTTPTypes
@@ -39,6 +39,8 @@ struct BodyReader {
             while var part = try await exchange.request.body.nextBytes() {
                 let byteCount = whole.readableBytes + part.readableBytes
                 guard byteCount <= byteCountMax else { throw tooLarge }
+                let step = ConnectionLimits.progressByteCount
+                if byteCount / step > whole.readableBytes / step { clock.restart() }
                 if byteCount > allowed {
                     let length = exchange.request.headers[.contentLength].flatMap { Int($0) }
                     allowed = length ?? (byteCount <= Self.guessedByteCount ? Self.guessedByteCount : byteCountMax)

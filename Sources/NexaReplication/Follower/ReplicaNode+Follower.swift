@@ -133,7 +133,9 @@ extension ReplicaNode {
         }
         // An upstream without gossip tells its formats only here.
         if let member = configuration.member(welcome.node) {
-            record(NodeReport(name: member.name, address: member.address, features: welcome.features), transit: now - following.gossip.openedAt)
+            record(
+                NodeReport(name: member.name, address: member.address, features: welcome.features),
+                transit: now - following.gossip.openedAt)
         }
         sawEpoch(welcome.epoch)
         guard welcome.epoch >= vote.epoch else {

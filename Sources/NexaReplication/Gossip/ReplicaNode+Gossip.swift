@@ -93,7 +93,9 @@ extension ReplicaNode {
         let members = clusterMembers
         guard role == .leader || following.phase == .streaming, members.count > 1 || storedTopology != nil else { return }
         let nodes = members.compactMap { member in
-            directory[member.id].map { NodeReport(name: member.name, address: member.address, formatCount: $0.report.formatCount) }
+            directory[member.id].map {
+                NodeReport(name: member.name, address: member.address, formatCount: $0.report.formatCount)
+            }
         }
         let topology = StoredTopology(clusterID: clusterID, members: members, nodes: nodes)
         guard topology != storedTopology else { return }

@@ -79,7 +79,10 @@ extension ReplicaNode {
             downstreams.indices.contains(where: {
                 downstreams[$0].synced > previous && downstreams[$0].idleTime(at: now) >= setup.options.slowSyncMin
             }), setup.rules.contains(.yieldsWhenSlow), let target = successor(leading, where: hasWaited), target.synced > previous
-        else { return leading.slowSyncs = nil }
+        else {
+            leading.slowSyncs = nil
+            return
+        }
         var slow = leading.slowSyncs ?? SlowSyncs(since: now - target.idleTime(at: now))
         slow.count += 1
         leading.slowSyncs = slow

@@ -34,6 +34,8 @@ package struct ConnectionClock: Sendable {
     /// If set, the handshake timeout runs until login rather than until the first request.
     package var awaitsLogIn = false
     private var frameBeganAt: UInt64?
+    /// How much of the frame had arrived at `frameBeganAt`.
+    private var frameByteCount = 0
     private var stalledAt: UInt64?
     private var takenByteCount: Int64 = 0
 
@@ -56,7 +58,16 @@ package struct ConnectionClock: Sendable {
             frameBeganAt = nil
         } else if frameBeganAt == nil {
             frameBeganAt = now
+            frameByteCount = 0
         }
+    }
+
+    /// `byteCount` bytes of the partial frame have arrived. The frame timeout applies to each
+    /// `ConnectionLimits.progressByteCount` of them, so a slow link can carry a frame of any size.
+    package mutating func received(_ byteCount: Int, at now: UInt64) {
+        guard frameBeganAt != nil, byteCount >= frameByteCount + ConnectionLimits.progressByteCount else { return }
+        frameByteCount = byteCount
+        restartFrame(at: now)
     }
 
     /// Restarts the frame timeout after a wait for buffer space, which is not the client's fault.

@@ -125,6 +125,7 @@ extension ConnectionHandler {
                 break loop
             }
         }
+        if offset > 0 { machine.clock.partialFrame(false, at: self.loop.now) }
         machine.clock.partialFrame(isPartial, at: self.loop.now)
         return offset
     }

@@ -310,6 +310,7 @@ final class ConnectionHandler {
         for task in tasks where !task.isOffloaded { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
+        machine.clock.received(inbound?.readableBytes ?? 0, at: now)
         tickChanges(now)
         let isBusy = !tasks.isEmpty || logIn != nil || machine.responses.byteCount > 0 || largeFrame?.hasRoom == false
         if outlet.isRemote, let limit = machine.clock.passed(machine.limits, isBusy: isBusy, at: now) {

@@ -40,7 +40,9 @@ extension ClusterSimulation {
 
     private func write(_ client: Int) {
         // Every node that believes it is the leader accepts writes; there may be two.
-        let leaders = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].isRunning && !machines[$0].ailments.isFull }
+        let leaders = machines.indices.filter {
+            isOpen(machines[$0].gate) && machines[$0].isRunning && !machines[$0].ailments.isFull
+        }
         guard !leaders.isEmpty else { return }
         let index = leaders[random.below(leaders.count)]
         let admitted = SimulatedClient.Admitted(

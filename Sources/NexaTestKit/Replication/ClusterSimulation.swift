@@ -322,7 +322,8 @@ package final class ClusterSimulation {
 
     func start(_ index: Int, follow: String?) {
         let name = machines[index].name
-        let members = machines[index].knowsMembers ? configuration : ClusterConfiguration(members: [Member(name: name, address: name)])
+        let members =
+            machines[index].knowsMembers ? configuration : ClusterConfiguration(members: [Member(name: name, address: name)])
         var setup = NodeSetup(name: name, address: name, configuration: members, options: options, follow: follow)
         setup.rules = rules
         setup.hasCoordinator = coordinator != nil

@@ -287,6 +287,16 @@ private func script(_ machine: borrowing ConnectionMachine, _ input: [UInt8]) ->
         #expect(clock.passed(limits, isBusy: false, at: 2_103) == nil)
     }
 
+    @Test func eachMebibyteOfAFrameGetsTheWholeTimeout() {
+        var clock = ConnectionClock(now: 0)
+        clock.served(at: 0)
+        clock.partialFrame(true, at: 0)
+        clock.received(1 << 20, at: 1_900)
+        clock.received(2 << 20 - 1, at: 3_800)
+        #expect(clock.passed(limits, isBusy: false, at: 3_900) == nil)
+        #expect(clock.passed(limits, isBusy: false, at: 3_901) == .frame)
+    }
+
     @Test func idleCountsFromTheLastRequestAndNotWhileBusy() {
         var clock = ConnectionClock(now: 0)
         clock.served(at: 5_000)
