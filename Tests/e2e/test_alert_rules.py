@@ -115,7 +115,13 @@ CASES = {
         fires("two", member("a/db1", 1) | member("a/db2", 1), {"cluster": "a"}),
         silent("one in each cluster", member("a/db1", 1) | member("a/db2", 0) | member("b/db1", 1)),
         silent("scrapes around a switchover", member("a/db1", "1x5 0x20") | member("a/db2", "0x4 1x20"))],
+    "NodeProblem": [
+        fires("a stalled disk", {'nexadb_problem{kind="disk_stalled"}': 1}, kind="disk_stalled"),
+        fires("a node is cut off", {'nexadb_problem{kind="no_leader"}': 1, "a/db2 nexadb_is_leader": 1}, kind="no_leader"),
+        silent("no node leads", {'nexadb_problem{kind="no_leader"}': 1, "b/db1 nexadb_is_leader": 1}),
+        silent("a short stall", {'nexadb_problem{kind="disk_stalled"}': "0x5 1 0x20"})],
     "Unhealthy": [
+        silent("a wrong clock", disk(50 * GIB, 0) | {'nexadb_problem{kind="clock_skew"}': 1}),
         fires("an I/O error", disk(50 * GIB, 0) | {"b/db1 nexadb_damaged_tables": 1}),
         silent("healthy", disk(50 * GIB)),
         silent("a stopping node", disk(50 * GIB, "1x5 0 1x20")),

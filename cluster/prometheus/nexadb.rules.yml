@@ -53,13 +53,27 @@ groups:
             nodes are unrelated, give them different cluster labels in Prometheus.
           runbook: docs/operating/alerts.md#nexadbmultipleleaders
 
-      # A full disk and a damaged table have their own alerts.
+      # Without any leader every node has lost it, which NexaDBNoLeader reports once.
+      - alert: NexaDBNodeProblem
+        expr: |
+          nexadb_problem{kind!="no_leader"} == 1
+          or (nexadb_problem{kind="no_leader"} == 1 and on (cluster) nexadb_is_leader == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} reports {{ $labels.kind }}."
+          description: >-
+            Its disk is stalled, it cannot reach the leader, or its clock is wrong.
+            http://{{ $labels.instance }}/health gives the details.
+          runbook: docs/operating/alerts.md#nexadbnodeproblem
+
+      # A full disk, a damaged table and the problems above have their own alerts.
       - alert: NexaDBUnhealthy
         expr: |
           nexadb_healthy == 0
           unless on (cluster, instance) (
             nexadb_filesystem_avail_bytes < 128 * 2^20 or nexadb_disk_full == 1
-            or nexadb_damaged_tables > 0
+            or nexadb_damaged_tables > 0 or nexadb_problem == 1
           )
         for: 2m
         labels: {severity: critical}

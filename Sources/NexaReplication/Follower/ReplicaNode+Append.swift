@@ -119,7 +119,7 @@ extension ReplicaNode {
 
     mutating func tickFollower(into effects: inout [NodeEffect]) {
         expireRelayedReads(into: &effects)
-        redirectFollowersIfStalled(into: &effects)
+        redirectFollowersIfBlocked(into: &effects)
         if following.session != nil, now - following.lastHeard > setup.options.deadAfter, !following.isChangingLog {
             following.failedAddress = following.address
             return stop(.silent, "no message received for \(setup.options.deadAfter / 1000) ms", into: &effects)

@@ -16,6 +16,7 @@ struct SimulatedAilments: Sendable {
     var stalledUntil: Microseconds = 0
     /// Added to each sync.
     var syncDelay: Microseconds = 0
+    /// It refuses writes, and drops the batches of its upstream.
     var isFull = false
     /// The links into the machine have `ClusterSimulation.byteTime`.
     var hasSlowLink = false
@@ -25,7 +26,7 @@ struct SimulatedAilments: Sendable {
 struct SimulatedGrayPhase: Sendable {
     enum Fault: CaseIterable, Sendable {
         case leaderStalls, leaderIsSlow, leaderIsFull, leaderCrashes, leaderIsCutOff
-        case followerStalls, allDisksAreSlow, slowLinks, clockJumps
+        case followerStalls, followerIsFull, allDisksAreSlow, slowLinks, clockJumps
     }
 
     let since: Microseconds
@@ -77,15 +78,22 @@ extension ClusterSimulation {
     func ail() {
         guard !isHealed, majority == nil else { return }
         schedule.add(.ail, at: now + UInt64(random.below(500_000)))
-        let machine = machines[random.chance(0.5) ? believedLeader : random.below(machines.count)]
+        let index = random.chance(0.5) ? believedLeader : random.below(machines.count)
+        let machine = machines[index]
         switch random.below(5) {
         case 0: machine.ailments.stalledUntil = max(machine.ailments.stalledUntil, min(now + 700_000, Self.healAt))
         case 1: machine.ailments.syncDelay = UInt64(random.below(150_000))
-        case 2: machine.ailments.isFull = true
+        case 2: fill(index)
         case 3: machine.ailments.hasSlowLink = true
         default: machine.ailments = SimulatedAilments(stalledUntil: machine.ailments.stalledUntil)
         }
         note("\(machine.name) has \(machine.ailments)")
+    }
+
+    /// As under the disk budget, the slots yield before writes are refused.
+    private func fill(_ index: Int) {
+        machines[index].ailments.isFull = true
+        deliver(.logReleased(below: machines[index].disk.synced + 1), to: index)
     }
 
     // MARK: - The phase
@@ -111,7 +119,7 @@ extension ClusterSimulation {
         let victim: Int? =
             switch fault {
             case .leaderStalls, .leaderIsSlow, .leaderIsFull, .leaderCrashes, .leaderIsCutOff: leader
-            case .followerStalls: other
+            case .followerStalls, .followerIsFull: other
             case .allDisksAreSlow, .slowLinks, .clockJumps: nil
             }
         guard !phase.faults.contains(fault), victim.map({ leavesMajority(phase.unhealthy + [$0]) }) ?? true,
@@ -120,7 +128,7 @@ extension ClusterSimulation {
         switch fault {
         case .leaderStalls, .followerStalls: machines[victim!].ailments.stalledUntil = end
         case .leaderIsSlow: machines[leader].ailments.syncDelay = 80_000 + UInt64(random.below(200_000))
-        case .leaderIsFull: machines[leader].ailments.isFull = true
+        case .leaderIsFull, .followerIsFull: fill(victim!)
         case .leaderCrashes: crash(leader)
         case .leaderIsCutOff: unreachable = leader
         case .allDisksAreSlow:

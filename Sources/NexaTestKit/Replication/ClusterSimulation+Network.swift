@@ -55,6 +55,9 @@ extension ClusterSimulation {
         guard machines[index].connections[session] == number else { return }
         switch frame {
         case .fragment: deliver(.receiving(session), to: index)
+        case .batch(let header, _) where machines[index].ailments.isFull:
+            let heartbeat = Heartbeat(stamp: header.stamp, leader: machines[connection.server].id, topologyVersion: 0)
+            deliver(.upstream(session, .heartbeat(heartbeat)), to: index)
         case .batch(let header, let records): arrive(header, records, session, on: index)
         case .message(.readIndex(let question)):
             deliver(.readIndex(session, question, visible: machines[index].disk.synced), to: index)
