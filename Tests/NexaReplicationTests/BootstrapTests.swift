@@ -3,6 +3,17 @@ import Testing
 
 /// A member with an empty disk and no upstream, among members of an existing cluster.
 @Suite struct BootstrapTests {
+    /// The address of a retired read replica may be used for anything.
+    @Test(arguments: [false, true]) func onlyAnAnnouncementToAMemberFencesAClusterOfOne(isForReadReplica: Bool) {
+        var bench = Bench.leader(of: ["a"])
+        let other = NodeID(name: "x")
+        var promoted = Promoted(clusterID: ClusterID(high: 9, low: 9), epoch: 5, firstLSN: 7, leader: other, address: "x:1")
+        promoted.isForReadReplica = isForReadReplica
+        let effects = bench.tell(.peer(other, .promoted(promoted)))
+        #expect(bench.node.role == (isForReadReplica ? .leader : .fenced))
+        #expect(effects.gates == (isForReadReplica ? [] : [.closed(leader: other, address: "x:1", epoch: 1)]))
+    }
+
     private let a = NodeID(name: "a"), b = NodeID(name: "b")
     private let drawn = ClusterID(high: 9, low: 9)
 

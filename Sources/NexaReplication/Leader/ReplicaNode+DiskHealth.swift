@@ -46,8 +46,12 @@ extension ReplicaNode {
         guard case .leader(let leading) = state, let stall = diskStall, stall > diskStallTimeout,
             setup.rules.contains(.yieldsWhenStalled)
         else { return }
+        // Starting a WAL segment takes several syncs in a row, during which nothing is shipped. Where
+        // syncs are slow on the followers too, the leader therefore gets more time.
+        let followers = healthyFollowers {
+            $0.idleTime(at: now) >= min(max(diskStallTimeout / 2, 6 * $0.syncTime), 2 * diskStallTimeout)
+        }
         // A handshake or a snapshot may be waiting for this disk as well.
-        let followers = healthyFollowers { $0.idleTime(at: now) >= diskStallTimeout / 2 }
         guard canTakeOver(followers + downstreams.filter { $0.phase != .streaming }, leading) else { return }
         let target = successor(among: followers, leading)
         effects.append(.note(.yielding(to: target?.node, reason: "its disk has stalled for \(stall / 1_000) ms")))
@@ -63,7 +67,8 @@ extension ReplicaNode {
     mutating func redirectFollowersIfBlocked(into effects: inout [NodeEffect]) {
         guard diskStall != nil || host.isLowOnSpace, let leader, leader.node != setup.id else { return }
         let stop = ReplicationStop(
-            .notLeader, "this node's disk is stalled or full", epoch: leader.epoch, leader: leader.node, leaderAddress: leader.address)
+            .notLeader, "this node's disk is stalled or full", epoch: leader.epoch, leader: leader.node,
+            leaderAddress: leader.address)
         closeDownstreams(stop, into: &effects)
     }
 

@@ -53,9 +53,10 @@ extension ReplicaNode {
         else { return }
         for node in configuration.members + (setup.rules.contains(.announcesToReplicas) ? readReplicas() : [])
         where node.id != setup.id && !downstreams.contains(where: { $0.node == node.id || relays($0, node.id) }) {
-            let promoted = Promoted(
-                clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address,
-                member: configuration.member(node.id)?.id)
+            var promoted = Promoted(
+                clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address)
+            promoted.member = configuration.member(node.id)?.id
+            promoted.isForReadReplica = promoted.member == nil
             effects.append(.sendPeer(node.id, .promoted(promoted)))
         }
     }

@@ -11,11 +11,11 @@ package struct Promoted: Equatable, Sendable {
     package var firstLSN: LSN
     package var leader: NodeID
     package var address: String
-    /// The member for which the sender takes the recipient; nil for a read replica.
+    /// The member for which the sender takes the recipient. Older versions do not say.
     package var member: NodeID?
+    package var isForReadReplica = false
 
-    package init(clusterID: ClusterID, epoch: Epoch, firstLSN: LSN, leader: NodeID, address: String, member: NodeID? = nil) {
-        self.member = member
+    package init(clusterID: ClusterID, epoch: Epoch, firstLSN: LSN, leader: NodeID, address: String) {
         self.clusterID = clusterID
         self.epoch = epoch
         self.firstLSN = firstLSN
@@ -27,6 +27,7 @@ package struct Promoted: Equatable, Sendable {
         .fields([
             ("cluster", .cluster(clusterID)), ("epoch", .number(epoch)), ("first", .number(firstLSN)), ("leader", .node(leader)),
             ("address", .string(address)), ("member", member.map { .node($0) }),
+            ("replica", isForReadReplica ? .bool(true) : nil),
         ])
     }
 
@@ -37,6 +38,7 @@ package struct Promoted: Equatable, Sendable {
         leader = try fields.node("leader")
         address = try fields.text("address", byteCountMax: Member.addressByteCountMax)
         member = try fields.optionalNode("member")
+        isForReadReplica = try fields.flag("replica")
         guard epoch < .tooHigh else { throw .badField("epoch") }
     }
 }

@@ -28,7 +28,7 @@ extension ReplicaNode {
         switch vote.standing {
         case .member: true
         case .newcomer: following.staleness.freshAt != nil
-        case .founder: log.end > 0
+        case .founder: log.end > 0 || configuration.members.count == 1
         }
     }
 }

@@ -49,7 +49,9 @@ extension ReplicaNode {
     /// The node follows the announced leader, which rejects it as foreign. So it serves nothing and
     /// redirects its clients, but keeps whatever it has accepted for the operator.
     private mutating func fence(by promoted: Promoted, into effects: inout [NodeEffect]) {
-        guard role == .leader, configuration.members.count == 1, promoted.member == setup.id || startedEmpty else { return }
+        guard role == .leader, configuration.members.count == 1, !promoted.isForReadReplica,
+            promoted.member == setup.id || startedEmpty
+        else { return }
         effects.append(.note(.fencedByOtherCluster(address: promoted.address)))
         let hint = LeaderHint(node: promoted.leader, address: promoted.address, epoch: vote.epoch)
         stepDown(to: hint, reason: "this node has the address of a member of another cluster", into: &effects)
