@@ -128,7 +128,7 @@ def test_http_clients_share_the_descriptors_and_give_them_back(make_node):
         assert tool("status", "--port", str(node.port)).returncode == 0
         # A lower limit shrinks the clients' share as new tables do.
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (176, 256))
-        node.wait_until(lambda: node.descriptors() <= 176 - 32, "descriptors for the engine")
+        node.wait_until(lambda: node.descriptors() <= 176 - 64, "descriptors for the engine")
 
 
 def test_clients_give_descriptors_back_to_the_engine(make_node):
@@ -136,7 +136,7 @@ def test_clients_give_descriptors_back_to_the_engine(make_node):
     with contextlib.ExitStack() as stack:
         held, _ = fill(stack, node)
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (176, 256))
-        node.wait_until(lambda: node.descriptors() <= 176 - 32, "descriptors for the engine")
+        node.wait_until(lambda: node.descriptors() <= 176 - 64, "descriptors for the engine")
         selector = stack.enter_context(selectors.DefaultSelector())
         for link in held:
             selector.register(link.socket, selectors.EVENT_READ, link)

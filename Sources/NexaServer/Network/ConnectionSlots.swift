@@ -32,6 +32,9 @@ package final class ConnectionSlots: Sendable {
         case admin
 
         var isClient: Bool { self == .client || self == .httpClient }
+
+        /// Of a pool other than the clients'.
+        var countMax: Int { self == .overflow ? DescriptorBudget().overflowCount : DescriptorBudget().poolCount }
     }
 
     /// A listener, by the name of its setting.
@@ -112,7 +115,7 @@ package final class ConnectionSlots: Sendable {
     /// Whether the listener has to stop accepting. If so, `resume` is called once, on any thread,
     /// when a slot is free.
     func mustPause(_ port: Port, resume: @escaping @Sendable () -> Void) -> Bool {
-        let countMax = DescriptorBudget().poolCount
+        let countMax = port.lastPool.countMax
         return state.withLock { state in
             guard state[port.lastPool] >= countMax else { return false }
             state.waiters[port.lastPool] = resume
@@ -138,7 +141,7 @@ package final class ConnectionSlots: Sendable {
     /// Takes a slot of any other pool. A listener may have accepted a few connections at once,
     /// which get theirs with `isForced`.
     func take(_ pool: Pool, isForced: Bool = false) -> Bool {
-        let countMax = DescriptorBudget().poolCount
+        let countMax = pool.countMax
         return state.withLock { state in
             if state[pool] + 1 >= countMax { state.fullAt[pool] = .now() }
             guard isForced || state[pool] < countMax else { return false }

@@ -16,6 +16,10 @@ package struct DescriptorBudget: Sendable {
     /// The size of each pool of reserved connections.
     package var poolCount: Int { min(64, max(8, limit / 64)) }
 
+    /// The connections beyond the limit that may wait for their first request on the NEXA port.
+    /// Each TLS handshake among them takes a round trip, and members queue behind them.
+    package var overflowCount: Int { 4 * poolCount }
+
     /// The replication connections that nodes other than members, and tools, may have.
     package var nonMemberCount: Int { max(8, limit / 32) }
 
@@ -23,8 +27,8 @@ package struct DescriptorBudget: Sendable {
     package func reservedCount(_ configuration: ServerConfiguration) -> Int {
         // An accepted replication connection over TLS also takes a socket pair.
         let replicationPools = !configuration.replicates ? 0 : configuration.tlsFiles == nil ? 4 : 8
-        // Tools, the admin port, and the overflow of the two client ports.
-        return engineCount + poolCount * (4 + replicationPools)
+        // Tools, the admin port and the overflow of the HTTP port have a pool each.
+        return engineCount + overflowCount + poolCount * (3 + replicationPools)
     }
 
     /// The client connections of both ports together. `usedCount` is for tables and for what was
