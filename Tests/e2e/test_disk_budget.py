@@ -3,6 +3,7 @@ node starts, reads, deletes, drops and compacts."""
 import os
 
 import pytest
+from test_full_disk import takes_writes
 
 from rig import wire
 from rig.archive import Repository, backup_status, moment, wait_restorable
@@ -13,7 +14,6 @@ from rig.node import tool
 from rig.plain import PlainClient, Refused
 from rig.transaction_link import metric
 from rig.waiting import wait_until
-from test_full_disk import takes_writes
 
 PAD_BYTES = 200_000
 
@@ -97,7 +97,7 @@ def test_a_node_filled_with_its_own_data_restarts_deletes_and_compacts(node):
 
 
 def test_a_node_starts_and_drops_on_a_volume_that_another_program_keeps_filling(node):
-    node.options += ["--change-log-bytes", "0"]
+    node.options += ["--change-log-bytes", "0", "--memory", "16MiB"]
     with PlainClient(node.start().port) as client:
         insert(client, [str(number) for number in range(100)])
     for attempt in range(3):
@@ -106,6 +106,10 @@ def test_a_node_starts_and_drops_on_a_volume_that_another_program_keeps_filling(
         fill_up(node.data.parent / f"filler-{attempt}", leaving=0)
         node.start()
         assert len(ids(node, "big")) == 100 and not takes_writes(node, "refused")
+    with node.wire() as link:
+        assert link.ask(wire.CREATE_INDEX, {"collection": "big", "keys": {"n": 1}}).code == "READ_ONLY"
+        spills = link.ask(wire.AGGREGATE, {"collection": "big", "pipeline": [{"$sort": {"pad": 1}}]})
+        assert spills.code == "RESULT_TOO_LARGE" and yields(node, "temporary_files") == 1
     drop(node)
     wait_recovered(node)
 

@@ -34,6 +34,7 @@ extension Catalog {
         }
         if collection.textIndex?.definition.name == definition.name { throw Self.isTaken(definition.name) }
         try Self.checkRoom(in: collection, leaving: indexes)
+        try checkDiskSpace()
         let counter = try nextIndexCounter(1)
         let id = KeySpace.indexBit | (definition.isUnique ? KeySpace.uniqueBit : 0) | counter
         let createdAt = clock.microseconds()

@@ -29,6 +29,7 @@ extension Catalog {
         if names.contains(definition.name) { throw Self.isTaken(definition.name) }
         if let failed: TextIndex = collection.textIndex { _ = try removeIndex(failed, of: collection, durability, nil) }
         try Self.checkRoom(in: collection, leaving: collection.indexes)
+        try checkDiskSpace()
         let counter: UInt32 = try nextIndexCounter(1)
         let index = TextIndex(
             id: KeySpace.indexBit | counter, collectionID: collection.id, definition: definition, createdAt: clock.microseconds(),

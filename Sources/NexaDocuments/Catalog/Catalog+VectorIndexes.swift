@@ -24,6 +24,7 @@ extension Catalog {
         if definition.isOnDefaultField, let declared = collection.vectorDimensions, declared != definition.dimensions {
             throw VectorField.mismatch(expected: declared, actual: definition.dimensions)
         }
+        try checkDiskSpace()
         let counter = try nextIndexCounter(1)
         let index = VectorIndex(
             id: KeySpace.indexBit | counter, collectionID: collection.id, definition: definition,

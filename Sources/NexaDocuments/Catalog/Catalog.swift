@@ -215,6 +215,11 @@ package final class Catalog: Sendable {
         }
     }
 
+    /// A new index would wait for space to be built, and its request with it.
+    func checkDiskSpace() throws(DocumentError) {
+        if let reason = engine.spaceProblem { throw DocumentError(StorageError.writesRefused(reason: reason)) }
+    }
+
     private func declare(
         _ dimensions: Int?, in collection: Collection, _ before: CatalogView, _ durability: Durability
     ) throws(DocumentError) -> LSN {
