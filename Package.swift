@@ -136,7 +136,8 @@ let engine: [Target] = [
     module("NexaWAL", ["NexaSystem"], inlined),
     module("NexaTable", ["NexaSystem"], inlined),
     module("NexaWorkspace", ["NexaSystem"], inlined),
-    module("NexaStorage", ["NexaTable", "NexaWAL", "NexaWorkspace"]),
+    module("NexaManifest", ["NexaWAL"]),
+    module("NexaStorage", ["NexaManifest", "NexaTable", "NexaWAL", "NexaWorkspace"]),
 ]
 
 let documents: [Target] = [

@@ -19,6 +19,7 @@ LAYERS: list[set[str]] = [
     {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaGeometry", "NexaConsole"},
     {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShellText", "NexaObjectStore", "NexaResources",
      "NexaDocumentModel"},
+    {"NexaManifest"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer", "NexaShell"},
     {"NexaDocuments", "NexaReplication"},
     {"NexaTextIndex", "NexaBackup", "NexaSettings", "NexaTestKit"},

@@ -1,7 +1,7 @@
 // Where the files of a store lie:
 //
 //     DIR/LOCK                      held while the store is open
-//     DIR/manifest.* MANIFEST-*     which tables there are (Manifest/)
+//     DIR/manifest.* MANIFEST-*     which tables there are (NexaManifest)
 //     DIR/wal/<16 hex>.wal          the log (WriteAheadLog/)
 //     DIR/sst/<16 hex>.sst          the tables (Table/)
 //     DIR/checkpoints/<name>/       what is copied to others now (Snapshot/Checkpoint.swift)

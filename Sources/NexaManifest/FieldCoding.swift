@@ -16,29 +16,29 @@ struct FieldEncoder {
 }
 
 /// Reads the content of one field; every step checks that it stays inside.
-struct FieldReader {
+package struct FieldReader {
     private let bytes: UnsafeRawBufferPointer
     private var position = 0
 
-    init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+    package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    var isAtEnd: Bool { position == bytes.count }
+    package var isAtEnd: Bool { position == bytes.count }
 
-    mutating func varint() -> UInt64? { Varint.decode(bytes, at: &position) }
+    package mutating func varint() -> UInt64? { Varint.decode(bytes, at: &position) }
 
     /// An LSN that keys can carry (`NEXA_LSN_MAX`).
-    mutating func lsn() -> LSN? { varint(below: 1 << 60) }
+    package mutating func lsn() -> LSN? { varint(below: 1 << 60) }
     /// The number of a file or a segment, or a place in one; limited, so that a next one always fits.
-    mutating func number() -> UInt64? { varint(below: 1 << 62) }
+    package mutating func number() -> UInt64? { varint(below: 1 << 62) }
     /// An amount that one table has of something; limited, so that the sum over any number of tables fits.
-    mutating func amount() -> UInt64? { varint(below: 1 << 40) }
+    package mutating func amount() -> UInt64? { varint(below: 1 << 40) }
 
     private mutating func varint(below bound: UInt64) -> UInt64? { varint().flatMap { $0 < bound ? $0 : nil } }
 
-    mutating func fixedLE() -> UInt64? { take(8).map { ByteOrder.loadLE($0) } }
-    mutating func fixedBE() -> UInt64? { take(8).map { ByteOrder.loadBE($0) } }
+    package mutating func fixedLE() -> UInt64? { take(8).map { ByteOrder.loadLE($0) } }
+    package mutating func fixedBE() -> UInt64? { take(8).map { ByteOrder.loadBE($0) } }
 
-    mutating func prefixedBytes() -> [UInt8]? {
+    package mutating func prefixedBytes() -> [UInt8]? {
         guard let count = varint(), count <= UInt64(bytes.count - position) else { return nil }
         defer { position += Int(count) }
         return Array(bytes[position..<position + Int(count)])
@@ -52,7 +52,7 @@ struct FieldReader {
 }
 
 extension [UInt8] {
-    mutating func appendVarint(_ value: UInt64) { Varint.append(value, to: &self) }
-    mutating func appendLE(_ value: UInt64) { Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) } }
-    mutating func appendBE(_ value: UInt64) { Swift.withUnsafeBytes(of: value.bigEndian) { append(contentsOf: $0) } }
+    package mutating func appendVarint(_ value: UInt64) { Varint.append(value, to: &self) }
+    package mutating func appendLE(_ value: UInt64) { Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) } }
+    package mutating func appendBE(_ value: UInt64) { Swift.withUnsafeBytes(of: value.bigEndian) { append(contentsOf: $0) } }
 }
