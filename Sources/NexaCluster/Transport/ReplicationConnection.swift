@@ -292,7 +292,8 @@ final class ReplicationConnection: ChannelInboundHandler {
 
     /// Sends a WAL_BATCH, copying `records`. Returns the size of the frame.
     func sendBatch(_ header: BatchHeader, records: UnsafeRawBufferPointer) -> Int {
-        guard !isClosed else { return 0 }
+        // A revoked follower is disconnected by its next frame, but need not send one.
+        guard !isClosed, isAuthorized() else { return 0 }
         let byteCount = scratch.writeBatchFrame(header, records: records, isCompressed: compressesBatches)
         flush(counts: false)
         if scratch.capacityByteCount > 2 << 20 { scratch.removeAll(keepingCapacity: false) }

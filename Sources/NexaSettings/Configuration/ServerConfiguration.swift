@@ -78,7 +78,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var httpHost: String? = nil
     @Configured(
         .names(
-            "http-allowed-hosts", "additional Host headers that a gateway on loopback accepts, NAME,..., off: none",
+            "http-allowed-hosts",
+            "Host headers that the gateway accepts besides loopback names, NAME,..., off: none on loopback, any elsewhere",
             \.httpAllowedHosts))
     package var httpAllowedHosts: [String] = []
     @Configured(

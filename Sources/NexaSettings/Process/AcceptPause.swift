@@ -16,11 +16,9 @@ package final class AcceptPause: ChannelDuplexHandler {
     private var shortage: DescriptorShortage
     private var isPaused = false
 
-    /// - Parameters:
-    ///   - listener: What the log calls it.
-    ///   - isForWatchers: It may use half of the reserved descriptors, so that a node with too many clients can be monitored.
-    package init(listener: String, logger: Logger, isForWatchers: Bool = false) {
-        shortage = DescriptorShortage(listener: listener, logger: logger, isForWatchers: isForWatchers)
+    /// `listener` is its name in the log.
+    package init(listener: String, logger: Logger) {
+        shortage = DescriptorShortage(listener: listener, logger: logger)
     }
 
     package func read(context: ChannelHandlerContext) {

@@ -15,16 +15,12 @@ package struct DescriptorShortage {
 
     private let listener: String
     private let logger: Logger
-    private let reserveDivisor: Int
     private var nextNote: NIODeadline?
 
-    /// - Parameters:
-    ///   - listener: What the log calls it.
-    ///   - isForWatchers: It may use half of the reserved descriptors.
-    package init(listener: String, logger: Logger, isForWatchers: Bool = false) {
+    /// `listener` is its name in the log.
+    package init(listener: String, logger: Logger) {
         self.listener = listener
         self.logger = logger
-        reserveDivisor = isForWatchers ? 2 : 1
     }
 
     /// Descriptors that connections leave to the engine, of a process that may open `limit`.
@@ -36,7 +32,7 @@ package struct DescriptorShortage {
     package var isNow: Bool {
         guard let takenCount = Descriptors.takenCount else { return true }
         let limit = ProcessSetup.fileLimit
-        return takenCount >= limit - Self.reserve(of: limit) / reserveDivisor
+        return takenCount >= limit - Self.reserve(of: limit)
     }
 
     package mutating func note() {
