@@ -5,7 +5,8 @@ import pytest
 from browser_rig import NODE_OPTIONS
 from playwright.sync_api import expect
 
-from rig.cluster import Cluster
+from rig.cluster import Cluster, ClusterNode
+from rig.ports import free_ports
 from rig.thirdparty import Witness
 
 
@@ -65,6 +66,19 @@ def test_the_topology_follows_a_failover_on_a_follower_and_on_the_leader_that_di
     expect(member(first, "n1")).to_contain_text(re.compile("this node.*follower.*streaming"))
     expect(first.page.get_by_role("log")).to_contain_text("This node responds again")
     first.check("cluster-follower")
+
+
+def test_a_read_replica_is_shown_as_such_on_every_node(tmp_path, make_cluster, make_console):
+    cluster = make_cluster(2)
+    replica = ClusterNode(tmp_path / "r1", "r1", *free_ports(1), *NODE_OPTIONS)
+    replica.follows = cluster[0].address
+    cluster.nodes.append(replica)
+    replica.start()
+    for node in cluster.nodes:
+        console = make_console(node).open("#/cluster")
+        expect(member(console, "r1")).to_contain_text("read replica")
+        expect(member(console, "n1")).not_to_contain_text("read replica")
+    console.check("cluster-replica")
 
 
 def test_a_witness_and_a_lost_follower_are_shown(tmp_path, make_cluster, make_console):

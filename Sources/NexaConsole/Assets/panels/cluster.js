@@ -84,6 +84,7 @@ function singleNode(stats) {
 function clusterView(replication, { epoch, leader, others }) {
   const nodes = [leader ?? [], others].flat().filter(({ role }) => role !== "coordinator");
   const voterCount = nodes.filter(({ isVoter }) => isVoter).length;
+  const replicaCount = nodes.filter(({ role }) => role === "replica").length;
   const followers = nodes.filter(({ lag }) => lag);
   const connected = followers.filter(({ state }) => state !== "disconnected");
   const lagSeconds = Math.max(0, ...connected.map(({ lag }) => lag?.lag_seconds ?? 0));
@@ -95,7 +96,10 @@ function clusterView(replication, { epoch, leader, others }) {
     h("div.figures.four",
       stat("Leader", leader?.name ?? "None", leader ? leader.address : "Waiting for an election"),
       stat("Epoch", formatCount(epoch), `Committed LSN: ${formatCount(replication.committed_lsn)}`),
-      stat("Nodes", nodes.length, voterCount ? plural(voterCount, "voter") : null),
+      stat("Nodes", nodes.length, [
+        voterCount && plural(voterCount, "voter"),
+        replicaCount && plural(replicaCount, "read replica"),
+      ].filter(Boolean).join(", ") || null),
       leader?.isSelf
         ? stat("Largest lag", connected.length ? formatDuration(lagSeconds * 1000) : "–",
           `${connected.length} of ${plural(followers.length, "follower")} connected`)
@@ -119,7 +123,8 @@ function memberCard(member) {
   return h("section.member", { "data-key": name, "aria-label": name, class: `role-${role}` },
     h("div.row",
       icon(role === "coordinator" ? "check" : "server"), h("h3.grow.name", name),
-      member.isSelf && badge("this node"), badge(role, role === "leader" ? "accent" : undefined)),
+      member.isSelf && badge("this node"),
+      badge(role === "replica" ? "read replica" : role, role === "leader" ? "accent" : undefined)),
     member.address && h("div.mono.muted.name", member.address),
     facts([
       ["State", tone === "muted"

@@ -1,5 +1,6 @@
 // The cluster as one node sees it, from the section `replication` of its /stats. Only the leader
-// knows the state of every follower; a follower knows the members, its leader and itself.
+// knows the state of every follower; a follower knows the members, the read replicas, its leader
+// and itself.
 
 /**
  * @typedef {{name: string, state: string, voter: boolean, durable_lsn: number,
@@ -18,6 +19,8 @@
  * @property {string | null} coordination
  * @property {string} flow_control
  * @property {{name: string, address: string, voter: boolean}[]} members
+ * @property {{name: string, address: string}[]} replicas The connected read replicas.
+ * @property {boolean} read_replica
  * @property {Peer[]} followers
  * @property {Peer[]} unconnected_followers
  */
@@ -104,12 +107,16 @@ export function topology(replication) {
     merge(name, { address, isVoter: voter, role: "member" });
   }
   for (const peer of [...replication.unconnected_followers, ...replication.followers]) {
-    merge(peer.name, { ...peerState(peer), role: "follower" });
+    const isMember = replication.members.some(({ name }) => name === peer.name);
+    merge(peer.name, { ...peerState(peer), role: isMember ? "follower" : "replica" });
+  }
+  for (const { name, address } of replication.replicas) {
+    merge(name, { state: "connected", tone: "ok", ...members.get(name), address, role: "replica" });
   }
   const isLeader = replication.role === "leader";
   const self = merge(replication.name, {
     ...ownState(replication),
-    role: replication.role,
+    role: replication.read_replica ? "replica" : replication.role,
     isSelf: true,
     lsn: replication.durable_lsn,
     stalenessSeconds: isLeader ? null : replication.staleness_seconds,
