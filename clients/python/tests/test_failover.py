@@ -227,3 +227,23 @@ def test_other_write_concern_errors_reach_the_program(reason, options):
     with Scripted(None, refuse, features=["request_id", "op_id"]) as node:
         asyncio.run(run(node.port))
     assert [kind for kind, _ in node.requests] == [Request.CREATE]
+
+
+def test_a_read_replica_is_discovered_and_dropped(make_cluster, tmp_path):
+    cluster = make_cluster(1)
+    replica = ClusterNode(tmp_path / "r1", "r1", *free_ports(1), "--memory", "64MiB", "--threads", "1")
+    replica.follows = cluster[0].address
+    cluster.nodes.append(replica)
+    replica.start()
+    cluster.wait_followers(replica)
+
+    async def main():
+        address = f"nexadb://{cluster[0].address}/?readPreference=secondary"
+        async with client("sync", address) as first, client("async", address) as second:
+            for key, db in enumerate((first, second)):
+                await db.create("c", {"_id": key})
+                assert (await db.get("c", key))["_id"] == key
+            replica.kill()
+            await until(lambda: len(known(first)) == len(known(second)) == 1, "the replica to be dropped")
+
+    asyncio.run(main())
