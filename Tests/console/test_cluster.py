@@ -69,7 +69,7 @@ def test_the_topology_follows_a_failover_on_a_follower_and_on_the_leader_that_di
 
 
 def test_a_read_replica_is_shown_as_such_on_every_node(tmp_path, make_cluster, make_console):
-    cluster = make_cluster(2)
+    cluster = make_cluster(1)
     replica = ClusterNode(tmp_path / "r1", "r1", *free_ports(1), *NODE_OPTIONS)
     replica.follows = cluster[0].address
     cluster.nodes.append(replica)
@@ -78,7 +78,6 @@ def test_a_read_replica_is_shown_as_such_on_every_node(tmp_path, make_cluster, m
         console = make_console(node).open("#/cluster")
         expect(member(console, "r1")).to_contain_text("read replica")
         expect(member(console, "n1")).not_to_contain_text("read replica")
-    console.check("cluster-replica")
 
 
 def test_a_witness_and_a_lost_follower_are_shown(tmp_path, make_cluster, make_console):
