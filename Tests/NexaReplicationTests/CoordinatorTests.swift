@@ -39,6 +39,19 @@ import Testing
         #expect(bench.tell(.coordination(.votersSet([a], epoch: 1))).committed == 2)
     }
 
+    @Test(arguments: [false, true]) func aVoterThatRespondsIsRemovedOnlyIfItMakesNoProgress(isStuck: Bool) {
+        var bench = leader()
+        bench.tell(.appended(end: 20, byteCount: 200))
+        bench.tell(.durable(20, generation: 0))
+        var asked: [CoordinationRequest] = []
+        for step in LSN(1)...8 {
+            bench.tell(.shipped(SessionID(1), last: 20, byteCount: 0))
+            bench.acknowledge(1, durable: isStuck ? 1 : step)
+            asked += requests(bench.tell(.tick, after: 500_000))
+        }
+        #expect(asked.contains(.setVoters([a], epoch: 1)) == isStuck)
+    }
+
     @Test func aVoterIsNeededAgainBeforeTheRecordHasIt() {
         var bench = leader()
         bench.tell(.tick, after: 1_100_000)

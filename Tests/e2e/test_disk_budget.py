@@ -161,6 +161,19 @@ def test_three_full_members_drop_a_collection(trio):
     c.wait(lambda: (leader := c.leader()) and takes_writes(leader, "again"), "writes")
 
 
+def test_a_leader_with_space_refuses_growth_when_its_followers_are_full(trio):
+    c = trio(None, 256, 256)
+    for follower in c.nodes[1:]:
+        fill_up(follower.data.parent / "filler", leaving=4 << 20)
+    c.wait(lambda: not takes_writes(c[0], os.urandom(8).hex()), "a refusal")
+    with PlainClient(c[0].port) as client, pytest.raises(Refused, match="the disk is full on n[23] and n[23]"):
+        insert(client, ["more"])
+    with PlainClient(c[0].port) as client:
+        client.call(wire.DROP_COLLECTION, {"collection": "c"})
+    (c[1].data.parent / "filler").unlink()
+    c.wait(lambda: takes_writes(c[0], "again"), "writes")
+
+
 def test_a_full_follower_pauses_and_catches_up(trio):
     c = trio(None, None, 64)
     follower, keys = c[2], [f"{number:04}" for number in range(100)]

@@ -64,7 +64,7 @@ def stalled_disk(c, node):
 
 
 def slow_disk(c, node):
-    return delayed_syncs(c, [node], 0.6)
+    return delayed_syncs(c, [node], c.proxy.rng.choice([0.3, 0.6, 1.5]))
 
 
 def equally_slow_disks(c, _):
@@ -73,10 +73,18 @@ def equally_slow_disks(c, _):
 
 @contextlib.contextmanager
 def full_disk(c, node):
-    filler = node.data.parent / "filler"
-    fill_up(filler, leaving=0)
+    """Another program takes all space, and then whatever the node frees, until the node says so."""
+    fillers = []
+
+    def stays_full():
+        fillers.append(node.data.parent / f"filler{len(fillers)}")
+        fill_up(fillers[-1], leaving=0)
+        return all("the disk is full" in node.http("/health")[1] for _ in ticks(1.5, every=0.5))
+
+    c.wait(stays_full, "a full disk", every=0.5)
     yield
-    filler.unlink()
+    for filler in fillers:
+        filler.unlink()
 
 
 @contextlib.contextmanager
@@ -158,8 +166,8 @@ def play(c, writer, faults, leader):
     epoch, elected, new, followed = leader.replication()["epoch"], None, None, {}
     with contextlib.ExitStack() as injected:
         for fault, node in faults:
+            began = time.monotonic()
             injected.enter_context(fault(c, node))
-        began = time.monotonic()
         for _ in ticks(3 * WRITES_RESUME_SECONDS, every=0.05):
             if leader in failed and not new and (new := c.leader_among(healthy)):
                 elected = time.monotonic()

@@ -160,6 +160,7 @@ final class ReplicationDriver: ReplicaDelegate {
             replica.handle(.receiving(connection.session))
         }
         if Replica.now() >= replica.node.nextDeadline { replica.handle(.tick) }
+        refuseGrowthIfVotersAreFull()
         peers.closeIdle()
         retention.releaseStartupHoldIfDue()
         hardState.persistCommitHintIfDue()
@@ -174,6 +175,12 @@ final class ReplicationDriver: ReplicaDelegate {
         publisher.publishStatus()
         let problems = environment.replicationState.status?.problems ?? []
         eventLogger.logChange(from: exchange(&loggedProblems, with: problems), to: problems)
+    }
+
+    private func refuseGrowthIfVotersAreFull() {
+        let names = replica.node.fullVoters.joined(separator: " and ")
+        let reason = "the disk is full on \(names), and a commit needs another member; deletes and drops still run"
+        environment.engine.refuseGrowth(because: names.isEmpty ? nil : reason)
     }
 
     private func reportDamage() {

@@ -100,7 +100,7 @@ extension ReplicaNode {
         stepVoterChange(&leading, into: &effects)
     }
 
-    /// Removes silent voters from the record, and adds back those that have caught up.
+    /// Removes silent and stuck voters from the record, and adds back those that have caught up.
     func stepVoterChange(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
         guard setup.hasCoordinator, leading.isOpen, leading.transfer == nil, leading.voters.retry.isDue(at: now) else { return }
         if let loss = leading.voters.loss {
@@ -157,10 +157,16 @@ extension ReplicaNode {
             if leading.voters.present.contains(voter.node) {
                 // Where a commit needs every voter, only an outdated record names one that lacks any.
                 let isUnanimous = leading.commit.quorum.count == leading.voters.present.count
-                return isHeard && !(isUnanimous && voter.lastHeard > 0 && voter.durable < log.committed)
+                return isHeard && !isStuck(voter) && !(isUnanimous && voter.lastHeard > 0 && voter.durable < log.committed)
             }
             return isHeard && voter.lastHeard > 0 && isProven(voter.durable, leading) && sharesCoordinator(voter.node)
         }.map(\.element.node)
+    }
+
+    /// A voter whose disk is stalled or full still responds, but would hold up every commit.
+    private func isStuck(_ voter: VoterProgress) -> Bool {
+        guard voter.durable < log.durable, let since = marks.passed(voter.durable) else { return false }
+        return now - max(since, voter.advancedAt) > diskStallTimeout
     }
 
     private func isProven(_ durable: LSN, _ leading: LeaderState) -> Bool {

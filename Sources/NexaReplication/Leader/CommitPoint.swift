@@ -8,6 +8,7 @@ import NexaSystem
 struct VoterProgress: Sendable {
     let node: NodeID
     var durable: LSN = 0
+    var advancedAt: Microseconds = 0
     /// The stamp of the last frame that it acknowledged, and when it was last heard: until then it
     /// had voted in no later epoch.
     var echoed: Microseconds = 0
@@ -54,6 +55,7 @@ struct CommitPoint: Sendable {
     /// Records an ACK. Ignores the leader itself and nodes that are not voters.
     mutating func record(_ node: NodeID, durable: LSN, echoed: Microseconds, at now: Microseconds) {
         guard let index = index(of: node), index != own else { return }
+        if durable > voters[index].durable { voters[index].advancedAt = now }
         voters[index].durable = max(voters[index].durable, durable)
         voters[index].echoed = max(voters[index].echoed, echoed)
         voters[index].lastHeard = now

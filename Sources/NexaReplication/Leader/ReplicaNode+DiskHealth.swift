@@ -30,7 +30,7 @@ struct SlowSyncs: Sendable {
 }
 
 extension ReplicaNode {
-    private var diskStallTimeout: Microseconds { 2 * setup.options.electionTimeout }
+    var diskStallTimeout: Microseconds { 2 * setup.options.electionTimeout }
 
     /// For how long the disk has been stalled; nil if it is not.
     var diskStall: Microseconds? {
@@ -43,13 +43,14 @@ extension ReplicaNode {
     /// Steps down if the disk has stalled and the followers can do better. A transfer would have to
     /// seal the log, which needs the disk. TimeoutNow spares the followers their election timeout.
     mutating func stepDownIfStalled(into effects: inout [NodeEffect]) {
-        guard case .leader(let leading) = state, let stall = diskStall, stall > diskStallTimeout,
-            setup.rules.contains(.yieldsWhenStalled)
-        else { return }
+        guard case .leader(let leading) = state, setup.rules.contains(.yieldsWhenStalled) else { return }
+        // Sealing the log takes several syncs, for which a very slow disk is as good as stalled.
+        let sealing = leading.transfer.flatMap { $0.finalLSN == nil && $0.isForDisk ? now - $0.since : nil }
+        guard let stall = diskStall ?? sealing, stall > diskStallTimeout else { return }
         // Starting a WAL segment takes several syncs in a row, during which nothing is shipped. Where
         // syncs are slow on the followers too, the leader therefore gets more time.
         let followers = healthyFollowers {
-            $0.idleTime(at: now) >= min(max(diskStallTimeout / 2, 6 * $0.syncTime), 2 * diskStallTimeout)
+            sealing != nil || $0.idleTime(at: now) >= min(max(diskStallTimeout / 2, 6 * $0.syncTime), 2 * diskStallTimeout)
         }
         // A handshake or a snapshot may be waiting for this disk as well.
         guard canTakeOver(followers + downstreams.filter { $0.phase != .streaming }, leading) else { return }
@@ -111,6 +112,17 @@ extension ReplicaNode {
         else { return }
         effects.append(.note(.yielding(to: target, reason: reason)))
         beginTransfer(to: target, timeout: setup.options.deadAfter, &leading, into: &effects)
+        leading.transfer?.isForDisk = true
+    }
+
+    /// The followers that are low on space, if a commit needs one of them. The leader then refuses
+    /// writes that add data, so that those followers keep their reserve for deletes and drops. With an
+    /// external coordinator it goes on without them instead.
+    package var fullVoters: [String] {
+        guard role == .leader, hasElections, !setup.hasCoordinator else { return [] }
+        let connected = configuration.members.filter { $0.isVoter && durable(on: $0.id) != nil }
+        let full = connected.filter { directory[$0.id]?.report.isLowOnSpace == true }
+        return 1 + connected.count - full.count < configuration.commitQuorum ? full.map(\.name) : []
     }
 
     // MARK: - Who can do better

@@ -6,7 +6,10 @@ import NexaSystem
 
 struct LeadershipTransfer: Sendable {
     let target: NodeID
+    let since: Microseconds
     let deadline: Microseconds
+    /// The leader's disk is slow or full.
+    var isForDisk = false
     /// The final end of the log; nil while local commits are still in flight.
     var finalLSN: LSN?
     /// TimeoutNow has been sent at least once.
@@ -65,7 +68,8 @@ extension ReplicaNode {
         to target: NodeID, timeout: Microseconds, _ leading: inout LeaderState, into effects: inout [NodeEffect]
     ) {
         if let refusal = transferRefusal(target, leading) { return reportAbortedTransfer(refusal, into: &effects) }
-        leading.transfer = LeadershipTransfer(target: target, deadline: now + min(timeout, setup.options.switchoverTimeoutMax))
+        leading.transfer = LeadershipTransfer(
+            target: target, since: now, deadline: now + min(timeout, setup.options.switchoverTimeoutMax))
         effects.append(.gate(.parked))
         effects.append(.switchoverProgress(SwitchoverProgress(state: .draining, lsn: log.end)))
     }

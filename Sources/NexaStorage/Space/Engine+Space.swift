@@ -49,14 +49,18 @@ extension Engine {
         return available
     }
 
+    /// Refuses writes that add data as if this volume were low on space, until `reason` is nil.
+    package func refuseGrowth(because reason: String?) { space.noteShortage(elsewhere: reason) }
+
     /// For a commit that has spent the credit.
     @inline(never)
     func admit(_ batch: WriteBatch) throws(StorageError) {
         guard let budget = space.budget else { return }
         let (available, byteCount) = (measureSpace(budget), UInt64(batch.byteCount))
-        if !space.isLow, available >= budget.required(for: .grows, byteCount: byteCount, memTableByteCount: 0) { return }
+        let problem = spaceProblem ?? space.shortageElsewhere
+        if problem == nil, available >= budget.required(for: .grows, byteCount: byteCount, memTableByteCount: 0) { return }
         let effect: SpaceEffect = options.addsData(batch.bytes) ? .grows : batch.rangeDeleteCount > 0 ? .drops : .deletes
-        if effect == .grows, let spaceProblem { throw .writesRefused(reason: spaceProblem) }
+        if effect == .grows, let problem { throw .writesRefused(reason: problem) }
         let required = budget.required(for: effect, byteCount: byteCount, memTableByteCount: memTableByteCount)
         if available < required { throw .writesRefused(reason: Self.shortage(available: available, required: required)) }
     }

@@ -18,6 +18,7 @@ final class SpaceAccount: Sendable {
     private let fileSystem: any FileSystem
     private let credit = Atomic<Int>(0)
     private let low = Atomic<Bool>(false)
+    private let elsewhere = Mutex<String?>(nil)
     private let lastAvailable = Atomic<UInt64>(.max)
     private let yields = Mutex<[SpaceHolder: UInt64]>([:])
 
@@ -34,6 +35,14 @@ final class SpaceAccount: Sendable {
     var isLow: Bool { low.load(ordering: .relaxed) }
     /// As of the last measurement.
     var availableByteCount: UInt64 { lastAvailable.load(ordering: .relaxed) }
+
+    /// See `Engine.refuseGrowth`.
+    var shortageElsewhere: String? { elsewhere.withLock { $0 } }
+
+    func noteShortage(elsewhere reason: String?) {
+        elsewhere.withLock { $0 = reason }
+        if reason != nil { credit.store(0, ordering: .relaxed) }
+    }
 
     /// True if a batch of this size needs no measurement.
     @inline(__always)
@@ -52,7 +61,7 @@ final class SpaceAccount: Sendable {
         let isLow = budget.isLow(available: available, wasLow: isLow)
         lastAvailable.store(available, ordering: .relaxed)
         low.store(isLow, ordering: .relaxed)
-        credit.store(isLow ? 0 : Int(budget.sampleByteCount), ordering: .relaxed)
+        credit.store(isLow || shortageElsewhere != nil ? 0 : Int(budget.sampleByteCount), ordering: .relaxed)
         return available
     }
 
