@@ -352,6 +352,7 @@ def test_a_follower_is_a_source_and_a_backup_is_a_follower(cluster, make_node, t
     copy = make_node("copy", "--node-name", "n9", "--follow", nodes[0].address)
     assert restored(tmp_path / "repo", "b", copy, "--as-follower")["new_epoch"] is None
     copy.start()
+    nodes.wait(lambda: copy.http("/readyz")[0] == 200, "a follower that has caught up")
     nodes.wait(lambda: content(copy, "docs") == content(nodes[0], "docs"), "the same content")
     assert nodes[0].resyncs("snapshot") == 0, "it streamed what came since"
     alone = make_node("alone", "--node-name", "n1")

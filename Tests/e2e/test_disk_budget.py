@@ -108,7 +108,8 @@ def test_a_node_starts_and_drops_on_a_volume_that_another_program_keeps_filling(
         assert len(ids(node, "big")) == 100 and not takes_writes(node, "refused")
     with node.wire() as link:
         assert link.ask(wire.CREATE_INDEX, {"collection": "big", "keys": {"n": 1}}).code == "READ_ONLY"
-        spills = link.ask(wire.AGGREGATE, {"collection": "big", "pipeline": [{"$sort": {"pad": 1}}]})
+        pipeline = [{"$set": {"n": [1, 2, 3, 4, 5]}}, {"$unwind": "$n"}, {"$sort": {"pad": 1}}, {"$project": {"n": 1}}]
+        spills = link.ask(wire.AGGREGATE, {"collection": "big", "pipeline": pipeline})
         assert spills.code == "RESULT_TOO_LARGE" and yields(node, "temporary_files") == 1
     drop(node)
     wait_recovered(node)

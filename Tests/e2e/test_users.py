@@ -166,7 +166,8 @@ def as_user(node, user=ADMIN["username"], password=ADMIN["password"]):
 
 def follows(node, lsn_of):
     with as_user(lsn_of) as leader, as_user(node) as follower:
-        return (follower.ask(wire.STATUS, {}).value["engine"]["visible_lsn"]
+        # A connection that was opened before the first user arrived is no longer authenticated.
+        return (follower.ask(wire.STATUS, {}).value.get("engine", {}).get("visible_lsn", -1)
                 >= leader.ask(wire.STATUS, {}).value["engine"]["visible_lsn"])
 
 

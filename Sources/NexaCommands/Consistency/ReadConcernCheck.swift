@@ -95,7 +95,7 @@ struct ReadConcernCheck {
         guard node.replicationState.refusesReads else { return }
         let cause =
             node.replicationState.isOfAnotherCluster
-            ? ReplicationState.otherClusterAdvice : "it started with an empty data directory and has not caught up yet"
+            ? ReplicationState.otherClusterAdvice : "it has not caught up since it joined the cluster"
         throw stale(.position, "This node serves no reads: " + cause, node.replicationState.readView(node.engine, visible: lsn))
     }
 

@@ -39,7 +39,10 @@ extension ReplicaNode {
 
     mutating func handleTopologyResponse(_ topology: Topology, _ index: Int) {
         guard let timestamps = topology.timestamps else { return }
-        merge(topology.nodes, transit: downstreams[index].gossip.receive(timestamps, at: now))
+        var nodes = topology.nodes
+        // The handshake decides what may be sent on this connection.
+        if !nodes.isEmpty { nodes[0].formatCount = min(nodes[0].formatCount, downstreams[index].report.formatCount) }
+        merge(nodes, transit: downstreams[index].gossip.receive(timestamps, at: now))
     }
 
     private func topology(of leader: LeaderHint, over link: GossipLink) -> Topology {

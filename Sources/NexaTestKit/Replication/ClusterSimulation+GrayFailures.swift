@@ -5,7 +5,7 @@
 //
 // Throughout that phase writes have to commit, and healthy nodes to catch up, within a bound. A leader
 // that is healthy has to stay, and no wrong clock may become the time by which data expires. The
-// timeouts of the simulation are a tenth of the defaults, and so are the bounds.
+// timeouts of the simulation are a tenth of the defaults, and the bounds about that.
 
 import NexaReplication
 import NexaSystem
@@ -50,7 +50,7 @@ extension ClusterSimulation {
     static let largeRecordTime: Microseconds = 900_000
     private static let grayPhaseTime: Microseconds = 2_600_000
     private static let commitGapMax: Microseconds = 1_000_000
-    private static let promptReplicaLagMax: Microseconds = 200_000
+    private static let promptReplicaLagMax: Microseconds = 130_000
     /// A node that has to search may wait for a dead upstream and then for a dead member.
     private static let lagMax: Microseconds = 1_500_000
     private static let clockErrorMax: Int64 = 5_000_000
