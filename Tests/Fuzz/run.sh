@@ -61,8 +61,8 @@ module() {
 module NexaSystem Basics FileSystem/FileSystem.swift
 module NexaWAL Format/{EpochStartRecord,LogFileHeader,LogNote,LogRecord,LogRecordDecoder,ManifestFileName,RecordEncoding}.swift \
     Recovery/DurableEvidence.swift Writer/LogOptions.swift
-module NexaStorage Manifest/{VersionEdit,VersionEdit+Coding,FieldCoding,ManifestState}.swift \
-    Replication/{ReplicatedRecord,LogPoint,ContentHash}.swift Commit/BatchPayload.swift \
+module NexaManifest {VersionEdit,VersionEdit+Coding,FieldCoding,ManifestState}.swift
+module NexaStorage Exports.swift Replication/{ReplicatedRecord,LogPoint,ContentHash}.swift Commit/BatchPayload.swift \
     Snapshot/CheckpointManifest.swift Version/StoreLayout.swift
 module NexaWire .
 module NexaText .
@@ -71,7 +71,7 @@ module NexaDocumentModel Filter Update/{UpdateNumber,Decimal128+Arithmetic}.swif
     Document/{ComputedFields,DocumentView,FieldWalk,Timestamp,Timestamp+Calendar}.swift
 module NexaDocuments Changes/{ChangePosition,ResumeToken}.swift
 module NexaReplication Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
-    Basics/{NodeID,ClusterConfiguration,ReplicationOptions}.swift
+    Basics/{NodeID,ClusterConfiguration,ReplicationOptions,RetryTimer}.swift Gossip/NodeDirectory.swift
 
 targets=()
 for source in Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift; do

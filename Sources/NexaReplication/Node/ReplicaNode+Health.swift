@@ -1,13 +1,4 @@
-// What keeps a node from serving as it should, for health checks, STATUS and alerts.
-
-package enum NodeProblem: Equatable, Sendable {
-    /// A write to the disk has been in flight for this long.
-    case diskStalled(Microseconds)
-    /// The node does not lead and has not heard a leader for this long.
-    case noLeader(Microseconds)
-    /// The wall clock is this many microseconds ahead of most other voters'.
-    case clockSkew(Int64)
-}
+// Whether a node is fit to serve.
 
 extension ReplicaNode {
     var problems: [NodeProblem] {

@@ -1,0 +1,10 @@
+// What keeps a node from serving as it should, for health checks, STATUS and alerts.
+
+package enum NodeProblem: Equatable, Sendable {
+    /// A write to the disk has been in flight for this long.
+    case diskStalled(Microseconds)
+    /// The node does not lead and has not heard a leader for this long.
+    case noLeader(Microseconds)
+    /// The wall clock is this many microseconds ahead of most other voters'.
+    case clockSkew(Int64)
+}
