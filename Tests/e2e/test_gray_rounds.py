@@ -204,6 +204,7 @@ def test_rounds_of_gray_failures(tmp_path, make_disk, rng, report):
             index = {"collection": "sessions", "keys": "_created_at", "expire_after": DAY}
             assert link.ask(wire.CREATE_INDEX, index).type == wire.SUCCESS
         with Writer(c.uri) as writer:
+            c.wait(lambda: writer.acknowledged, "a first write")
             for number in range(ROUNDS):
                 leader = c.wait_leader()
                 faults = draw(rng, c, leader)
