@@ -43,13 +43,16 @@ import Testing
         var bench = leader()
         bench.tell(.appended(end: 20, byteCount: 200))
         bench.tell(.durable(20, generation: 0))
-        var asked: [CoordinationRequest] = []
+        var recorded = [a, b]
         for step in LSN(1)...8 {
             bench.tell(.shipped(SessionID(1), last: 20, byteCount: 0))
             bench.acknowledge(1, durable: isStuck ? 1 : step)
-            asked += requests(bench.tell(.tick, after: 500_000))
+            for case .setVoters(let voters, _) in requests(bench.tell(.tick, after: 500_000)) {
+                recorded = voters
+                bench.tell(.coordination(.votersSet(voters, epoch: 1)))
+            }
         }
-        #expect(asked.contains(.setVoters([a], epoch: 1)) == isStuck)
+        #expect(Set(recorded) == (isStuck ? [a] : [a, b]))
     }
 
     @Test func aVoterIsNeededAgainBeforeTheRecordHasIt() {
