@@ -90,21 +90,14 @@ extension ReplicaNode {
 
     mutating func noteForRepair(_ welcome: Welcome, into effects: inout [NodeEffect]) {
         if welcome.features.contains(ReplicationFeature.damaged) { repair.needsOtherSource = true }
-        if needsRepair { redirectFollowers(to: welcome, into: &effects) }
+        // Healthy members behind this node can neither take over from a damaged leader nor supply this
+        // node with a snapshot. Their ACKs pass through it, so its repair would never be granted.
+        if needsRepair { redirectFollowers("this node needs a repair", into: &effects) }
         switch welcome.decision {
         case .snapshot: (repair.beganAt, repair.attemptCount) = (now, 0)
         case .wait where welcome.reason == Self.damagedReason: avoidUpstream(for: setup.options.deadAfter)
         case .wait, .stream, .truncate: break
         }
-    }
-
-    /// Healthy members behind this node can neither take over from a damaged leader nor supply this node with a snapshot.
-    /// And their acknowledgements pass through this node, so the leader would postpone its repair for ever (`quorumNeeds`).
-    private mutating func redirectFollowers(to welcome: Welcome, into effects: inout [NodeEffect]) {
-        let stop = ReplicationStop(
-            .notLeader, "this node needs a repair", epoch: welcome.epoch, leader: welcome.leader,
-            leaderAddress: welcome.leaderAddress)
-        closeDownstreams(stop, into: &effects)
     }
 
     /// A transfer that ran for a while is resumed from the same node, which keeps what has arrived.

@@ -63,16 +63,6 @@ extension ReplicaNode {
         effects.append(.sendPeer(target.node, .switchover(timeoutNow)))
     }
 
-    /// A follower passes on only what it has synced, so those behind a stalled or full one go to
-    /// the leader.
-    mutating func redirectFollowersIfBlocked(into effects: inout [NodeEffect]) {
-        guard diskStall != nil || host.isLowOnSpace, let leader, leader.node != setup.id else { return }
-        let stop = ReplicationStop(
-            .notLeader, "this node's disk is stalled or full", epoch: leader.epoch, leader: leader.node,
-            leaderAddress: leader.address)
-        closeDownstreams(stop, into: &effects)
-    }
-
     // MARK: - Slow and full disks
 
     /// After each sync of the leader. It is slow if the followers waited for it for a noticeable

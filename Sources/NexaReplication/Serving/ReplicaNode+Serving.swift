@@ -243,6 +243,13 @@ extension ReplicaNode {
         while !downstreams.isEmpty { remove(downstreams.count - 1, .stop(stop), into: &effects) }
     }
 
+    /// Sends this node's followers to the leader.
+    mutating func redirectFollowers(_ reason: String, into effects: inout [NodeEffect]) {
+        guard let leader, leader.node != setup.id else { return }
+        let stop = ReplicationStop(.notLeader, reason, epoch: leader.epoch, leader: leader.node, leaderAddress: leader.address)
+        closeDownstreams(stop, into: &effects)
+    }
+
     mutating func connectionClosed(_ session: SessionID, into effects: inout [NodeEffect]) {
         if isUpstream(session) {
             effects.append(.note(.upstreamLost(reason: "the connection ended")))
