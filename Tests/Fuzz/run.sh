@@ -9,16 +9,19 @@ cd "$(dirname "$0")/../.."
 seconds=${1:-60}
 shift || true
 out=.fuzz
-mkdir -p $out/bin $out/obj $out/findings $out/logs
+# For a short run, optimizing the Swift code takes longer than all the fuzzing.
+if [ "$seconds" -lt 10 ]; then level=-Onone; else level=-O; fi
+bin=$out/bin$level obj=$out/obj$level
+mkdir -p $bin $obj $out/findings $out/logs
 
 swiftc=$(command -v swiftc)
 clang=$(dirname "$(readlink -f "$swiftc")")/clang
 [ -x "$clang" ] || clang=clang
 libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -lstdc++ -lstemmer -lutf8proc -lbidgcc000"
 c_flags="-gline-tables-only -O1 -std=gnu17 -D_GNU_SOURCE -ICSupport/include -ICSupport/text/include -ICSupport/decimal/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
-swift_flags="-gline-tables-only -O -swift-version 6 -parse-as-library -package-name nexadb -sanitize=fuzzer,address -enable-experimental-feature Lifetimes
+swift_flags="-gline-tables-only $level -swift-version 6 -parse-as-library -package-name nexadb -sanitize=fuzzer,address -enable-experimental-feature Lifetimes
     -enable-upcoming-feature ExistentialAny -enable-upcoming-feature MemberImportVisibility
-    -I $out/obj -Xcc -ICSupport/include -Xcc -ICSupport/regex/include -Xcc -fmodule-map-file=$out/obj/module.modulemap"
+    -I $obj -Xcc -ICSupport/include -Xcc -ICSupport/regex/include -Xcc -fmodule-map-file=$obj/module.modulemap"
 
 # True when $1 is missing or older than one of the other arguments.
 stale() {
@@ -27,35 +30,35 @@ stale() {
     [ ! -e "$product" ] || [ -n "$(find "$@" -newer "$product" -print -quit)" ]
 }
 
-if stale $out/obj/csupport.stamp CSupport/src CSupport/include CSupport/regex CSupport/text CSupport/decimal Tests/Fuzz/run.sh; then
+if stale $obj/csupport.stamp CSupport/src CSupport/include CSupport/regex CSupport/text CSupport/decimal Tests/Fuzz/run.sh; then
     echo "building the C core"
-    rm -f $out/obj/c_*.o
+    rm -f $obj/c_*.o
     for source in CSupport/src/*.c CSupport/text/*.c CSupport/decimal/*.c; do
-        $clang $c_flags -fsanitize=fuzzer-no-link -c "$source" -o "$out/obj/c_$(basename "$source" .c).o"
+        $clang $c_flags -fsanitize=fuzzer-no-link -c "$source" -o "$obj/c_$(basename "$source" .c).o"
     done
-    $clang -g -O1 -std=c++17 -ICSupport/regex/include -fsanitize=address -fsanitize=fuzzer-no-link -c CSupport/regex/nexa_regex.cc -o $out/obj/c_nexa_regex.o
+    $clang -g -O1 -std=c++17 -ICSupport/regex/include -fsanitize=address -fsanitize=fuzzer-no-link -c CSupport/regex/nexa_regex.cc -o $obj/c_nexa_regex.o
     {
         printf 'module CSupport {\n    header "%s/CSupport/include/CSupport.h"\n    export *\n}\n' "$PWD"
         printf 'module CRegex {\n    header "%s/CSupport/regex/include/nexa_regex.h"\n    export *\n}\n' "$PWD"
         printf 'module CText {\n    header "%s/CSupport/text/include/CText.h"\n    export *\n}\n' "$PWD"
         printf 'module CDecimal {\n    header "%s/CSupport/decimal/include/nexa_decimal.h"\n    export *\n}\n' "$PWD"
-    } >$out/obj/module.modulemap
-    touch $out/obj/csupport.stamp
+    } >$obj/module.modulemap
+    touch $obj/csupport.stamp
 fi
 
 # module NAME PATH...: builds the module from only these files and folders of it, which keeps the
 # instrumented build short. It is rebuilt when the module before it is.
-previous=$out/obj/csupport.stamp
+previous=$obj/csupport.stamp
 module() {
     local name=$1 sources
     shift
     sources=$(find "${@/#/Sources/$name/}" -name '*.swift' ! -name 'CompiledFilter+Memory.swift')
-    if stale "$out/obj/$name.o" $sources "$previous"; then
+    if stale "$obj/$name.o" $sources "$previous"; then
         echo "building $name"
-        $swiftc $swift_flags -wmo -module-name "$name" -emit-module-path "$out/obj/$name.swiftmodule" \
-            -emit-object $sources -o "$out/obj/$name.o"
+        $swiftc $swift_flags -wmo -module-name "$name" -emit-module-path "$obj/$name.swiftmodule" \
+            -emit-object $sources -o "$obj/$name.o"
     fi
-    previous=$out/obj/$name.o
+    previous=$obj/$name.o
 }
 
 module NexaSystem Basics FileSystem/FileSystem.swift
@@ -79,12 +82,12 @@ for source in Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift; do
     name=$(basename "${source%.*}")
     if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi
     targets+=("$name")
-    stale "$out/bin/$name" "$source" Tests/Kernels/comparison.h $out/obj/csupport.stamp $out/obj/NexaReplication.o || continue
+    stale "$bin/$name" "$source" Tests/Kernels/comparison.h $obj/csupport.stamp $obj/NexaReplication.o || continue
     echo "building $name"
     case $source in
-    *.c) $clang $c_flags -fuse-ld=lld -fsanitize=fuzzer "$source" $out/obj/c_*.o $libraries -lm -lpthread -o "$out/bin/$name" ;;
-    *) $swiftc $swift_flags -use-ld=lld -module-name "$name" "$source" $out/obj/Nexa*.o $out/obj/c_*.o \
-        $libraries -o "$out/bin/$name" ;;
+    *.c) $clang $c_flags -fuse-ld=lld -fsanitize=fuzzer "$source" $obj/c_*.o $libraries -lm -lpthread -o "$bin/$name" ;;
+    *) $swiftc $swift_flags -use-ld=lld -module-name "$name" "$source" $obj/Nexa*.o $obj/c_*.o \
+        $libraries -o "$bin/$name" ;;
     esac
 done
 
@@ -95,7 +98,7 @@ failed=0
 for name in "${targets[@]}"; do
     mkdir -p "$out/corpus/$name" "Tests/Fuzz/corpus/$name"
     status=0
-    "$out/bin/$name" -max_total_time="$seconds" -timeout=5 -malloc_limit_mb=64 -rss_limit_mb=1024 -max_len=4096 -print_final_stats=1 \
+    "$bin/$name" -max_total_time="$seconds" -timeout=5 -malloc_limit_mb=64 -rss_limit_mb=1024 -max_len=4096 -print_final_stats=1 \
         -artifact_prefix="$out/findings/$name-" "$out/corpus/$name" "Tests/Fuzz/corpus/$name" >"$out/logs/$name.log" 2>&1 || status=$?
     runs=$(sed -n 's/^stat::number_of_executed_units: *//p' "$out/logs/$name.log")
     if [ $status -ne 0 ]; then

@@ -42,6 +42,8 @@ CLIENT_TESTS = r"^NexaClientTests\."
 SIMULATIONS = r"^(Crash|Simulation)Tests\."
 #: These spend minutes on generating vectors and searching them by brute force.
 VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
+#: These repeat an operation with a crash at each of its calls: two minutes unless optimized.
+CRASH_SWEEPS = r"\.(Snapshot|Truncation)Tests/(aCrashAtAnyCall|aCopyThatIsReady)"
 BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
 BUILD_TESTS = ("Tests/scripts/release.sh", "build", "--build-tests")
 #: Its command depends on the other stages: see `build_command`.
@@ -69,7 +71,7 @@ REST = [
     *client("go", "go"),
     Stage("lint", ("Tests/scripts/lint.sh",), (), "lint", ("tsc",)),
     # After the others that need no build: it waits for SwiftPM's lock while the release build runs.
-    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", VECTOR_SUITES), (), "build"),
+    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", f"{VECTOR_SUITES}|{CRASH_SWEEPS}"), (), "build"),
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
