@@ -121,8 +121,9 @@ ROWS: dict[str, list[Panel]] = {
               {NODE: "rate(nexadb_repl_sent_wire_bytes_total{@}[])"}),
     ],
     "Storage": [
-        graph("Disk available", "bytes", "Free space in the file system of the data directory.",
-              {NODE: "nexadb_filesystem_avail_bytes{@}"}),
+        graph("Disk available", "bytes", "Free space of the data directory's volume. Below the limit, writes that add data are refused.",
+              {NODE: "nexadb_filesystem_avail_bytes{@}",
+               f"{NODE} limit": "nexadb_disk_reserve_bytes{@} - nexadb_disk_ballast_bytes{@}"}),
         graph("Data directory", "bytes", "The log includes what is retained for followers and change streams.",
               {f"{NODE} tables": "nexadb_engine_table_bytes{@} + nexadb_engine_obsolete_table_bytes{@}",
                f"{NODE} log": "nexadb_engine_log_file_bytes{@} + nexadb_engine_spare_log_bytes{@}"}),
