@@ -35,7 +35,7 @@ package final class ReplicationState: Sendable {
 
     /// Why writes are refused, delayed or have to wait; see the bits below.
     private let refusals: Atomic<UInt8>
-    /// Incremented by `park`, `open` and `close`. Parked writes are then retried.
+    /// Incremented by `park`, `open`, `close` and `retryParked`. Parked writes are then retried.
     private let admissionChangeCount = Atomic<UInt64>(0)
     /// How long flow control holds up one write, in nanoseconds.
     private let delay = Atomic<UInt64>(0)
@@ -243,6 +243,8 @@ package final class ReplicationState: Sendable {
         refusals.bitwiseOr(Self.parked, ordering: .releasing)
         admissionChangeCount.add(1, ordering: .releasing)
     }
+
+    package func retryParked() { admissionChangeCount.add(1, ordering: .releasing) }
 
     /// The leadership has ended. With `keepsParked`, parked writes keep waiting for the next leader.
     package func close(leader address: String?, epoch: Epoch, keepsParked: Bool) {

@@ -105,7 +105,11 @@ def test_a_node_starts_and_drops_on_a_volume_that_another_program_keeps_filling(
         node.kill()
         fill_up(node.data.parent / f"filler-{attempt}", leaving=0)
         node.start()
-        assert len(ids(node, "big")) == 100 and not takes_writes(node, "refused")
+        assert len(ids(node, "big")) == 100
+        # A start may free a reserve's worth of obsolete files.
+        fill_up(node.data.parent / f"filler-{attempt}-again", leaving=0)
+        node.wait_until(lambda: metric(node, "nexadb_disk_full") == 1, "a full disk")
+        assert not takes_writes(node, "refused")
     with node.wire() as link:
         assert link.ask(wire.CREATE_INDEX, {"collection": "big", "keys": {"n": 1}}).code == "READ_ONLY"
         pipeline = [{"$set": {"n": [1, 2, 3, 4, 5]}}, {"$unwind": "$n"}, {"$sort": {"pad": 1}}, {"$project": {"n": 1}}]
@@ -150,7 +154,8 @@ def test_a_slot_yields_and_its_follower_fetches_a_snapshot(trio):
 
 def test_three_full_members_drop_a_collection(trio):
     c = trio(64, 64, 64)
-    fill(c[0])
+    with PlainClient(c[0].port) as client, pytest.raises(Refused):
+        insert(client, map(str, range(1000)))
     c.settle(c.wait_leader())
     for member in c.nodes:
         fill_up(member.data.parent / "filler", leaving=0)
@@ -162,6 +167,14 @@ def test_three_full_members_drop_a_collection(trio):
     c.wait(lambda: (leader := c.leader()) and takes_writes(leader, "again"), "writes")
 
 
+def test_a_leader_that_fills_its_disk_redirects_writes_and_refuses_none(trio):
+    c = trio(64, None, None)
+    with PlainClient(c[0].port) as client, pytest.raises(Refused) as refusal:
+        insert(client, map(str, range(1000)))
+    assert refusal.value.code == "NOT_LEADER" and "its disk is full" in c[0].output()
+    assert takes_writes(c.wait_leader(), "again")
+
+
 def test_a_leader_with_space_refuses_growth_when_its_followers_are_full(trio):
     c = trio(None, 256, 256)
     for follower in c.nodes[1:]:
@@ -169,8 +182,9 @@ def test_a_leader_with_space_refuses_growth_when_its_followers_are_full(trio):
     c.wait(lambda: not takes_writes(c[0], os.urandom(8).hex()), "a refusal")
     with PlainClient(c[0].port) as client, pytest.raises(Refused, match="the disk is full on n[23] and n[23]"):
         insert(client, ["more"])
-    with PlainClient(c[0].port) as client:
-        client.call(wire.DROP_COLLECTION, {"collection": "c"})
+    with c[0].wire() as link:
+        assert link.ask(wire.CREATE_INDEX, {"collection": "c", "keys": {"n": 1}}).code == "READ_ONLY"
+        assert link.ask(wire.DROP_COLLECTION, {"collection": "c"}).type == wire.SUCCESS
     (c[1].data.parent / "filler").unlink()
     c.wait(lambda: takes_writes(c[0], "again"), "writes")
 
@@ -183,7 +197,7 @@ def test_a_full_follower_pauses_and_catches_up(trio):
     with PlainClient(c[0].port) as client:
         insert(client, keys)
     follower.wait_until(lambda: "replication is paused" in follower.output(), "a pause")
-    assert follower.replication()["role"] == "follower" and follower.http("/health")[0] == 503
+    assert follower.replication()["role"] == "follower" and follower.http("/health")[0] == follower.http("/readyz")[0] == 503
     assert len(ids(follower, "big")) < len(keys)
     filler.unlink()
     c.settle(c[0])

@@ -12,6 +12,7 @@ from rig.cluster import Cluster, ClusterNode, admin, create, ids
 from rig.gray import STALL_SECONDS, GrayCluster, Writer, count
 from rig.pagecache import needs_compiler
 from rig.proxy import Proxy
+from rig.transaction_link import Link
 from rig.waiting import holds
 
 DAY = 86_400
@@ -19,11 +20,13 @@ pytestmark = needs_compiler
 
 
 @pytest.fixture
-def gray(tmp_path, rng):
+def gray(tmp_path, rng, make_disk):
     made = []
 
-    def make(replica_count=0):
+    def make(replica_count=0, disk_mebibytes=0):
         made.append(GrayCluster(tmp_path, Proxy(rng), replica_count))
+        for member in made[-1].members if disk_mebibytes else ():
+            member.data = make_disk(f"{member.name}-disk", disk_mebibytes) / "data"
         return made[-1].start()
 
     yield make
@@ -64,6 +67,20 @@ def test_a_leader_yields_to_faster_disks_but_not_to_equally_slow_ones(gray):
             c.delay_syncs(node, 0)
         c.wait(lambda: c.leader_among(c.nodes[1:]), "a leader with a fast disk")
     assert "ms for a sync" in c[0].output() and not writer.errors
+
+
+def test_bulk_ingest_on_equally_slow_disks_causes_no_election(gray):
+    """Small volumes have small WAL segments and memtables, and each new one takes a series of syncs."""
+    c = gray(disk_mebibytes=512)
+    epoch = c[0].replication()["epoch"]
+    for node in c.nodes:
+        c.delay_syncs(node, 0.25)
+    documents = [{"pad": random.randbytes(1000)} for _ in range(3000)]
+    with c[0].wire(timeout=60) as link:
+        for _ in range(5):
+            assert link.ask(wire.BATCH_WRITE, {"collection": "c", "documents": documents}).type == wire.SUCCESS
+    assert {node.replication()["promised_epoch"] for node in c.nodes} == {epoch}
+    assert "giving up the leadership" not in c[0].output()
 
 
 def test_a_record_that_takes_longer_than_any_timeout_is_sent_once(gray):
@@ -185,9 +202,11 @@ def test_the_default_read_concern_applies_to_reads_that_name_none(cluster):
     c = cluster(3, "--default-read-concern", "linearizable")
     with c[0].wire() as link:
         create(link, "c", "a")
-    with c[1].wire() as link:
+    with c[1].wire() as link, Link(c[1]) as session:
         assert link.ask(wire.READ, {"collection": "c", "key": "a"}).type == wire.SUCCESS
+        transaction = session.begin(read_only=True)
         c[0].kill()
         c[2].kill()
         assert link.ask(wire.READ, {"collection": "c", "key": "a"}).code == "STALE_READ"
         assert link.ask(wire.READ, {"collection": "c", "key": "a", "read_concern": "local"}).type == wire.SUCCESS
+        assert transaction.ids("c") == ["a"]

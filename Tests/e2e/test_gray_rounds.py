@@ -4,6 +4,7 @@ Every round leaves a healthy majority. So nothing may be lost, writes have to re
 replicas have to follow a new leader, within the bounds of docs/operating/failover.md; a leader
 without a fault has to stay. NEXA_GRAY_ROUNDS sets the number of rounds.
 """
+import collections
 import contextlib
 import random
 import statistics
@@ -226,5 +227,6 @@ def test_rounds_of_gray_failures(tmp_path, make_disk, rng, report):
     finally:
         c.kill()
         c.proxy.close()
-    report(f"{ROUNDS} rounds: {len(writer.acknowledged)} writes, {len(writer.errors)} errors; longest gap {max(gaps):.1f} s "
+    errors = dict(collections.Counter(writer.errors))
+    report(f"{ROUNDS} rounds: {len(writer.acknowledged)} writes, errors {errors}; longest gap {max(gaps):.1f} s "
            f"(median {statistics.median(gaps):.1f}); replicas followed within {max(lags, default=0):.2f} s")

@@ -106,6 +106,7 @@ extension Topology {
             func isGone(_ node: Node) -> Bool { node.isReplica && !listed.contains(node.host) }
             for connection in state.nodes.filter(isGone).flatMap(\.connections) {
                 connection.isRetired.store(true, ordering: .relaxed)
+                state.retired.append(connection)
             }
             state.nodes.removeAll(where: isGone)
             return listed

@@ -43,6 +43,8 @@ package final class Topology: Sendable {
         /// The latest list of read replicas. They are in `nodes` only once a read may use them.
         var replicas: [HostAddress] = []
         var usesReplicas = false
+        /// Connections that are not in `nodes` any more, until they close.
+        var retired: [Connection] = []
     }
 
     /// Limit of known nodes, because nodes name others.
@@ -308,6 +310,7 @@ package final class Topology: Sendable {
     func logInAgain(_ connection: Connection) {
         guard configuration.hasCredentials, !connection.isRetired.exchange(true, ordering: .relaxed) else { return }
         state.withLockedValue { state in
+            state.retired.append(connection)
             guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
             state.nodes[index].connections.removeAll { $0 === connection }
         }
@@ -315,7 +318,9 @@ package final class Topology: Sendable {
     }
 
     private func closed(_ connection: Connection, _ error: NexaError) {
-        if connection.isRetired.load(ordering: .relaxed) { return }
+        if connection.isRetired.load(ordering: .relaxed) {
+            return state.withLockedValue { $0.retired.removeAll { $0 === connection } }
+        }
         logger.debug("connection ended", metadata: ["host": "\(connection.host)", "error": "\(error)"])
         state.withLockedValue { state in
             guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
@@ -380,7 +385,7 @@ package final class Topology: Sendable {
         let connections = state.withLockedValue { state -> [Connection] in
             guard !state.isClosed else { return [] }
             state.isClosed = true
-            return state.nodes.flatMap(\.connections)
+            return state.nodes.flatMap(\.connections) + state.retired
         }
         for connection in connections { connection.close(NexaError(.connection, "The client was closed")) }
         wakeAll()

@@ -72,7 +72,7 @@ struct EventLogger {
     }
 
     func name(of peer: NodeID) -> String {
-        replica.node.configuration.member(peer)?.name ?? connections.all.first { $0.peer == peer }?.peerName ?? "\(peer)"
+        replica.node.name(of: peer) ?? connections.all.first { $0.peer == peer }?.peerName ?? "\(peer)"
     }
 
     func text(_ failure: PromotionFailure) -> String {

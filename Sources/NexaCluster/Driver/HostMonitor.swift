@@ -7,12 +7,14 @@ import NexaStorage
 final class HostMonitor {
     private let engine: Engine
     private let hardState: HardStateStore
+    private let admission: AppendAdmission
     /// The last value of `Engine.logOperationCount`, and when it was first seen.
     private var log: (count: UInt64, since: Microseconds)
 
-    init(_ engine: Engine, hardState: HardStateStore) {
+    init(_ engine: Engine, hardState: HardStateStore, admission: AppendAdmission) {
         self.engine = engine
         self.hardState = hardState
+        self.admission = admission
         log = (engine.logOperationCount, Replica.now())
     }
 
@@ -22,7 +24,8 @@ final class HostMonitor {
         if engine.hasWaitingWriters { hardState.probeDisk() }
         var host = HostState()
         host.wallClockOffset = ClusterClock.systemOffset()
-        host.isLowOnSpace = engine.isLowOnSpace
+        host.isPaused = admission.isPaused
+        host.isLowOnSpace = engine.isLowOnSpace || host.isPaused
         // Other writes count only while the WAL makes no progress: a directory's sync can take long
         // on a busy disk.
         host.diskBusySince = log.count % 2 == 1 ? log.since : hardState.awaitedSince.map { max($0, log.since) }

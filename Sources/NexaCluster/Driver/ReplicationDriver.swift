@@ -67,11 +67,11 @@ final class ReplicationDriver: ReplicaDelegate {
         eventLogger = EventLogger(replica, environment, connections: connections)
         publisher = StatusPublisher(replica, environment, wakeRequestLoops: wakeRequestLoops)
         hardState = HardStateStore(replica, environment, state, worker: walWorker, connections: connections)
-        host = HostMonitor(environment.engine, hardState: hardState)
         slots = SlotStore(replica, environment, stored: state.slots, worker: walWorker)
         verifier = Verifier(replica, environment, worker: snapshotWorker)
         applier = WALApplier(
             replica, environment, byteCount: state.byteCount, worker: walWorker, onProgress: verifier.startPending)
+        host = HostMonitor(environment.engine, hardState: hardState, admission: applier.admission)
         shipper = WALShipper(replica, environment, connections: connections)
         retention = WALRetention(replica, engine: environment.engine, connections: connections)
         admin = AdminRequests(replica, environment, slots: slots, eventLogger: eventLogger)
@@ -134,9 +134,13 @@ final class ReplicationDriver: ReplicaDelegate {
 
     func walFailed(_ reason: String) { replica.handle(.logFailed(reason: reason)) }
 
-    /// A leader that cannot flush memtables fails as if its WAL had, provided that the others can
-    /// elect a successor. They would otherwise keep following a node that accepts no writes.
+    /// A full leader starts its transfer now, while the write waits. One that cannot flush memtables
+    /// fails as if its WAL had, provided that the others can elect a successor. They would otherwise
+    /// keep following a node that accepts no writes.
     func writeWasRefused() {
+        replica.handle(.host(host.sample()))
+        environment.replicationState.retryParked()
+        publisher.wakeRequestLoops()
         guard replica.node.role == .leader, replica.node.hasElections, let failure = environment.engine.flushFailure else {
             return
         }

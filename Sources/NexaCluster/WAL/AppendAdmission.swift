@@ -4,7 +4,6 @@
 //
 // Confined to the replication loop.
 
-import Logging
 import NexaReplication
 import NexaStorage
 import NexaSystem
@@ -16,7 +15,6 @@ final class AppendAdmission {
 
     private let replica: Replica
     private let engine: Engine
-    private let logger: Logger
     /// The connection on which a batch was discarded, and that batch's size.
     private var paused: (session: SessionID, byteCount: Int)?
     /// An upper bound of the bytes that were admitted and are not yet in the WAL.
@@ -25,18 +23,20 @@ final class AppendAdmission {
     init(_ replica: Replica, _ environment: ReplicationEnvironment) {
         self.replica = replica
         engine = environment.engine
-        logger = environment.logger
     }
+
+    var isPaused: Bool { paused != nil && replica.node.role != .leader }
 
     func admits(_ records: UnsafeRawBufferPointer, from session: SessionID) -> Bool {
         guard paused?.session != session else { return false }
         let log = replica.node.log
         if log.durable >= log.end { queuedByteCount = 0 }
-        if engine.admitsReplicated(byteCount: records.count, queuedByteCount: queuedByteCount) || Self.holdsNoDocuments(records) {
+        let fits = engine.admitsReplicated(byteCount: records.count, queuedByteCount: queuedByteCount)
+        if fits { paused = nil }
+        if fits || Self.holdsNoDocuments(records) {
             queuedByteCount = min(queuedByteCount + records.count, Int(replica.node.setup.options.windowByteCount))
             return true
         }
-        if paused == nil { logger.error("replication is paused: the disk is full", metadata: ["lsn": "\(log.end)"]) }
         paused = (session, records.count)
         return false
     }
@@ -45,7 +45,6 @@ final class AppendAdmission {
     func takeSessionToResume() -> SessionID? {
         guard let paused, engine.admitsReplicated(byteCount: paused.byteCount + Self.resumeByteCount, queuedByteCount: 0)
         else { return nil }
-        logger.notice("replication resumes: disk space is available")
         self.paused = nil
         return paused.session
     }

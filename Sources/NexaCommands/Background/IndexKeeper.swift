@@ -161,7 +161,7 @@ package final class IndexKeeper: Sendable {
                 return !isStopping
             }
             guard goesOn else { return }
-            if replicationState.leads {
+            if replicationState.leads, store.engine.growthProblem == nil {
                 for index in store.catalog.buildingIndexes().sorted(by: { $0.createdAt < $1.createdAt }) where !mustStop {
                     build(index)
                     tellWaiters()

@@ -1,5 +1,6 @@
 import NexaCluster
 import NexaDocumentModel
+import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -149,13 +150,13 @@ struct ReadConcernCheck {
 }
 
 extension Executor {
-    /// The position at which this request reads.
+    /// The position at which this request reads. In a transaction, BEGIN has met the read concern.
     @inline(__always)
     func readPosition(_ call: inout Call) throws(DocumentError) -> LSN {
         let lsn = readLSN(call)
         guard
             fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern)
-                || readConcern.defaultConcern != .local || replicationState.refusesReads
+                || readConcern.defaultConcern != .local && worker.transaction == nil || replicationState.refusesReads
         else { return lsn }
         return try readConcern.position(&call, visible: lsn)
     }

@@ -1,6 +1,7 @@
 import NexaCluster
 import NexaDocumentModel
 import NexaReplication
+import NexaStorage
 import NexaSystem
 import NexaWire
 
@@ -22,9 +23,7 @@ struct WriteAdmitter {
         case .admit: return
         case .refuse: throw node.replicationState.refusal
         case .wait(let longest):
-            let deadline = min(longest, try fields.deadline(of: call, node) ?? .max)
-            guard now < deadline else { throw node.replicationState.refusal }
-            call.pendingWait = RequestWait(event: .gate(changes: changes), deadline: deadline)
+            guard try waitAtGate(&call, changes: changes, until: longest) else { throw node.replicationState.refusal }
         case .delay(let nanoseconds):
             node.replication?.counters.throttled(nanoseconds: nanoseconds)
             call.pendingWait = RequestWait(event: .time, deadline: now &+ nanoseconds)
@@ -32,15 +31,26 @@ struct WriteAdmitter {
         throw .wouldBlock
     }
 
+    /// Returns false if the write has no time left.
+    private func waitAtGate(_ call: inout Call, changes: UInt64, until longest: UInt64) throws(DocumentError) -> Bool {
+        let deadline = min(longest, try fields.deadline(of: call, node) ?? .max)
+        guard MonotonicClock.nanoseconds() < deadline else { return false }
+        call.pendingWait = RequestWait(event: .gate(changes: changes), deadline: deadline)
+        return true
+    }
+
     /// Handles a write that the engine rejected as read-only, so nothing was committed. If the WAL
     /// was sealed after the write passed the gate, it is treated like a write that arrives after
-    /// the seal.
+    /// the seal. If the disk is full, it waits once for the leader to decide on a transfer.
     @inline(never)
     func refusedAsReadOnly(_ error: DocumentError, _ call: inout Call) -> DocumentError {
         guard let replication = node.replication, !error.isWouldBlock else { return error }
         guard node.replicationState.isClosed else {
+            let changes = node.replicationState.admissionChanges
+            let longest = MonotonicClock.nanoseconds() &+ ReplicationState.parkNanosecondsMax
             replication.writeWasRefused()
-            return error
+            let waits = node.engine.isLowOnSpace && call.wait.gateDeadline == 0
+            return waits && (try? waitAtGate(&call, changes: changes, until: longest)) == true ? .wouldBlock : error
         }
         do throws(DocumentError) {
             try admitWrite(&call)

@@ -262,9 +262,9 @@ package final class PoolTask: @unchecked Sendable {
                 }
                 switch try step(work, executor, &call) {
                 case .paused:
-                    // Flow control holds up each slice of a long write.
-                    wait.isDelayed = false
-                    call.wait.isDelayed = false
+                    // Flow control and the gate hold up each slice of a long write anew.
+                    (wait.isDelayed, wait.gateDeadline) = (false, 0)
+                    (call.wait.isDelayed, call.wait.gateDeadline) = (false, 0)
                     try context.settle()
                     if othersWait() { return .again }
                     // A request that runs alone keeps its iterator for some 300 ms.

@@ -217,7 +217,7 @@ package final class Catalog: Sendable {
 
     /// A new index would wait for space to be built, and its request with it.
     func checkDiskSpace() throws(DocumentError) {
-        if let reason = engine.spaceProblem { throw DocumentError(StorageError.writesRefused(reason: reason)) }
+        if let reason = engine.growthProblem { throw DocumentError(StorageError.writesRefused(reason: reason)) }
     }
 
     private func declare(

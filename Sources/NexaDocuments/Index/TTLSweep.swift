@@ -105,10 +105,11 @@ extension DocumentWorker {
             changes.removeAll()
             var count = 0
             var seen: Set<[UInt8]> = []
+            let now = expiryMicroseconds
             for (key, hash) in zip(engineKeys, hashes) where seen.insert(key).inserted {
                 try key.span.withUnsafeBytes { key throws(DocumentError) in
                     guard let stored = try stored(key, hash: hash, at: .max, mayBlock: true),
-                        ttl.isExpired(stored.bytes, at: expiryMicroseconds)
+                        ttl.isExpired(stored.bytes, at: now)
                     else { return }
                     try changes.delete(key, in: collection, stored, at: nowMicroseconds)
                     count += 1

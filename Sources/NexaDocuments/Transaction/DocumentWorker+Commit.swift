@@ -157,10 +157,10 @@ extension DocumentWorker {
     private func firstExpired(_ writes: [FinalWrite], since begin: Int64, _ options: WriteOptions) throws(DocumentError)
         -> FinalWrite?
     {
+        lazy var now = store.clock.expiryMicroseconds()
         for write in writes where write.collection.hasTTL && !write.entry.isDelete {
             guard let ttl = write.collection.ttl, let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
             else { continue }
-            let now = store.clock.expiryMicroseconds()
             if ttl.isExpired(old.bytes, at: now), !ttl.isExpired(old.bytes, at: begin) { return write }
         }
         return nil

@@ -120,7 +120,7 @@ extension ReplicaNode {
     mutating func tickFollower(into effects: inout [NodeEffect]) {
         expireRelayedReads(into: &effects)
         // A follower passes on only what it has synced.
-        if diskStall != nil || host.isLowOnSpace { redirectFollowers("this node's disk is stalled or full", into: &effects) }
+        if diskStall != nil || host.isPaused { redirectFollowers("this node's disk is stalled or full", into: &effects) }
         if following.session != nil, now - following.lastHeard > setup.options.deadAfter, !following.isChangingLog {
             following.failedAddress = following.address
             return stop(.silent, "no message received for \(setup.options.deadAfter / 1000) ms", into: &effects)

@@ -20,10 +20,14 @@ extension ReplicaNode {
     }
 
     /// Whether the node follows another follower because it was configured so. It then waits for
-    /// that one to find the leader, so that a failover does not flatten a cascade.
+    /// that one to find the leader, so that a failover does not flatten a cascade. Before its
+    /// first stream it knows that only of an upstream that is not a member.
     var keepsCascade: Bool {
-        isReadReplica && following.isConfiguredCascade && following.address == setup.follow
-            && now - following.leaderStreamedAt < setup.options.deadAfter
+        let isCascade =
+            following.leaderStreamedAt > 0
+            ? following.isConfiguredCascade : !clusterMembers.contains { $0.address == setup.follow }
+        return isReadReplica && isCascade && following.address == setup.follow && setup.follow != nil
+            && now - max(following.leaderStreamedAt, startedAt) < setup.options.deadAfter
     }
 
     /// A replica that followed the last leader directly goes on to the new one, instead of depending

@@ -63,6 +63,8 @@ extension ReplicaNode {
 
     // MARK: - The directory
 
+    package func name(of node: NodeID) -> String? { configuration.member(node)?.name ?? directory[node]?.report.name }
+
     /// Records what this node has seen for itself, at most `transit` ago.
     mutating func record(_ report: NodeReport, transit: Microseconds = 0) { merge([report], transit: transit) }
 

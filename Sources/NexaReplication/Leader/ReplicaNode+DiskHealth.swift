@@ -19,6 +19,8 @@ package struct HostState: Equatable, Sendable {
     package var diskBusySince: Microseconds?
     /// Writes that add data are refused for lack of space.
     package var isLowOnSpace = false
+    /// A follower discards its leader's records for lack of space. Implies `isLowOnSpace`.
+    package var isPaused = false
 
     package init() {}
 }
@@ -88,8 +90,8 @@ extension ReplicaNode {
         yield(to: target.node, "its disk takes \(own) ms for a sync, the follower's \(theirs) ms", &leading, into: &effects)
     }
 
-    func yieldIfLowOnSpace(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
-        guard host.isLowOnSpace, setup.rules.contains(.yieldsWhenFull),
+    func yieldForSpace(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
+        guard setup.rules.contains(.yieldsWhenFull),
             let target = successor(leading, where: { $0.durable >= log.committed || $0.idleTime(at: now) > 0 })
         else { return }
         yield(to: target.node, "its disk is full", &leading, into: &effects)

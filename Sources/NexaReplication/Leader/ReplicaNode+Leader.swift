@@ -133,7 +133,6 @@ extension ReplicaNode {
         if leading.isOpen {
             announce(&leading, into: &effects)
             resignIfDue(&leading, into: &effects)
-            yieldIfLowOnSpace(&leading, into: &effects)
         }
         stepTransfer(&leading, into: &effects)
         let verdict = flowVerdict(leading.commit)

@@ -3,6 +3,8 @@
 package enum NodeProblem: Equatable, Sendable {
     /// A write to the disk has been in flight for this long.
     case diskStalled(Microseconds)
+    /// A follower has no space for its leader's records.
+    case replicationPaused
     /// The node does not lead and has not heard a leader for this long.
     case noLeader(Microseconds)
     /// The wall clock is this many microseconds ahead of most other voters'.

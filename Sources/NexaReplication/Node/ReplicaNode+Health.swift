@@ -2,8 +2,10 @@
 
 extension ReplicaNode {
     var problems: [NodeProblem] {
-        [diskStall.map(NodeProblem.diskStalled), leaderSilence.map(NodeProblem.noLeader), clockSkew.map(NodeProblem.clockSkew)]
-            .compactMap { $0 }
+        [
+            diskStall.map(NodeProblem.diskStalled), host.isPaused ? .replicationPaused : nil,
+            leaderSilence.map(NodeProblem.noLeader), clockSkew.map(NodeProblem.clockSkew),
+        ].compactMap { $0 }
     }
 
     /// Nil for as long as an election may take, so that a failover fails no check.

@@ -155,7 +155,9 @@ package struct ReplicaNode: Sendable {
         guard role != .failed else { return stepFailed(event, into: &effects) }
         switch event {
         case .tick: tick(into: &effects)
-        case .host(let state): host = state
+        case .host(let state):
+            host = state
+            if state.isLowOnSpace { withLeaderState { node, leading in node.yieldForSpace(&leading, into: &effects) } }
 
         case .appended(let end, let byteCount, let durable): logAppended(end, byteCount, durable, into: &effects)
         case .durable(let lsn, let generation): logSynced(lsn, generation, into: &effects)

@@ -22,7 +22,7 @@ package final class AcceptPause: ChannelDuplexHandler {
     }
 
     package func read(context: ChannelHandlerContext) {
-        if isPaused || shortage.isNow { pause(context) } else { context.read() }
+        if isPaused || DescriptorBudget().isExhausted { pause(context) } else { context.read() }
     }
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -45,7 +45,7 @@ package final class AcceptPause: ChannelDuplexHandler {
     private func retryLater(_ context: ChannelHandlerContext) {
         context.eventLoop.assumeIsolated().scheduleTask(in: DescriptorShortage.pause) {
             guard context.channel.isActive else { return }
-            if self.shortage.isNow { return self.retryLater(context) }
+            if DescriptorBudget().isExhausted { return self.retryLater(context) }
             self.isPaused = false
             try? context.channel.syncOptions?.setOption(.autoRead, value: true)
         }

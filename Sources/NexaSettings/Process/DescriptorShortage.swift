@@ -29,12 +29,6 @@ package struct DescriptorShortage {
     /// Whether a failed accept says that there are too few.
     package static func isMeant(by code: Int32) -> Bool { [EMFILE, ENFILE, ENOBUFS, ENOMEM].contains(code) }
 
-    package var isNow: Bool {
-        guard let takenCount = Descriptors.takenCount else { return true }
-        let limit = ProcessSetup.fileLimit
-        return takenCount >= limit - Self.reserve(of: limit)
-    }
-
     package mutating func note() {
         let now = NIODeadline.now()
         if let nextNote, now < nextNote { return }

@@ -12,8 +12,9 @@ final class Ballast: Sendable {
     private let path: String
     private let fileSystem: any FileSystem
     private let size: Atomic<UInt64>
-    /// When it was last released. The lock also serializes changes of the file.
-    private let releasedAt = Mutex<UInt64?>(nil)
+    /// When it was last released, and whether the write that needed it has yet to take the space.
+    /// The lock also serializes changes of the file.
+    private let released = Mutex<(at: UInt64, isClaimed: Bool)?>(nil)
 
     init(path: String, fileSystem: any FileSystem) {
         self.path = path
@@ -25,8 +26,8 @@ final class Ballast: Sendable {
 
     /// Does nothing shortly after a release. After a failure it keeps what it got.
     func resize(to byteCount: UInt64) {
-        releasedAt.withLock { releasedAt in
-            if let releasedAt, MonotonicClock.nanoseconds() - releasedAt < Self.pauseNanoseconds { return }
+        released.withLock { released in
+            if let released, released.isClaimed, Self.isRecent(released.at) { return }
             guard let file = try? fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew) else { return }
             defer { file.close() }
             try? file.truncate(to: byteCount)
@@ -38,13 +39,17 @@ final class Ballast: Sendable {
     /// Takes over the file of an earlier run.
     func adopt() { size.store((try? fileSystem.byteCount(of: path)) ?? 0, ordering: .relaxed) }
 
-    /// False if there was nothing to release.
+    private static func isRecent(_ time: UInt64) -> Bool { MonotonicClock.nanoseconds() - time < pauseNanoseconds }
+
+    /// Whether space was freed, by this call or for another write that found none at the same time.
     @discardableResult
     func release() -> Bool {
-        releasedAt.withLock { releasedAt in
-            guard byteCount > 0, (try? fileSystem.remove(path)) != nil else { return false }
+        released.withLock { released in
+            guard byteCount > 0, (try? fileSystem.remove(path)) != nil else {
+                return released.map { Self.isRecent($0.at) } ?? false
+            }
             size.store(0, ordering: .relaxed)
-            releasedAt = MonotonicClock.nanoseconds()
+            released = (MonotonicClock.nanoseconds(), true)
             return true
         }
     }
@@ -55,7 +60,7 @@ final class Ballast: Sendable {
             return try write()
         } catch {
             guard (error as? StorageError)?.isOutOfSpace == true, release() else { throw error }
-            defer { releasedAt.withLock { $0 = nil } }
+            defer { released.withLock { $0?.isClaimed = false } }
             return try write()
         }
     }

@@ -26,6 +26,9 @@ extension Engine {
             + "; deletes, drops and compactions still run"
     }
 
+    /// Why writes that add data are refused, because of this volume or of a follower's.
+    package var growthProblem: String? { spaceProblem ?? space.shortageElsewhere }
+
     package var spaceStatus: SpaceStatus {
         SpaceStatus(
             reserveByteCount: space.budget?.reserveByteCount ?? 0, ballastByteCount: space.ballast.byteCount,
@@ -40,10 +43,14 @@ extension Engine {
 
     var memTableByteCount: UInt64 { views.load().view.memTables.reduce(0) { $0 + UInt64($1.table.byteCount) } }
 
-    /// Measures the volume, and has the flush thread free space if a holder has to yield.
+    /// Measures the volume, and has the flush thread free space if a holder has to yield. A
+    /// volume can stay below a watermark, so that takes a further loss since the last pass.
     func measureSpace(_ budget: DiskBudget) -> UInt64 {
         let available = space.measure()
-        if available < budget.watermark(of: .spareSegments), !space.needsYield.exchange(true, ordering: .relaxed) {
+        if available < budget.watermark(of: .spareSegments),
+            available + budget.reserveByteCount / 32 < space.availableAfterYield.load(ordering: .relaxed),
+            !space.needsYield.exchange(true, ordering: .relaxed)
+        {
             background.wakeFlush()
         }
         return available
@@ -57,12 +64,14 @@ extension Engine {
     func admit(_ batch: WriteBatch) throws(StorageError) {
         guard let budget = space.budget else { return }
         let (available, byteCount) = (measureSpace(budget), UInt64(batch.byteCount))
-        let problem = spaceProblem ?? space.shortageElsewhere
+        let problem = growthProblem
         if problem == nil, available >= budget.required(for: .grows, byteCount: byteCount, memTableByteCount: 0) { return }
         let effect: SpaceEffect = options.addsData(batch.bytes) ? .grows : batch.rangeDeleteCount > 0 ? .drops : .deletes
         if effect == .grows, let problem { throw .writesRefused(reason: problem) }
         let required = budget.required(for: effect, byteCount: byteCount, memTableByteCount: memTableByteCount)
-        if available < required { throw .writesRefused(reason: Self.shortage(available: available, required: required)) }
+        guard available < required else { return }
+        space.measure(afterRefusal: true)
+        throw .writesRefused(reason: Self.shortage(available: available, required: required))
     }
 
     /// Whether a follower can append `byteCount` bytes after the `queuedByteCount` that it has

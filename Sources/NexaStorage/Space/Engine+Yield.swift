@@ -10,7 +10,10 @@ extension Engine {
     /// Called by `reclaimSpace`, and by the flush thread after a measurement below a watermark.
     func enforceDiskBudget() throws(StorageError) {
         guard let budget = space.budget else { return }
-        defer { growBallast() }
+        defer {
+            space.availableAfterYield.store(space.availableByteCount, ordering: .relaxed)
+            growBallast()
+        }
         guard space.measure() < budget.watermark(of: .spareSegments) else { return }
         defer { space.measure() }
         removeObsoleteTables()

@@ -13,6 +13,7 @@ final class SpaceAccount: Sendable {
     let changeLogLow = Atomic<UInt64>(0)
     /// The flush thread is to call `enforceDiskBudget`.
     let needsYield = Atomic<Bool>(false)
+    let availableAfterYield = Atomic<UInt64>(.max)
 
     private let directory: String
     private let fileSystem: any FileSystem
@@ -48,9 +49,10 @@ final class SpaceAccount: Sendable {
     @inline(__always)
     func spend(_ byteCount: Int) -> Bool { budget == nil || credit.subtract(byteCount, ordering: .relaxed).newValue >= 0 }
 
-    /// Returns the available bytes; `.max` if they are unknown. One system call.
+    /// Returns the available bytes; `.max` if they are unknown. One system call. After a refusal
+    /// the state is low already: large batches are refused above the reserve, and might never reach it.
     @discardableResult
-    func measure() -> UInt64 {
+    func measure(afterRefusal: Bool = false) -> UInt64 {
         guard let budget else { return .max }
         // A ballast that changes meanwhile is counted twice rather than not at all.
         let before = ballast.byteCount
@@ -58,7 +60,7 @@ final class SpaceAccount: Sendable {
         let isKnown = free > 0 || fileSystem.volumeByteCount(directory) > 0
         let (sum, overflows) = free.addingReportingOverflow(max(before, ballast.byteCount))
         let available = isKnown && !overflows ? sum : .max
-        let isLow = budget.isLow(available: available, wasLow: isLow)
+        let isLow = budget.isLow(available: available, wasLow: isLow || afterRefusal)
         lastAvailable.store(available, ordering: .relaxed)
         low.store(isLow, ordering: .relaxed)
         credit.store(isLow || shortageElsewhere != nil ? 0 : Int(budget.sampleByteCount), ordering: .relaxed)

@@ -61,6 +61,7 @@ extension ClusterSimulation {
         var host = HostState()
         host.wallClockOffset = trueTime + machine.ailments.wallClockSkew - Int64(clock(index))
         host.isLowOnSpace = machine.ailments.isFull
+        host.isPaused = machine.ailments.isFull
         host.diskBusySince = machine.syncing.map { $0.since + machine.clockOffset }
         return host
     }

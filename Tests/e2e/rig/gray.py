@@ -75,7 +75,7 @@ class Writer:
         for line in self.process.stdout:
             key, rest = line.split(" ", 1)
             if key == "error":
-                self.errors.append(rest)
+                self.errors.append(rest.strip())
             else:
                 self.acknowledged.append((key, float(rest)))
 
