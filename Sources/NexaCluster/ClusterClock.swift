@@ -8,6 +8,7 @@ import Synchronization
 package final class ClusterClock: Sendable {
     private let earliest = Atomic<Int64>(.min)
     private let latest = Atomic<Int64>(.max)
+    private let earliestForExpiry = Atomic<Int64>(.min)
     private let latestForExpiry = Atomic<Int64>(.max)
 
     /// The machine's wall clock minus `BootTime`, in microseconds.
@@ -22,6 +23,7 @@ package final class ClusterClock: Sendable {
     func publish(_ bounds: ClockBounds) {
         earliest.store(bounds.earliest, ordering: .relaxed)
         latest.store(bounds.latest, ordering: .relaxed)
+        earliestForExpiry.store(bounds.earliestForExpiry, ordering: .relaxed)
         latestForExpiry.store(bounds.latestForExpiry, ordering: .relaxed)
     }
 
@@ -30,6 +32,7 @@ package final class ClusterClock: Sendable {
         var bounds = ClockBounds()
         bounds.earliest = earliest.load(ordering: .relaxed)
         bounds.latest = latest.load(ordering: .relaxed)
+        bounds.earliestForExpiry = earliestForExpiry.load(ordering: .relaxed)
         bounds.latestForExpiry = latestForExpiry.load(ordering: .relaxed)
         let boot = Int64(BootTime.microseconds())
         return boot + clamp(bounds, WallClock.system.microseconds() - boot)

@@ -8,13 +8,22 @@ import Testing
         #expect(bounds.offset(own: 5_000) == 5_000 && bounds.expiryOffset(own: -5_000) == -5_000)
     }
 
-    @Test func ofTwoClocksTheEarlierOneExpiresDataAndTheOwnOneStampsIt() {
+    @Test func ofTwoClocksTheEarlierOneExpiresDataAndTheLaterOneStampsIt() {
         let bounds = ClockBounds(peers: [100...120], tolerance: 10)
         #expect(bounds.expiryOffset(own: 5_000) == 130 && bounds.offset(own: 5_000) == 5_000)
-        #expect(bounds.expiryOffset(own: -5_000) == -5_000 && bounds.offset(own: -5_000) == -5_000)
+        #expect(bounds.expiryOffset(own: -5_000) == -5_000 && bounds.offset(own: -5_000) == 90)
     }
 
-    /// With exact clocks and no tolerance, expiry goes by the lower median of all of them.
+    @Test(arguments: [5_000, -5_000] as [Int64])
+    func ofTwoClocksThatOnceAgreedTheOneThatJumpedIsIgnored(jump: Int64) {
+        let ownJumped = ClockBounds(peers: [0...0], lastAgreed: 0, tolerance: 0)
+        #expect(ownJumped.offset(own: jump) == 0 && ownJumped.expiryOffset(own: jump) == 0)
+        let peerJumped = ClockBounds(peers: [jump...jump], lastAgreed: 0, tolerance: 0)
+        #expect(peerJumped.offset(own: 0) == 0 && peerJumped.expiryOffset(own: 0) == 0)
+        #expect(peerJumped.offset(own: jump) == jump && peerJumped.expiryOffset(own: jump) == jump, "both were set")
+    }
+
+    /// With exact clocks and no tolerance, expiry goes by the lower median, and timestamps by the upper.
     @Test func clampingYieldsTheMedian() {
         var random = SeededGenerator(seed: 7)
         for _ in 0..<2_000 {
@@ -23,7 +32,7 @@ import Testing
             let bounds = ClockBounds(peers: clocks.dropFirst().map { $0...$0 }, tolerance: 0)
             let (lower, upper) = (sorted[(sorted.count - 1) / 2], sorted[sorted.count / 2])
             #expect(bounds.expiryOffset(own: own) == lower, "\(clocks)")
-            #expect(bounds.offset(own: own) == min(max(own, lower), upper), "\(clocks)")
+            #expect(bounds.offset(own: own) == upper, "\(clocks)")
         }
     }
 

@@ -4,34 +4,36 @@
 // local monotonic clock. So a jump of the local wall clock is contradicted at once, before any new
 // measurement. Clamping the local clock to the bounds yields the median of all clocks, which one
 // wrong clock cannot move outside the range of the others.
+//
+// An even number of clocks has two medians. The time on which the clocks last agreed then counts as
+// one more. If there is none, data is stamped by the later median and expires by the earlier one,
+// so that it outlives its TTL whichever is right.
 
 /// Offsets of wall-clock time from the local monotonic clock, in microseconds.
 package struct ClockBounds: Equatable, Sendable {
-    /// Outside this range a majority contradicts the local clock.
-    package var earliest = Int64.min
-    package var latest = Int64.max
-    /// Half of the voters have not reached a later time, so nothing expires by one. It differs from
-    /// `latest` for an even number of clocks: of two that disagree, the earlier one counts.
-    package var latestForExpiry = Int64.max
+    /// The lower and upper limits of the local clock, for timestamps and for expiry.
+    package var (earliest, latest) = (Int64.min, Int64.max)
+    package var (earliestForExpiry, latestForExpiry) = (Int64.min, Int64.max)
 
     package init() {}
 
     /// `peers` are the clocks of the other voters, as far as they are known.
-    package init(peers: [ClosedRange<Int64>], tolerance: Microseconds) {
-        guard !peers.isEmpty else { return }
-        let lower = peers.map { $0.lowerBound - Int64(tolerance) }.sorted(by: >)
-        let upper = peers.map { $0.upperBound + Int64(tolerance) }.sorted()
-        let majority = (peers.count + 1) / 2 + 1
-        latestForExpiry = upper[peers.count / 2]
-        guard majority <= peers.count else { return }
-        (earliest, latest) = (lower[majority - 1], upper[majority - 1])
+    package init(peers: [ClosedRange<Int64>], lastAgreed: Int64? = nil, tolerance: Microseconds) {
+        var others = peers
+        if others.count % 2 == 1, let lastAgreed { others.append(lastAgreed...lastAgreed) }
+        // The local clock is the median of rank k while it lies between the others of rank k - 1 and k.
+        let lower = [.min] + others.map { $0.lowerBound - Int64(tolerance) }.sorted()
+        let upper = others.map { $0.upperBound + Int64(tolerance) }.sorted() + [.max]
+        let (earlier, later) = (others.count / 2, (others.count + 1) / 2)
+        (earliest, latest) = (lower[later], upper[later])
+        (earliestForExpiry, latestForExpiry) = (lower[earlier], upper[earlier])
     }
 
     /// The offset for timestamps, given that of the local wall clock.
     package func offset(own: Int64) -> Int64 { min(max(own, earliest), latest) }
 
     /// The offset by which documents and backups expire.
-    package func expiryOffset(own: Int64) -> Int64 { min(max(own, earliest), latestForExpiry) }
+    package func expiryOffset(own: Int64) -> Int64 { min(max(own, earliestForExpiry), latestForExpiry) }
 }
 
 extension ReplicaNode {
@@ -47,7 +49,11 @@ extension ReplicaNode {
 
     package var clockBounds: ClockBounds {
         guard setup.rules.contains(.boundsClock) else { return ClockBounds() }
-        return ClockBounds(peers: peerClocks.map(\.clock), tolerance: setup.options.clockTolerance)
+        return ClockBounds(peers: peerClocks.map(\.clock), lastAgreed: lastAgreedClock, tolerance: setup.options.clockTolerance)
+    }
+
+    mutating func noteClockIfAgreed() {
+        if !clockOffsets.isEmpty, clockSkew == nil { lastAgreedClock = host.wallClockOffset }
     }
 
     /// How far each of the other voters' clocks is ahead of this node's, at least.

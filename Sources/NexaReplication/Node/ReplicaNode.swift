@@ -87,6 +87,8 @@ package struct ReplicaNode: Sendable {
     var knownMembers: [NodeID] = []
     var downstreams: [Downstream] = []
     var host = HostState()
+    /// The offset of the wall clock when the other voters' clocks last confirmed it.
+    var lastAgreedClock: Int64?
     var directory = NodeDirectory()
     /// The members according to the upstream; see `clusterMembers`.
     var learnedMembers: [Member] = []
@@ -157,6 +159,7 @@ package struct ReplicaNode: Sendable {
         case .tick: tick(into: &effects)
         case .host(let state):
             host = state
+            noteClockIfAgreed()
             if state.isLowOnSpace { withLeaderState { node, leading in node.yieldForSpace(&leading, into: &effects) } }
 
         case .appended(let end, let byteCount, let durable): logAppended(end, byteCount, durable, into: &effects)
