@@ -73,6 +73,7 @@ extension ReplicaNode {
     }
 
     mutating func followerHandlePreVoteResponse(_ response: VoteResponse, into effects: inout [NodeEffect]) {
+        endDetour(for: response, into: &effects)
         if let reported = otherLeader(in: response) {
             // A late response still names a leader to follow.
             guard activeLeader == nil else { return }
@@ -82,8 +83,8 @@ extension ReplicaNode {
                 following.announcement = (LeaderHint(node: reported, address: member.address, epoch: response.leaderEpoch), now)
             }
             // The current upstream may have lost the leader.
-            if member.address != following.address { follow(member.address, into: &effects) }
-            return
+            guard member.address == following.address else { return follow(member.address, into: &effects) }
+            return detourIfCutOff(from: member.address, through: response.node, into: &effects)
         }
         guard var preVote = election.preVote, isCurrent(response) else { return }
         if isBetterCandidate(response) {
@@ -194,10 +195,15 @@ extension ReplicaNode {
             // Perhaps only a connection is broken. A probe of the leader returns before the vote
             // request arrives. A node that may not campaign probes too: it votes, and may be a member
             // without knowing it yet.
-            let probe = VoteRequest(
-                clusterID: clusterID, epoch: vote.epoch, candidate: setup.id, isPreVote: true, members: configuration.stamp)
-            effects.append(.sendPeer(leader.node, .voteRequest(probe)))
+            probe(leader.node, into: &effects)
         }
+    }
+
+    /// A pre-vote request that only asks a peer whom it follows.
+    func probe(_ peer: NodeID, into effects: inout [NodeEffect]) {
+        let request = VoteRequest(
+            clusterID: clusterID, epoch: vote.epoch, candidate: setup.id, isPreVote: true, members: configuration.stamp)
+        effects.append(.sendPeer(peer, .voteRequest(request)))
     }
 
     /// This node's last records may have become durable only after the candidate's pre-vote. Having

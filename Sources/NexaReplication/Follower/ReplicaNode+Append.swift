@@ -127,6 +127,7 @@ extension ReplicaNode {
         }
         lookForMember(into: &effects)
         leaveOrphanedUpstream(into: &effects)
+        probeLeaderIfOnDetour(into: &effects)
         stepRepair(into: &effects)
         verifyCoordinator(into: &effects)
         if now - following.lastAck >= setup.options.heartbeatInterval {

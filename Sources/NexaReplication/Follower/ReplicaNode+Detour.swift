@@ -1,0 +1,28 @@
+// A member that cannot reach a leader that its peers hear follows it through one of them. It then
+// still counts toward commits, and the leader can give up the leadership when its disk fails.
+
+extension ReplicaNode {
+    /// Takes the detour through `peer`, which hears the leader at `address`, if this node has been
+    /// trying that address in vain. A peer hears a dead leader for one more election timeout.
+    mutating func detourIfCutOff(from address: String, through peer: NodeID, into effects: inout [NodeEffect]) {
+        guard following.phase == .streaming || following.failedAddress == address,
+            now - max(following.leaderStreamedAt, startedAt) >= 2 * setup.options.electionTimeout,
+            let relay = configuration.member(peer), relay.address != address
+        else { return }
+        follow(relay.address, into: &effects)
+        following.detourProbeAt = now + setup.options.deadAfter
+    }
+
+    mutating func probeLeaderIfOnDetour(into effects: inout [NodeEffect]) {
+        guard let due = following.detourProbeAt, now >= due, let leader else { return }
+        following.detourProbeAt = now + setup.options.deadAfter
+        probe(leader.node, into: &effects)
+    }
+
+    /// A response from the leader itself ends the detour.
+    mutating func endDetour(for response: VoteResponse, into effects: inout [NodeEffect]) {
+        guard following.detourProbeAt != nil, response.leader == response.node, response.node == leader?.node else { return }
+        following.detourProbeAt = nil
+        if leader?.address != following.address { follow(leader?.address, into: &effects) }
+    }
+}
