@@ -10,6 +10,8 @@ package enum SubscriptionEnd: String, CaseIterable, Sendable {
     /// The position belongs to a history that was lost in a failover.
     case historyChanged = "history changed"
     case shuttingDown = "shutting down"
+    /// The node receives no changes: it has lost its leader, or its disk is stalled or full.
+    case stale
     /// Its user may not read this any more.
     case forbidden
     /// The log could not be read.

@@ -50,6 +50,7 @@ package final class ChangeSubscription: @unchecked Sendable {
     package var isPlaced: Bool
     /// When the last event was given to the connection, in milliseconds of the loop's clock.
     package var sentAt: UInt64
+    package let openedAt: UInt64
     /// A pool thread reads files for it.
     package var isOffloaded = false
     /// Events that a pool thread wrote wait in `output` until they may be appended to the
@@ -77,7 +78,7 @@ package final class ChangeSubscription: @unchecked Sendable {
         decoder = ChangeDecoder(request.filter, from: request.position, spaces: node.changes.spaces)
         sent = request.position
         isPlaced = request.isPlaced
-        sentAt = now
+        (sentAt, openedAt) = (now, now)
         visibility = Mutex(session.visibility)
     }
 
@@ -219,6 +220,7 @@ package final class ChangeSubscription: @unchecked Sendable {
             case .slow: "the next events are no longer in the log: the client consumed events too slowly"
             case .historyChanged: "its position belongs to a history that was lost in a failover"
             case .shuttingDown: "the node is shutting down"
+            case .stale: "this node no longer receives changes from the leader"
             case .forbidden: "its user no longer has read permission"
             case .logUnreadable: "the log could not be read"
             }
@@ -226,7 +228,8 @@ package final class ChangeSubscription: @unchecked Sendable {
             .subscriptionLost, "The subscription has ended: \(text)",
             details: [
                 .init("reason", .string(end.rawValue)), .init("subscription", .uint(number)),
-                .init("resume_token", .binary(ResumeToken.encode(sent))), .init("retryable", .bool(end == .shuttingDown)),
+                .init("resume_token", .binary(ResumeToken.encode(sent))),
+                .init("retryable", .bool(end == .shuttingDown || end == .stale)),
             ])
     }
 

@@ -21,6 +21,8 @@ extension NodeContext {
         !isDraining && (replication == nil || isLeader() || (stalenessMilliseconds() != nil && !isDamaged() && keepsUp))
     }
 
+    package var isStaleFollower: Bool { replication != nil && !replicationState.leads && !keepsUp }
+
     /// A wrong clock is corrected, and so affects no read.
     private var keepsUp: Bool {
         replicationState.status?.problems.allSatisfy { if case .clockSkew = $0 { true } else { false } } ?? false

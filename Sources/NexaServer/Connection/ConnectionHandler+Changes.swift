@@ -342,12 +342,19 @@ extension ConnectionHandler {
     // MARK: Time
 
     /// On each tick: sends heartbeats, and ends subscriptions whose next record has left the WAL.
+    /// A heartbeat says that nothing was missed, so a stale node ends those streams instead, once
+    /// they have had all that it has. Their clients resume elsewhere.
     func tickChanges(_ now: UInt64) {
         guard !subscriptions.isEmpty, machine.phase == .open else { return }
         let oldest = loop.node.engine.oldestLogLSN ?? 0
+        let isStale = loop.node.isStaleFollower
         for subscription in subscriptions where !subscription.isOffloaded {
             if subscription.nextLSN < oldest {
                 end(subscription, .slow)
+            } else if isStale, subscription.heartbeat != nil, now &- subscription.openedAt >= 1_000, !subscription.hasReturned,
+                subscription.nextLSN > loop.node.changes.shownLSN
+            {
+                end(subscription, .stale)
             } else if let heartbeat = subscription.heartbeat, now &- subscription.sentAt >= heartbeat,
                 !subscription.hasReturned, takesEvents(subscription)
             {
