@@ -27,6 +27,12 @@ package struct LogSyncPolicy: Sendable {
         self.partNanosecondsMax = partNanosecondsMax
     }
 
+    /// For a node of a cluster, which has to redirect clients and report its state while its disk is
+    /// stalled.
+    var neverInline: LogSyncPolicy {
+        LogSyncPolicy(inlineCommitCountMax: -1, aloneCommitCountMax: -1, partNanosecondsMax: partNanosecondsMax)
+    }
+
     /// `readShare`: the fraction of recent requests that needed no sync. `isTurnLong`: the turn has
     /// already been interrupted.
     package func choose(commitCount: Int, readShare: Double, isTurnLong: Bool = false) -> Choice {

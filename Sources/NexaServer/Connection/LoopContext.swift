@@ -71,7 +71,7 @@ final class LoopContext {
         self.eventLoop = eventLoop
         socketLoop = eventLoop as? SocketLoop
         socketLoop?.partNanosecondsMax = policy.partNanosecondsMax
-        self.policy = policy
+        self.policy = node.replication == nil ? policy : policy.neverInline
         executor = Executor(node: node, mayBlock: false, takeSpareTime: socketLoop?.takeSpareTime ?? { false })
         metrics = executor.metrics
         port = LoopPort(
