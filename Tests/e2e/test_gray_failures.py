@@ -47,12 +47,54 @@ def test_a_leader_with_a_stalled_disk_is_replaced_and_replicas_follow(gray):
         status, text = old.http("/health")
         assert status == 503 and "the disk is stalled" in text
         assert old.http("/readyz")[0] == 503 and old.metric('nexadb_problem{kind="disk_stalled"}') == 1
+        with old.wire() as link:
+            assert link.ask(wire.CREATE, {"collection": "c", "data": {}}).code == "NOT_LEADER"
+        assert "the disk is stalled" in admin(old, "cluster", "status").stdout
         c.wait_followers(*c.replicas, leader=new)
         c.delay_syncs(old, 0)
     assert not writer.errors
     c.settle(new)
     assert all(ids(node, "numbers") == sorted(key for key, _ in writer.acknowledged) for node in c.nodes)
     c.wait(lambda: old.http("/health") == (200, "ok\n"), "health")
+
+
+def test_what_a_stalled_leader_has_logged_is_truncated_without_a_snapshot(gray):
+    """Small volumes have small memtables, so the unreplicated records fill several."""
+    c = gray(disk_mebibytes=256)
+    batch = {"collection": "c", "documents": [{"pad": random.randbytes(1000)} for _ in range(200)]}
+    c.delay_syncs(c[0], STALL_SECONDS)
+    with c[0].wire() as link:
+        for _ in range(24):
+            link.send(wire.BATCH_WRITE, batch)
+        new = c.wait(lambda: c.leader_among(c.members[1:]), "another leader")
+    c.delay_syncs(c[0], 0)
+    c.settle(new)
+    assert "log truncated" in c[0].output() and "snapshot" not in c[0].output().replace(str(c[0].data), "")
+
+
+def test_a_follower_with_a_stalled_disk_ends_change_streams_that_expect_heartbeats(gray):
+    c = gray()
+    with c[0].wire() as link, Watcher(c[1], heartbeat_ms=10_000) as resuming, Watcher(c[1]) as plain:
+        c.delay_syncs(c[1], STALL_SECONDS)
+        create(link, "c", "a")
+        ended = resuming.wait_end()
+        assert (ended.code, ended.value["reason"], ended.value["retryable"]) == ("SUBSCRIPTION_LOST", "stale", True)
+        c.delay_syncs(c[1], 0)
+        plain.wait(lambda events: any(event["operationType"] == "insert" for event in events), "the insert")
+
+
+def test_a_member_that_is_cut_off_from_the_leader_follows_through_its_peer(gray):
+    c = gray()
+
+    def followers(node: ClusterNode) -> set[str]:
+        return {follower["name"] for follower in node.replication()["followers"]}
+
+    epoch, ways = c[0].replication()["epoch"], c.proxy.between("n1", "n2")
+    c.proxy.hold(*ways)
+    c.wait(lambda: followers(c[2]) == {"n2"}, "a detour", within=15)
+    c.proxy.free(*ways)
+    c.wait(lambda: not followers(c[2]) and followers(c[0]) == {"n2", "n3"}, "the direct connection")
+    assert {node.replication()["promised_epoch"] for node in c.nodes} == {epoch}
 
 
 def test_a_leader_yields_to_faster_disks_but_not_to_equally_slow_ones(gray):

@@ -7,25 +7,23 @@ import NexaStorage
 final class HostMonitor {
     private let engine: Engine
     private let hardState: HardStateStore
-    private let admission: AppendAdmission
     /// The last value of `Engine.logOperationCount`, and when it was first seen.
     private var log: (count: UInt64, since: Microseconds)
 
-    init(_ engine: Engine, hardState: HardStateStore, admission: AppendAdmission) {
+    init(_ engine: Engine, hardState: HardStateStore) {
         self.engine = engine
         self.hardState = hardState
-        self.admission = admission
         log = (engine.logOperationCount, Replica.now())
     }
 
-    func sample() -> HostState {
+    func sample(isPaused: Bool) -> HostState {
         if case let count = engine.logOperationCount, count != log.count { log = (count, Replica.now()) }
         // Commits that wait for a flush give the WAL no work, so its silence would prove nothing.
         if engine.hasWaitingWriters { hardState.probeDisk() }
         var host = HostState()
         host.wallClockOffset = ClusterClock.systemOffset()
-        host.isPaused = admission.isPaused
-        host.isLowOnSpace = engine.isLowOnSpace || host.isPaused
+        host.isPaused = isPaused
+        host.isLowOnSpace = engine.isLowOnSpace || isPaused
         // Other writes count only while the WAL makes no progress: a directory's sync can take long
         // on a busy disk.
         host.diskBusySince = log.count % 2 == 1 ? log.since : hardState.awaitedSince.map { max($0, log.since) }

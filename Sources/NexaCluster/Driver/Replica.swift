@@ -54,8 +54,12 @@ final class Replica {
         drain()
     }
 
-    /// Returns the highest LSN that `count` nodes have made durable.
-    func durableLSN(onNodes count: Int) -> LSN { node.durable(onNodes: count) }
+    /// For reads on the path of every write: a getter that is called through `node` copies the whole
+    /// state machine, thousands of instructions. `body` must neither change it nor use `node`.
+    @inline(__always)
+    func inPlace<Value>(_ body: (inout ReplicaNode) -> Value) -> Value { body(&node) }
+
+    var role: NodeRole { inPlace { $0.role } }
 
     private func drain() {
         guard !isHandling else { return }

@@ -71,7 +71,7 @@ final class ReplicationDriver: ReplicaDelegate {
         verifier = Verifier(replica, environment, worker: snapshotWorker)
         applier = WALApplier(
             replica, environment, byteCount: state.byteCount, worker: walWorker, onProgress: verifier.startPending)
-        host = HostMonitor(environment.engine, hardState: hardState, admission: applier.admission)
+        host = HostMonitor(environment.engine, hardState: hardState)
         shipper = WALShipper(replica, environment, connections: connections)
         retention = WALRetention(replica, engine: environment.engine, connections: connections)
         admin = AdminRequests(replica, environment, slots: slots, eventLogger: eventLogger)
@@ -91,7 +91,7 @@ final class ReplicationDriver: ReplicaDelegate {
 
     func start() {
         replica.start()
-        replica.handle(.host(host.sample()))
+        reportHost()
         reportDamage()
         if environment.counters.repairs.isRequested { replica.handle(.resync) }
         timer = environment.eventLoop.scheduleRepeatedTask(initialDelay: Self.tickInterval, delay: Self.tickInterval) {
@@ -138,7 +138,7 @@ final class ReplicationDriver: ReplicaDelegate {
     /// fails as if its WAL had, provided that the others can elect a successor. They would otherwise
     /// keep following a node that accepts no writes.
     func writeWasRefused() {
-        replica.handle(.host(host.sample()))
+        reportHost()
         environment.replicationState.retryParked()
         publisher.wakeRequestLoops()
         guard replica.node.role == .leader, replica.node.hasElections, let failure = environment.engine.flushFailure else {
@@ -159,7 +159,7 @@ final class ReplicationDriver: ReplicaDelegate {
         applier.reportProgress()
         retention.reportOldestLSN()
         reportDamage()
-        replica.handle(.host(host.sample()))
+        reportHost()
         for connection in connections.all where connection.takePartialFrameProgress() {
             replica.handle(.receiving(connection.session))
         }
@@ -179,6 +179,10 @@ final class ReplicationDriver: ReplicaDelegate {
         publisher.publishStatus()
         let problems = environment.replicationState.status?.problems ?? []
         eventLogger.logChange(from: exchange(&loggedProblems, with: problems), to: problems)
+    }
+
+    private func reportHost() {
+        replica.handle(.host(host.sample(isPaused: applier.admission.isPaused || snapshotReceiver.lacksSpace)))
     }
 
     private func refuseGrowthIfVotersAreFull() {

@@ -24,15 +24,19 @@ final class StatusPublisher {
     /// Must run before any message announces a new role or vote, so that a client that is
     /// redirected to a new leader finds it leading.
     func publishRoleIfChanged() {
-        guard replica.node.role != publishedRole || replica.node.vote.epoch != publishedEpoch else { return }
-        publishedRole = replica.node.role
+        guard replica.role != publishedRole || replica.node.vote.epoch != publishedEpoch else { return }
+        publishedRole = replica.role
         publishedEpoch = replica.node.vote.epoch
         publishStatus()
     }
 
     func publishStatus() {
         let status = replica.node.status()
-        if status.isStreaming || replica.node.role == .leader { replicationState.publish(isOfAnotherCluster: false) }
+        let growsLog = status.isStreaming || replica.role == .leader
+        if growsLog { replicationState.publish(isOfAnotherCluster: false) }
+        // A record in a table cannot be truncated: after a failover it would cost a snapshot.
+        let failsOver = replica.role == .leader ? replica.node.hasAutomaticFailover : replica.node.hasElections
+        engine.setFlushCeiling(failsOver ? replica.node.log.committed : .max, isStrict: !growsLog)
         replicationState.publish(status)
         publishOlderNode()
         replicationState.clock.publish(replica.node.clockBounds)
@@ -45,8 +49,8 @@ final class StatusPublisher {
     /// Publishes what any event may have changed.
     func publishProgress() {
         publishDurableLSNs()
-        replicationState.publish(feedsUnsynced: replica.node.feedsUnsynced)
-        replicationState.publish(holdsClusterData: replica.node.holdsClusterData)
+        replicationState.publish(feedsUnsynced: replica.inPlace { $0.feedsUnsynced })
+        replicationState.publish(holdsClusterData: replica.inPlace { $0.holdsClusterData })
         publishHistory()
         // No effect announces the commit point that was recovered from disk, and an idle cluster never raises it.
         if replicationState.committedLSN == 0, replica.node.log.committed > 0 { publishCommitted(replica.node.log.committed) }
@@ -56,8 +60,8 @@ final class StatusPublisher {
     func publishHistory() {
         replicationState.publish(
             ReplicationState.History(
-                entries: replica.node.log.history, end: replica.node.log.end, isLeader: replica.node.role == .leader,
-                freshness: replica.node.freshness))
+                entries: replica.node.log.history, end: replica.node.log.end, isLeader: replica.role == .leader,
+                freshness: replica.inPlace { $0.freshness }))
     }
 
     func publishCommitted(_ lsn: LSN) {
@@ -73,12 +77,12 @@ final class StatusPublisher {
 
     /// Publishes the LSN that is durable on n nodes, once a write has used a numeric write concern.
     private func publishDurableLSNs() {
-        guard replica.node.role == .leader, replicationState.needsNodeCounts else { return }
+        guard replica.role == .leader, replicationState.needsNodeCounts else { return }
         var hasChanged = false
         var lsn: LSN = .max
         for count in 2...WriteConcern.nodeCountMax {
             // More nodes never have more, so the counts beyond the cluster's size need no computing.
-            if lsn > 0 { lsn = replica.durableLSN(onNodes: count) }
+            if lsn > 0 { lsn = replica.inPlace { $0.durable(onNodes: count) } }
             if replicationState.publish(durable: lsn, onNodes: count) { hasChanged = true }
         }
         if hasChanged { wakeRequestLoops() }

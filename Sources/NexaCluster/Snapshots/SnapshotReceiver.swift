@@ -33,6 +33,7 @@ final class SnapshotReceiver {
     private var mayHaveChunks = true
     /// `download` has run out of space; the results of its remaining steps are ignored.
     private var isWaitingForSpace = false
+    private var lackedSpaceAt: Microseconds?
 
     init(
         _ replica: Replica, _ environment: ReplicationEnvironment, worker: WALWorker, connections: ConnectionTable,
@@ -119,6 +120,9 @@ final class SnapshotReceiver {
         replica.handle(.snapshotFailed(session, reason: reason))
     }
 
+    /// True from one failed attempt to the next.
+    var lacksSpace: Bool { lackedSpaceAt.map { Replica.now() - $0 < 2 * Self.spaceRetryDelay.nanoseconds / 1_000 } ?? false }
+
     private func runStep(of download: SnapshotDownload, _ step: @escaping @Sendable () -> SnapshotDownload.Progress) {
         worker.run(returningTo: environment.eventLoop, step) { [self] progress in stepFinished(download, progress) }
     }
@@ -134,7 +138,7 @@ final class SnapshotReceiver {
         case .failed(let reason): abort(reason)
         case .lacksSpace(let reason):
             environment.logger.error("no disk space for the snapshot", metadata: ["reason": "\(reason)"])
-            isWaitingForSpace = true
+            (isWaitingForSpace, lackedSpaceAt) = (true, Replica.now())
             outstanding.count = 0
             environment.eventLoop.assumeIsolated().scheduleTask(in: Self.spaceRetryDelay) { [self] in
                 if self.download === download, !replica.isStopped { abort(reason) }

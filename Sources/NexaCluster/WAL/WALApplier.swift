@@ -47,7 +47,7 @@ final class WALApplier {
     /// Reports the positions that have advanced in the engine.
     func reportProgress() {
         guard !replica.isStopped else { return }
-        if replica.node.role == .leader || replica.node.role == .fenced {
+        if replica.role == .leader || replica.role == .fenced {
             let logged = engine.loggedByteCount
             byteCount += logged - loggedByteCount
             loggedByteCount = logged

@@ -15,12 +15,14 @@ struct ReadConcernCheck {
     let node: NodeContext
     let fields: RequestFields
     /// `default-read-concern`. On a standalone node all read concerns are the same.
-    let defaultConcern: DefaultReadConcern
+    private let defaultConcern: DefaultReadConcern
+    let hasStrongerDefault: Bool
 
     init(node: NodeContext, fields: RequestFields) {
         self.node = node
         self.fields = fields
         defaultConcern = node.replication == nil ? .local : node.configuration.defaultReadConcern
+        hasStrongerDefault = defaultConcern != .local
     }
 
     /// How long a read on a node of a cluster waits for its token, when it does not say.
@@ -156,7 +158,7 @@ extension Executor {
         let lsn = readLSN(call)
         guard
             fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern)
-                || readConcern.defaultConcern != .local && worker.transaction == nil || replicationState.refusesReads
+                || readConcern.hasStrongerDefault && worker.transaction == nil || replicationState.refusesReads
         else { return lsn }
         return try readConcern.position(&call, visible: lsn)
     }

@@ -19,7 +19,7 @@ package struct HostState: Equatable, Sendable {
     package var diskBusySince: Microseconds?
     /// Writes that add data are refused for lack of space.
     package var isLowOnSpace = false
-    /// A follower discards its leader's records for lack of space. Implies `isLowOnSpace`.
+    /// A follower has no space for its leader's records or snapshot. Implies `isLowOnSpace`.
     package var isPaused = false
 
     package init() {}
@@ -52,7 +52,7 @@ extension ReplicaNode {
         // Starting a WAL segment takes several syncs in a row, during which nothing is shipped. Where
         // syncs are slow on the followers too, the leader therefore gets more time.
         let followers = healthyFollowers {
-            sealing != nil || $0.idleTime(at: now) >= min(max(diskStallTimeout / 2, 6 * $0.syncTime), 2 * diskStallTimeout)
+            sealing != nil || $0.idleTime(at: now) >= min(max(diskStallTimeout / 2, 6 * $0.singleSyncTime), 2 * diskStallTimeout)
         }
         // A handshake or a snapshot may be waiting for this disk as well.
         guard canTakeOver(followers + downstreams.filter { $0.phase != .streaming }, leading) else { return }
@@ -144,6 +144,6 @@ extension ReplicaNode {
     private func successor(among followers: [Downstream], _ leading: LeaderState) -> Downstream? {
         followers.filter {
             $0.isElectable && configuration.isVoter($0.node) && (!setup.hasCoordinator || leading.voters.allows($0.node))
-        }.max { $0.synced < $1.synced }
+        }.max { ($0.synced, $1.singleSyncTime) < ($1.synced, $0.singleSyncTime) }
     }
 }

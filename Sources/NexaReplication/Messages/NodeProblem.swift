@@ -3,7 +3,7 @@
 package enum NodeProblem: Equatable, Sendable {
     /// A write to the disk has been in flight for this long.
     case diskStalled(Microseconds)
-    /// A follower has no space for its leader's records.
+    /// A follower has no space for its leader's records or snapshot.
     case replicationPaused
     /// The node does not lead and has not heard a leader for this long.
     case noLeader(Microseconds)

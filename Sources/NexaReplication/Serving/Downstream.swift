@@ -41,6 +41,9 @@ struct Downstream: Sendable {
     /// them all; nil while it has not.
     var busySince: Microseconds
     var idleSince: Microseconds?
+    /// When `synced` last advanced, and how long it took for that step and for the one before.
+    private var syncedAt: Microseconds = 0
+    private var syncSteps: (Microseconds, Microseconds?) = (0, nil)
     var gossip: GossipLink
     /// What its hello said.
     let report: NodeReport
@@ -92,6 +95,17 @@ struct Downstream: Sendable {
     func idleTime(at now: Microseconds) -> Microseconds { now - (idleSince ?? now) }
     /// How long it took to receive and sync the last ones.
     var syncTime: Microseconds { (idleSince ?? busySince) - busySince }
+    /// How long a single sync takes it. Under load `syncTime` covers many.
+    var singleSyncTime: Microseconds { min(syncSteps.0, syncSteps.1 ?? .max) }
+
+    mutating func noteSynced(_ lsn: LSN, at now: Microseconds) {
+        if lsn > synced {
+            syncSteps = (now - max(syncedAt, busySince), syncedAt > busySince ? syncSteps.0 : nil)
+            syncedAt = now
+        }
+        synced = lsn
+        if idleSince == nil, lsn >= max(1, sentThrough) { idleSince = now }
+    }
 
     /// Whether a ship order may go out: one record always may be on its way, however large.
     var hasRoom: Bool { inFlight.byteCount == 0 || inFlight.byteCount < windowByteCount }

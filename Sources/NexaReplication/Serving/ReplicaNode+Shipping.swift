@@ -57,10 +57,7 @@ extension ReplicaNode {
             return close(index, .aheadOfLeader, "LSN \(ack.written) was never sent", into: &effects)
         }
         if ack.written > downstreams[index].written || ack.isReceiving { downstreams[index].lastProgress = now }
-        downstreams[index].synced = ack.synced
-        if downstreams[index].idleSince == nil, ack.synced >= max(1, downstreams[index].sentThrough) {
-            downstreams[index].idleSince = now
-        }
+        downstreams[index].noteSynced(ack.synced, at: now)
         downstreams[index].written = max(downstreams[index].written, ack.written)
         downstreams[index].durable = max(downstreams[index].durable, ack.durable)
         downstreams[index].applied = max(downstreams[index].applied, ack.applied)

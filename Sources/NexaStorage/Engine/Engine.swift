@@ -60,6 +60,7 @@ package final class Engine: Sendable {
     let retentionFloors: RetentionFloors
     let space: SpaceAccount
     let flushCeiling = Atomic<LSN>(.max)
+    let isFlushCeilingStrict = Atomic<Bool>(false)
     /// Guarded by `appending`.
     let replicatedInput = ReplicatedInput()
     private let isClosed = Atomic<Bool>(false)

@@ -15,10 +15,12 @@ extension Engine {
     /// False when there was none. One flush at a time.
     func flushClosedMemTables(isForced: Bool = false) throws(StorageError) -> Bool {
         try flushing.withLock { () throws(StorageError) -> Bool in
-            let slots = flushableMemTables(isForced: isForced || pipeline.needsFlush.load(ordering: .relaxed))
+            let slots = flushableMemTables(isForced: isForced)
             guard let newest = slots.first else { return false }
             let flushedLSN = newest.lastLSN.load(ordering: .acquiring)
             try waitUntilFlushable(flushedLSN)
+            // That wait lasts as long as a stall of the disk, in which the node may have lost the leadership.
+            if !isForced, holdsStrictly, flushedLSN > flushCeiling.load(ordering: .acquiring) { return true }
             try replace(slots, flushedLSN: flushedLSN)
             pipeline.releaseMemTables(slots.count)
             return true
@@ -28,15 +30,18 @@ extension Engine {
     /// The oldest of the closed memtables, newest first.
     private func flushableMemTables(isForced: Bool) -> [MemTableSlot] {
         let closed = Array(views.load().view.memTables.dropFirst())
-        if closed.isEmpty { return [] }
+        if closed.isEmpty || isForced { return closed }
+        let isNeeded = pipeline.needsFlush.load(ordering: .relaxed)
         let isRequested: Bool = closed[closed.count - 1].firstLSN <= background.requestedFlushLSN
-        if !isForced && !isRequested && closed.count <= plan.deferredMemTableCountMax && background.mayDefer() { return [] }
+        if !isNeeded && !isRequested && closed.count <= plan.deferredMemTableCountMax && background.mayDefer() { return [] }
         let ceiling = flushCeiling.load(ordering: .acquiring)
-        if isForced || ceiling == .max { return closed }
+        let below = Array(closed.drop { $0.lastLSN.load(ordering: .acquiring) > ceiling })
         // With one more memtable writers would have to wait: then the ceiling does not hold.
-        if pipeline.gate.withLock({ pipeline.state.pointee.memTableCount }) >= plan.memTableCountMax - 1 { return closed }
-        return Array(closed.drop { $0.lastLSN.load(ordering: .acquiring) > ceiling })
+        let isShort = isNeeded || closed.count + 2 >= plan.memTableCountMax
+        return below.isEmpty && isShort && !holdsStrictly ? closed : below
     }
+
+    private var holdsStrictly: Bool { isFlushCeilingStrict.load(ordering: .relaxed) && !hasWaitingWriters }
 
     /// Asks the flush thread for the memtables with batches up to `lsn`, within the flush ceiling.
     /// True when tables hold them; until then the caller repeats the request.
@@ -63,10 +68,13 @@ extension Engine {
         }
     }
 
-    /// Asks flushes to leave records above `lsn` in memory and in the log, where a truncation can still take them back, as long
-    /// as memory allows. A leader's followers set it to the commit point; `.max`, the default, lifts it.
-    package func setFlushCeiling(_ lsn: LSN) {
-        if flushCeiling.exchange(lsn, ordering: .acquiringAndReleasing) < lsn { background.wakeFlush() }
+    /// Asks flushes to leave records above `lsn` in the memtables and the WAL, where they can be
+    /// truncated, as long as memory allows; `.max`, the default, lifts it. A strict ceiling, for a
+    /// node that appends nothing, holds even when all memtables are full.
+    package func setFlushCeiling(_ lsn: LSN, isStrict: Bool = false) {
+        let isRaised = flushCeiling.exchange(lsn, ordering: .acquiringAndReleasing) < lsn
+        let wasStrict = isFlushCeilingStrict.exchange(isStrict, ordering: .relaxed)
+        if isRaised || wasStrict, views.load().view.memTables.count > 1 { background.wakeFlush() }
     }
 
     /// Everything in `slots` becomes tables of L0, durably, which take their place in the view.

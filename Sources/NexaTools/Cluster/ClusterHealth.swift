@@ -92,7 +92,8 @@ struct ClusterHealth {
     /// Nil if it is unknown which node has that address.
     func isVoter(_ report: NodeReport) -> Bool? {
         let name: String = name(of: report)
-        return name == "-" ? nil : members.contains { $0.name == name && $0.isVoter }
+        let isNewcomer = report.replication["catching_up"] == .bool(true)
+        return name == "-" ? nil : !isNewcomer && members.contains { $0.name == name && $0.isVoter }
     }
 
     /// Nil if the node is healthy.
@@ -109,8 +110,11 @@ struct ClusterHealth {
         case "follower":
             let unconnected: [MessagePackValue] = leader?.replication["unconnected_followers"]?.arrayValue ?? []
             let isLost: Bool = unconnected.contains { $0["name"]?.stringValue == name && $0["state"] == "disconnected" }
-            if isLost || report.replication["streaming"] == .bool(false) || report.leaderAddress == nil { return "not following" }
-            return isStale || report.replication["catching_up"] == .bool(true) ? "catching up" : nil
+            if isLost || report.leaderAddress == nil { return "not following" }
+            // A node that copies a snapshot has no stream yet.
+            if report.replication["catching_up"] == .bool(true) { return "catching up" }
+            if report.replication["streaming"] == .bool(false) { return "not following" }
+            return isStale ? "catching up" : nil
         default: return "neither leads nor follows"
         }
     }

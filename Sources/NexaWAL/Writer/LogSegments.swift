@@ -1,4 +1,5 @@
 import NexaSystem
+import Synchronization
 
 /// The files that hold the log now: shared by the log thread, which adds to them, by readers behind it (`LogTail`), and by the
 /// thread that gives up old ones.
@@ -18,6 +19,8 @@ package final class LogSegments: @unchecked Sendable {
 
     package let directory: String
     package let fileSystem: any FileSystem
+    /// The writer's completed syncs. One group of records can take many, if it starts new segments.
+    package let syncCount = Atomic<UInt64>(0)
     private let lock = NexaLock()
     private var segments: [Segment]
     private var marks = LogMarks()

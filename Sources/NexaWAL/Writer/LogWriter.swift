@@ -1,5 +1,6 @@
 import Glibc
 import NexaSystem
+import Synchronization
 
 /// The end of the log. Used only by the WAL writer: no two calls at a time.
 ///
@@ -133,7 +134,7 @@ package final class LogWriter: @unchecked Sendable {
     package func sync() throws(StorageError) {
         try checkUsable()
         guard syncedLSN < end.lsn else { return }
-        try poisoning { () throws(StorageError) in try file.sync() }
+        try poisoning { () throws(StorageError) in try syncCounted(file) }
         syncedLSN = end.lsn
         segments.noteDurable(end)
     }
@@ -178,7 +179,7 @@ extension LogWriter {
             epoch: end.epoch, createdNanoseconds: wallClockNanoseconds(), fileByteCount: capacity)
         let block = header.encodedBlock()
         try block.withUnsafeBytes { bytes in Result { () throws(StorageError) in try file.write(bytes, at: 0) } }.get()
-        try file.sync()
+        try syncCounted(file)
         end.segmentID = segmentID
         end.offset = UInt64(LogFileHeader.blockByteCount)
         lastIsMark = true
@@ -205,10 +206,10 @@ extension LogWriter {
                 let needed = UInt64(LogFileHeader.blockByteCount + recordByteCount) + LogWriter.tailRoom
                 if try next.byteCount() < needed {
                     try segments.preparer.makingRoom { () throws(StorageError) in try next.preallocate(needed) }
-                    try next.sync()
+                    try syncCounted(next)
                 }
                 let nextByteCount = try next.byteCount()
-                try file.sync()
+                try syncCounted(file)
                 syncedLSN = end.lsn
                 try finish(nextFileByteCount: nextByteCount)
                 file.close()
@@ -226,7 +227,7 @@ extension LogWriter {
         let durableLSN = min(syncedLSN, witnessMax)
         try writeNote(.end, nextFileByteCount: nextFileByteCount, durableLSN: durableLSN)
         try writeWitness(durableLSN: durableLSN)
-        try poisoning { () throws(StorageError) in try file.sync() }
+        try poisoning { () throws(StorageError) in try syncCounted(file) }
         segments.finish(end.segmentID, at: end)
     }
 }
@@ -270,6 +271,11 @@ extension LogWriter {
 
     private func checkUsable() throws(StorageError) {
         if let failure { throw failure }
+    }
+
+    private func syncCounted(_ file: any File) throws(StorageError) {
+        try file.sync()
+        segments.syncCount.add(1, ordering: .relaxed)
     }
 
     private func poisoning(_ body: () throws(StorageError) -> Void) throws(StorageError) {

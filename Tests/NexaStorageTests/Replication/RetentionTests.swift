@@ -114,4 +114,19 @@ import Testing
         #expect(engine.metrics().flushCount > 1, "memory is finite")
         try engine.close()
     }
+
+    @Test func aStrictCeilingHoldsWithFullMemTables() throws {
+        var options = smallOptions()
+        options.memTableByteCount = 64 << 10
+        let engine = try Engine.open(directory: "/db", fileSystem: disk, options: options)
+        var written: LSN = 0
+        while engine.metrics().immutableMemTableCount < MemoryPlan(options).memTableCountMax - 1 {
+            written = try engine.write { $0.put("key\(written)", String(repeating: "v", count: 500)) }
+        }
+        engine.setFlushCeiling(0, isStrict: true)
+        #expect(try !engine.stepFlush())
+        engine.setFlushCeiling(0)
+        #expect(try engine.stepFlush())
+        try engine.close()
+    }
 }
