@@ -23,8 +23,8 @@ pytestmark = needs_compiler
 def gray(tmp_path, rng, make_disk):
     made = []
 
-    def make(replica_count=0, disk_mebibytes=0):
-        made.append(GrayCluster(tmp_path, Proxy(rng), replica_count))
+    def make(replica_count=0, disk_mebibytes=0, member_count=3):
+        made.append(GrayCluster(tmp_path, Proxy(rng), replica_count, member_count))
         for member in made[-1].members if disk_mebibytes else ():
             member.data = make_disk(f"{member.name}-disk", disk_mebibytes) / "data"
         return made[-1].start()
@@ -83,17 +83,18 @@ def test_a_follower_with_a_stalled_disk_ends_change_streams_that_expect_heartbea
         plain.wait(lambda events: any(event["operationType"] == "insert" for event in events), "the insert")
 
 
-def test_a_member_that_is_cut_off_from_the_leader_follows_through_its_peer(gray):
-    c = gray()
+@pytest.mark.parametrize("member_count", [3, 4])
+def test_a_member_that_is_cut_off_from_the_leader_follows_through_a_peer(gray, member_count):
+    c = gray(member_count=member_count)
 
     def followers(node: ClusterNode) -> set[str]:
         return {follower["name"] for follower in node.replication()["followers"]}
 
     epoch, ways = c[0].replication()["epoch"], c.proxy.between("n1", "n2")
     c.proxy.hold(*ways)
-    c.wait(lambda: followers(c[2]) == {"n2"}, "a detour", within=15)
+    relay = c.wait(lambda: next((node for node in c.nodes[2:] if followers(node) == {"n2"}), None), "a detour", within=15)
     c.proxy.free(*ways)
-    c.wait(lambda: not followers(c[2]) and followers(c[0]) == {"n2", "n3"}, "the direct connection")
+    c.wait(lambda: not followers(relay) and "n2" in followers(c[0]), "the direct connection")
     assert {node.replication()["promised_epoch"] for node in c.nodes} == {epoch}
 
 

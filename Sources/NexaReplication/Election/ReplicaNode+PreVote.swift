@@ -78,7 +78,7 @@ extension ReplicaNode {
             // A late response still names a leader to follow.
             guard activeLeader == nil else { return }
             election.restart(at: now)
-            guard let member = configuration.member(reported) else { return }
+            guard let member = configuration.member(reported), reported == response.node || !isBeginningDetour else { return }
             if reported == response.node {
                 following.announcement = (LeaderHint(node: reported, address: member.address, epoch: response.leaderEpoch), now)
             }

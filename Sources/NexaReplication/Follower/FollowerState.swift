@@ -56,8 +56,9 @@ struct FollowerState: Sendable {
     var directEpoch: Epoch = 0
     /// The last stream came from the configured upstream, and none ever came from a leader.
     var isConfiguredCascade = false
-    /// The upstream stands in for a leader that this node cannot reach; when to try that again.
-    var detourProbeAt: Microseconds?
+    /// The upstream stands in for a leader that this node cannot reach: since when, and when to
+    /// try that again.
+    var detour: (since: Microseconds, probeAt: Microseconds)?
     /// No leader is known, so the members are tried in turn: when the next one is due, and how many
     /// were tried.
     var isSearching = false

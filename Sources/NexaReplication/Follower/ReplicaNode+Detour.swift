@@ -10,19 +10,22 @@ extension ReplicaNode {
             let relay = configuration.member(peer), relay.address != address
         else { return }
         follow(relay.address, into: &effects)
-        following.detourProbeAt = now + setup.options.deadAfter
+        following.detour = (now, now + setup.options.deadAfter)
     }
 
+    /// The other responses of the same pre-vote arrive before the relay's stream, and must not undo it.
+    var isBeginningDetour: Bool { following.detour.map { now - $0.since < setup.options.electionTimeout } ?? false }
+
     mutating func probeLeaderIfOnDetour(into effects: inout [NodeEffect]) {
-        guard let due = following.detourProbeAt, now >= due, let leader else { return }
-        following.detourProbeAt = now + setup.options.deadAfter
+        guard let due = following.detour?.probeAt, now >= due, let leader else { return }
+        following.detour?.probeAt = now + setup.options.deadAfter
         probe(leader.node, into: &effects)
     }
 
     /// A response from the leader itself ends the detour.
     mutating func endDetour(for response: VoteResponse, into effects: inout [NodeEffect]) {
-        guard following.detourProbeAt != nil, response.leader == response.node, response.node == leader?.node else { return }
-        following.detourProbeAt = nil
+        guard following.detour != nil, response.leader == response.node, response.node == leader?.node else { return }
+        following.detour = nil
         if leader?.address != following.address { follow(leader?.address, into: &effects) }
     }
 }

@@ -31,7 +31,7 @@ extension ReplicaNode {
         following.address = address
         following.failedAddress = nil
         following.isSearching = false
-        following.detourProbeAt = nil
+        following.detour = nil
         guard !following.isChangingLog else { return }
         dropUpstream(.quiet, into: &effects)
         following.retryAt = now

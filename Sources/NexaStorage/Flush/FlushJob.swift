@@ -36,8 +36,9 @@ extension Engine {
         if !isNeeded && !isRequested && closed.count <= plan.deferredMemTableCountMax && background.mayDefer() { return [] }
         let ceiling = flushCeiling.load(ordering: .acquiring)
         let below = Array(closed.drop { $0.lastLSN.load(ordering: .acquiring) > ceiling })
-        // With one more memtable writers would have to wait: then the ceiling does not hold.
-        let isShort = isNeeded || closed.count + 2 >= plan.memTableCountMax
+        // The ceiling does not hold if writers would have to wait with one more memtable, nor on a
+        // full disk, where a drop frees space only once it is flushed.
+        let isShort = isNeeded || closed.count + 2 >= plan.memTableCountMax || isLowOnSpace
         return below.isEmpty && isShort && !holdsStrictly ? closed : below
     }
 
@@ -73,8 +74,9 @@ extension Engine {
     /// node that appends nothing, holds even when all memtables are full.
     package func setFlushCeiling(_ lsn: LSN, isStrict: Bool = false) {
         let isRaised = flushCeiling.exchange(lsn, ordering: .acquiringAndReleasing) < lsn
-        let wasStrict = isFlushCeilingStrict.exchange(isStrict, ordering: .relaxed)
-        if isRaised || wasStrict, views.load().view.memTables.count > 1 { background.wakeFlush() }
+        let isRelaxed = isFlushCeilingStrict.exchange(isStrict, ordering: .relaxed) && !isStrict
+        // After a failure the flush thread keeps its own pace.
+        if isRaised || isRelaxed, views.load().view.memTables.count > 1, flushFailure == nil { background.wakeFlush() }
     }
 
     /// Everything in `slots` becomes tables of L0, durably, which take their place in the view.

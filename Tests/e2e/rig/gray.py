@@ -21,8 +21,8 @@ STALL_SECONDS = 3600
 class GrayCluster(Cluster):
     """`nodes` are the members, then `replicas`: one that was given the members, and one that was not."""
 
-    def __init__(self, directory: Path, proxy: Proxy, replica_count: int = 2):
-        super().__init__(directory, 3, proxy=proxy)
+    def __init__(self, directory: Path, proxy: Proxy, replica_count: int = 2, member_count: int = 3):
+        super().__init__(directory, member_count, proxy=proxy)
         self.members = list(self.nodes)
         options = self.nodes[0].options
         members = options[options.index("--members"):]
@@ -34,7 +34,7 @@ class GrayCluster(Cluster):
             replica.advertised, replica.follows = f"127.0.0.1:{front}", self.nodes[0].advertised
             proxy.front(replica.name, front, port)
             self.nodes.append(replica)
-        self.replicas = self.nodes[3:]
+        self.replicas = self.nodes[member_count:]
         self.uri = "nexadb://" + ",".join(node.advertised for node in self.members)
         library = directory / "graybox.so"
         source = Path(__file__).with_name("graybox.c")
