@@ -92,6 +92,9 @@ import Testing
                 if count == step["take"]?.intValue { break }
             }
         case "distinct": _ = try await client.collection("c").distinct("n")
+        case "watch":
+            var changes = client.collection("c").watch().makeAsyncIterator()
+            #expect(try await changes.next()?.key == "k")
         case "deleteMany":
             let count = try await client.collection("c").deleteMany([:])
             #expect(count == step["expect"]?.intValue)

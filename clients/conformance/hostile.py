@@ -20,7 +20,7 @@ import time
 
 HEADER = struct.Struct(">4sBBHI")
 CONNECT, CREATE, READ, QUERY, PING, BIND, CANCEL, STATUS, CURSOR_CREDIT = 0x01, 0x02, 0x03, 0x06, 0x09, 0x2E, 0x2B, 0x2C, 0x2D
-DELETE_BY_FILTER = 0x33
+SUBSCRIBE_CHANGES, DELETE_BY_FILTER, CHANGE_EVENT = 0x30, 0x33, 0x90
 SUCCESS, ERROR, STREAM_START, STREAM_CHUNK, PONG = 0x81, 0x82, 0x85, 0x86, 0x88
 REQUEST_ID, TOKEN, COMPRESSED = 1, 2, 4
 MAX_FRAME = 16 << 20
@@ -28,7 +28,7 @@ FEATURES = ["request_id", "token", "stream", "compact", "duplicate"]
 
 
 def pack(value) -> bytes:
-    """Encodes the values that this file sends as MessagePack: short texts, small lists and maps, integers, booleans, nil."""
+    """Encodes the values that this file sends as MessagePack: short texts and bytes, small lists and maps, integers, booleans, nil."""
     if value is None:
         return b"\xc0"
     if isinstance(value, bool):
@@ -38,6 +38,8 @@ def pack(value) -> bytes:
     if isinstance(value, str):
         raw = value.encode()
         return struct.pack(">BH", 0xDA, len(raw)) + raw
+    if isinstance(value, bytes):
+        return struct.pack(">BH", 0xC5, len(value)) + value
     if isinstance(value, list):
         return struct.pack(">BH", 0xDC, len(value)) + b"".join(map(pack, value))
     return struct.pack(">BH", 0xDE, len(value)) + b"".join(pack(k) + pack(v) for k, v in value.items())
@@ -382,6 +384,26 @@ def replicas():
     return [leader, silent, good]
 
 
+def stale_follower():
+    """The only follower ends every change stream as stale, and the leader has a change."""
+    def subscribed(then):
+        def act(line, request):
+            if request.type != SUBSCRIBE_CHANGES:
+                return line.proper(request)
+            position = {"subscription": 1, "resume_token": b"token", "epoch": 1, "lsn": 7}
+            fields, message_type = then(request)
+            line.send(request.answer({"subscribed": True, **position}) + request.answer({**fields, **position}, message_type))
+        return act
+
+    def end(_):
+        return {"code": "SUBSCRIPTION_LOST", "error": "The subscription has ended", "reason": "stale", "retryable": True}, ERROR
+
+    def change(request):
+        return {"operationType": "insert", "ns": {"db": "default", "coll": "c"}, "documentKey": {"_id": "k"},
+                "fullDocument": document(request), "timestamp": 1}, CHANGE_EVENT
+    return [Node(subscribed(end), "follower", OURS), Node(subscribed(change), cluster=OURS)]
+
+
 # Scenarios with several nodes. The wrong node is the first seed, the fastest, and of the newest epoch.
 CLUSTERS = {
     "a seed of another cluster": lambda: [
@@ -392,6 +414,7 @@ CLUSTERS = {
     "a seed without data": lambda: [Node(refuse("STALE_READ", "No data yet"), "follower", epoch=0), Node(Line.proper, cluster=OURS)],
     "replaced by another cluster": replaced,
     "read replicas": replicas,
+    "a stale follower": stale_follower,
 }
 
 

@@ -381,6 +381,17 @@ func (r runner) perform(written M) (any, error) {
 		return orNull(c.FindOneAndDelete(ctx, filter, opts...))
 	case "distinct":
 		return Distinct[any](ctx, c, text(step["field"]), filter)
+	case "watch":
+		changes, err := c.Watch(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer changes.Close()
+		change, err := changes.Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return *change.Document, nil
 	case "pages":
 		return pages(c, filter, integer(step["size"]), opts)
 	case "batch":

@@ -77,6 +77,7 @@ type ChangeStream[T any] struct {
 	conn     *conn // nil while it is not subscribed
 	waiter   *waiter
 	failures int
+	wasStale bool // the last node had stopped receiving changes, and might be selected again
 	err      error
 }
 
@@ -108,6 +109,9 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 	r := s.build().set("heartbeat_ms", heartbeatInterval.Milliseconds()).with(s.opts)
 	if s.token != nil {
 		r.set("resume_after", s.token)
+	}
+	if s.wasStale {
+		r.preference = PrimaryPreferred
 	}
 	return r.run(ctx, func(shared *conn) error {
 		// Dialing a frozen leader would take ConnectTimeout to fail. A PING detects it sooner.
@@ -183,6 +187,7 @@ func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 			break
 		}
 		s.failures++
+		s.wasStale = e.Details["reason"] == "stale"
 		delay := backoff(s.failures, 20*time.Millisecond, 2*time.Second)
 		if err := pause(ctx, time.Time{}, delay, nil); err != nil {
 			return Change[T]{}, err

@@ -25,6 +25,8 @@ final class EventSource: @unchecked Sendable {
         }
     }
     private var failureCount = 0
+    /// The last node had stopped receiving changes. The read preference might select it again.
+    private var wasStale = false
 
     init(client: NexaClient, database: String?, collection: String?, options: WatchOptions) {
         self.client = client
@@ -78,6 +80,7 @@ final class EventSource: @unchecked Sendable {
             let connection = subscription?.connection
             subscription = nil
             let refusal = NexaError(refusal: document)
+            wasStale = document["reason"]?.stringValue == "stale"
             switch refusal.code {
             case "SUBSCRIPTION_LOST", "OVERLOADED", "SHUTTING_DOWN", "STALE_READ", "NOT_LEADER":
                 if refusal.code == "NOT_LEADER", let connection {
@@ -101,14 +104,15 @@ final class EventSource: @unchecked Sendable {
     private func subscribe() async throws(NexaError) {
         guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
         let deadline = client.configuration.timeout.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
-        let connection = try await client.topology.acquire(.read(client.configuration.readPreference), deadline: deadline)
+        let preference = exchange(&wasStale, with: false) ? .primaryPreferred : client.configuration.readPreference
+        let connection = try await client.topology.acquire(.read(preference), deadline: deadline)
         guard connection.hello.hasRequestIDs else {
             throw NexaError(
                 .validation, "\(connection.host) knows no request ids, which subscriptions on a shared connection need")
         }
         let request = Request.subscribeChanges(
             database: database, collection: collection, operations: options.operations.map { .array($0.map { .string($0) }) },
-            resumeAfter: resumeAfter?.bytes)
+            resumeAfter: resumeAfter?.bytes, heartbeatMilliseconds: 10_000)
         let stream = AnswerStream(subscriptionByteCountMax: options.bufferByteCount)
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, Attempt(), StandingFields(), ticket: ticket, deadline: .max) {

@@ -66,6 +66,8 @@ class ChangeStream {
   #retryTimer = null;
   #answerTimer = null;
   #attempt = 0;
+  /** The last node had stopped receiving changes. The read preference might select it again. */
+  #wasStale = false;
   #lostAt = 0;
   #probedAt = 0;
   #ready;
@@ -171,7 +173,8 @@ class ChangeStream {
   /** Finds a node, connects and subscribes after the last received event. Never rejects. */
   async #connect() {
     try {
-      const { readPreference, database } = this.#options;
+      const { database } = this.#options;
+      const readPreference = this.#wasStale ? 'primaryPreferred' : this.#options.readPreference;
       await this.#client.ping({ readPreference });
       if (this.isClosed) return;
       const host = this.#dispatcher().topology.choose({ isWrite: false, needsPrimary: false, readPreference });
@@ -270,6 +273,7 @@ class ChangeStream {
   #lost(connection, error) {
     if (this.isClosed || connection !== this.#connection) return;
     if (final.has(error.code) || error instanceof errors.ClosedError) return this.#fail(error);
+    this.#wasStale = error.details?.reason === 'stale';
     if (this.#attempt === 0) this.#lostAt = performance.now();
     if (performance.now() - this.#lostAt > this.#options.resumeTimeoutMS) return this.#fail(error);
     this.#release(error);

@@ -236,6 +236,9 @@ describe('a hostile other side', { concurrency: 2 }, () => {
         case 'distinct':
           result = await db.collection('c').distinct('n');
           break;
+        case 'watch':
+          result = (await db.watch('c', { readPreference: 'secondary' }).next()).fullDocument;
+          break;
         case 'deleteMany':
           result = (await db.collection('c').deleteMany({})).deletedCount;
           break;

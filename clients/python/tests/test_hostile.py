@@ -61,6 +61,9 @@ async def perform(db, step):
         return await db.collection("c").distinct("n")
     if step["op"] == "deleteMany":
         return await db.collection("c").delete_many({})
+    if step["op"] == "watch":
+        async with db.collection("c").watch() as changes:
+            return (await anext(changes)).document
     async with db.find("c") as cursor:
         return await cursor.to_list(step["take"])
 

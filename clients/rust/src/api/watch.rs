@@ -145,6 +145,7 @@ impl<T> Watch<T> {
             token: None,
             after: None,
             failures: 0,
+            was_stale: false,
         };
         Self { subscription, document: PhantomData }
     }
@@ -206,6 +207,8 @@ struct Subscription {
     after: Option<Position>,
     /// The failures since the last event or heartbeat.
     failures: u32,
+    /// The last node had stopped receiving changes. `preference` might select it again.
+    was_stale: bool,
 }
 
 /// Whether another connection or another node can continue the stream.
@@ -241,10 +244,12 @@ impl Subscription {
     async fn subscribe(&mut self, deadline: Deadline) -> Result<Binary> {
         // Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
         let mut ping = Command::new(RequestType::Ping, Duration::ZERO);
-        ping.preference = Some(self.preference);
+        let preference =
+            if self.was_stale { ReadPreference::PrimaryPreferred } else { self.preference };
+        ping.preference = Some(preference);
         self.executor.execute(&ping, deadline).await?;
         let cluster = &self.executor.cluster;
-        let route = cluster.select(self.preference, deadline).await?;
+        let route = cluster.select(preference, deadline).await?;
         let mut fields = self.fields.clone();
         match &self.token {
             Some(token) => fields.set("resume_after", token),
@@ -290,7 +295,8 @@ impl Subscription {
             };
             match result {
                 Err(error) if is_resumable(&error) && !reports_mismatch(&error) => {
-                    log::debug!("resuming a change stream: {error}")
+                    log::debug!("resuming a change stream: {error}");
+                    self.was_stale = error.details().get("reason") == Some(&"stale".into());
                 }
                 result => return result.map(|event| (self, event)),
             }

@@ -27,6 +27,7 @@ async fn perform(c: &Collection, step: &Value) -> Result<Value> {
         "query" => c.find(doc! {}).to_vec().await?.into(),
         "distinct" => c.distinct::<Value>("n").await?.into(),
         "deleteMany" => c.delete_many(doc! {}).await?.into(),
+        "watch" => c.watch().await?.try_next().await?.and_then(|change| change.document).into(),
         "find" => {
             let mut cursor = c.find(doc! {}).await?;
             for _ in 0..step["take"].as_u64().unwrap() {

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.changes import backoff, event_of, is_resumable, subscription_token
+from .._core.changes import backoff, event_of, is_resumable, is_stale, subscription_token
 from .._core.engine import clock
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR
@@ -40,6 +40,7 @@ class AsyncChangeStream(Generic[T]):
         self._resources = AsyncExitStack()
         self._sink: Sink | None = None
         self._failures = 0
+        self._was_stale = False
         self._has_begun = self._is_closed = False
         token = fields.get("resume_after")
         self.resume_token: bytes | None = token if isinstance(token, bytes) else None
@@ -92,6 +93,7 @@ class AsyncChangeStream(Generic[T]):
                 self._is_closed = True
                 raise midway(error) if isinstance(error, Sent) else error from error.__cause__
             self._failures += 1
+            self._was_stale = is_stale(error)
             await asyncio.sleep(backoff(self._failures, self._runner.engine.rng))
             return None
         except BaseException:
@@ -104,7 +106,8 @@ class AsyncChangeStream(Generic[T]):
             fields["resume_after"] = self.resume_token
             fields.pop("after", None)
         database = text_of(fields.pop("database", None))
-        call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=self._preference)
+        preference = "primaryPreferred" if self._was_stale else self._preference
+        call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=preference)
         resources = self._resources
         sink, reply = await resources.enter_async_context(self._runner.subscription(call))
         if self._is_closed:

@@ -43,6 +43,11 @@ def subscription_token(answer: object) -> bytes | None:
     return token if isinstance(token, bytes) else None
 
 
+def is_stale(error: NexaError) -> bool:
+    """Whether the node has stopped receiving changes. The read preference might select it again."""
+    return isinstance(error, ServerError) and error.details.get("reason") == "stale"
+
+
 def is_resumable(error: NexaError) -> bool:
     if isinstance(error, ServerError):
         return error.code in _RESUMABLE

@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.changes import backoff, event_of, is_resumable, subscription_token
+from .._core.changes import backoff, event_of, is_resumable, is_stale, subscription_token
 from .._core.engine import clock
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR
@@ -41,6 +41,7 @@ class ChangeStream(Generic[T]):
         self._resources = ExitStack()
         self._sink: Sink | None = None
         self._failures = 0
+        self._was_stale = False
         self._has_begun = self._is_closed = False
         token = fields.get("resume_after")
         self.resume_token: bytes | None = token if isinstance(token, bytes) else None
@@ -93,6 +94,7 @@ class ChangeStream(Generic[T]):
                 self._is_closed = True
                 raise midway(error) if isinstance(error, Sent) else error from error.__cause__
             self._failures += 1
+            self._was_stale = is_stale(error)
             time.sleep(backoff(self._failures, self._runner.engine.rng))
             return None
         except BaseException:
@@ -105,7 +107,8 @@ class ChangeStream(Generic[T]):
             fields["resume_after"] = self.resume_token
             fields.pop("after", None)
         database = text_of(fields.pop("database", None))
-        call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=self._preference)
+        preference = "primaryPreferred" if self._was_stale else self._preference
+        call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=preference)
         resources = self._resources
         sink, reply = resources.enter_context(self._runner.subscription(call))
         if self._is_closed:

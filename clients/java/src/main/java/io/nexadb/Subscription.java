@@ -8,6 +8,7 @@ import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.ProtocolException;
 import io.nexadb.errors.QueueFullException;
 import io.nexadb.errors.ServerSelectionException;
+import io.nexadb.options.ReadPreference;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -59,8 +60,11 @@ final class Subscription<T> {
         if (isClosed) {
             return;
         }
+        // The read preference might select a node again that has stopped receiving changes.
+        boolean wasStale = lastError != null && "stale".equals(lastError.details().get("reason"));
+        Settings settings = wasStale ? scope.settings().with(ReadPreference.PRIMARY_PREFERRED) : scope.settings();
         Call<Frame> ping = new Call<>(
-                scope.session(), scope.settings(), new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
+                scope.session(), settings, new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
         CompletableFuture<Connection> connected = Futures.compose(ping.start(),
                 pong -> scope.session().topology.connect(ping.connection.node, made -> connection = made).ready);
         Futures.compose(connected, this::listen).whenComplete((ignored, error) -> resume(error));

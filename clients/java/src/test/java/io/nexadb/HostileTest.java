@@ -79,6 +79,11 @@ public class HostileTest {
                 case "find" -> Support.take(c.find(Filters.all()), step.get("take", long.class)).size();
                 case "distinct" -> c.distinct("n", Filters.all());
                 case "deleteMany" -> c.deleteMany(Filters.all());
+                case "watch" -> {
+                    try (ChangeStream<Document> changes = c.watch()) {
+                        yield changes.next().document();
+                    }
+                }
                 default -> throw new AssertionError(step);
             };
         } catch (NexaException e) {
