@@ -1,3 +1,4 @@
+import Glibc
 import NexaStorage
 import NexaSystem
 import NexaTestKit
@@ -86,6 +87,23 @@ private let mebibyte: UInt64 = 1 << 20
         try engine.makeCompaction().run()
         let found = try engine.contents().map { [$0.key, $0.value] }
         #expect(found == model.sorted { $0.key < $1.key }.map { [Array($0.key.utf8), Array($0.value.utf8)] })
+        try engine.close()
+    }
+
+    /// The inner write releases the ballast between the outer one's attempt and its retry.
+    @Test func oneReleaseOfTheBallastServesEveryWriteThatFoundNoSpace() throws {
+        var options = EngineOptions(memoryByteCount: 8 << 20)
+        options.backgroundWork = .manual
+        options.reserveByteCount = 0
+        let engine = try Engine.open(directory: "/data", fileSystem: CrashFileSystem(capacity: 16 << 20), options: options)
+        func write() throws {
+            if engine.spaceStatus.ballastByteCount > 0 { throw StorageError.io(operation: "write", path: "/data", errno: ENOSPC) }
+        }
+        #expect(throws: StorageError.self) { try write() }
+        try engine.usingReserve {
+            defer { #expect(throws: Never.self) { try engine.usingReserve(write) } }
+            try write()
+        }
         try engine.close()
     }
 
