@@ -36,6 +36,8 @@ struct SimulatedGrayPhase: Sendable {
     let largeLSN: LSN
     /// The read replicas that followed the leader directly, and that the members can reach.
     let promptReplicas: [Int]
+    /// The members that were cut off from the leader until now, and so follow through another.
+    let detouring: [NodeID]
     var faults: [Fault] = []
     var unhealthy: [Int] = []
     /// What the faults add to the bounds.
@@ -100,13 +102,14 @@ extension ClusterSimulation {
     // MARK: - The phase
 
     func beginGrayPhase() {
-        for a in cut.indices { for b in cut.indices { cut[a][b] = false } }
         let leader = machines.firstIndex { $0.role == .leader }!
+        let detouring = machines.indices.filter { cut[leader][$0] || cut[$0][leader] }.map { machines[$0].id }
+        for a in cut.indices { for b in cut.indices { cut[a][b] = false } }
         let direct = machines[leader].core.status().peers.map(\.node)
         var phase = SimulatedGrayPhase(
             since: now, leader: leader, epoch: machines[leader].core.vote.epoch, largeLSN: machines[leader].disk.end + 10,
             promptReplicas: machines.indices.filter { machines[$0].replica == .reachable && direct.contains(machines[$0].id) },
-            commits: [(now, judge.committedLSN)])
+            detouring: detouring, commits: [(now, judge.committedLSN)])
         for _ in 0...random.below(2) { inject(SimulatedGrayPhase.Fault.allCases.randomElement(using: &random)!, into: &phase) }
         note("gray phase: \(phase.faults), unhealthy \(phase.unhealthy)")
         report.grayFaultCount += phase.faults.count
@@ -156,7 +159,9 @@ extension ClusterSimulation {
         if all.contains(.allDisksAreSlow) { return all.allSatisfy { $0 == .allDisksAreSlow || $0 == .clockJumps } }
         if all.contains(.leaderIsSlow), all.contains(.slowLinks) { return false }
         guard fault == .leaderIsSlow || fault == .leaderIsFull else { return true }
-        return machines[phase.leader].core.status().unconnectedPeers.allSatisfy { !$0.isVoter || $0.state != "relayed" }
+        return machines[phase.leader].core.status().unconnectedPeers.allSatisfy {
+            !$0.isVoter || $0.state != "relayed" || phase.detouring.contains($0.node)
+        }
     }
 
     // MARK: - Checks
