@@ -1,5 +1,6 @@
 """Faults that leave a process alive: stalled and slow disks, slow links, wrong clocks, and a node that
 returns with an empty disk. test_gray_rounds.py mixes them, and checks the time bounds."""
+import contextlib
 import random
 import shutil
 import time
@@ -63,9 +64,9 @@ def test_what_a_stalled_leader_has_logged_is_truncated_without_a_snapshot(gray):
     c = gray(disk_mebibytes=256)
     batch = {"collection": "c", "documents": [{"pad": random.randbytes(1000)} for _ in range(200)]}
     c.delay_syncs(c[0], STALL_SECONDS)
-    with c[0].wire() as link:
+    with contextlib.ExitStack() as links:
         for _ in range(24):
-            link.send(wire.BATCH_WRITE, batch)
+            links.enter_context(c[0].wire()).send(wire.BATCH_WRITE, batch)
         new = c.wait(lambda: c.leader_among(c.members[1:]), "another leader")
     c.delay_syncs(c[0], 0)
     c.settle(new)

@@ -1,7 +1,6 @@
 import NexaCluster
 import NexaDocumentModel
 import NexaReplication
-import NexaStorage
 import NexaSystem
 import NexaWire
 
@@ -41,15 +40,16 @@ struct WriteAdmitter {
 
     /// Handles a write that the engine rejected as read-only, so nothing was committed. If the WAL
     /// was sealed after the write passed the gate, it is treated like a write that arrives after
-    /// the seal. If the disk is full, it waits once for the leader to decide on a transfer.
+    /// the seal. Otherwise it is executed once more after the leader has decided on a transfer: by
+    /// then the disk budget may also have freed space.
     @inline(never)
     func refusedAsReadOnly(_ error: DocumentError, _ call: inout Call) -> DocumentError {
         guard let replication = node.replication, !error.isWouldBlock else { return error }
-        guard node.replicationState.isClosed else {
+        guard node.replicationState.isParked || !node.replicationState.leads else {
             let changes = node.replicationState.admissionChanges
             let longest = MonotonicClock.nanoseconds() &+ ReplicationState.parkNanosecondsMax
             replication.writeWasRefused()
-            let waits = node.engine.isLowOnSpace && call.wait.gateDeadline == 0
+            let waits = call.wait.gateDeadline == 0
             return waits && (try? waitAtGate(&call, changes: changes, until: longest)) == true ? .wouldBlock : error
         }
         do throws(DocumentError) {
