@@ -1,7 +1,9 @@
 """Both MessagePack libraries give the same bytes and the same values."""
 
+import copy
 import datetime
 import math
+import pickle
 
 import msgpack
 import pytest
@@ -61,6 +63,18 @@ def test_moments_keep_their_microseconds_and_those_that_python_has_not_come_as_t
     far = msgpack.Timestamp(10**13, 5)
     packed = ENCODERS[library]({"a": moment, "b": far, "c": msgpack.ExtType(7, b"x")})
     assert DECODERS[library](packed) == {"a": moment, "b": far, "c": msgpack.ExtType(7, b"x")}
+
+
+@settings(max_examples=150, deadline=None)
+@given(st.integers(-62135596800, 253402300799) | st.integers(0, 1 << 34), st.integers(0, 999_999_999), st.binary(max_size=4))
+def test_a_timestamp_is_written_back_with_its_nanoseconds(seconds, nanoseconds, before):
+    packed = msgpack.packb([before + b"\xd7\xff", {"at": msgpack.Timestamp(seconds, nanoseconds)}])
+    for library, decode in DECODERS.items():
+        value = decode(memoryview(packed))
+        assert value[1]["at"].microsecond == nanoseconds // 1000
+        assert (type(value[1]["at"]) is datetime.datetime) == (nanoseconds % 1000 == 0)
+        for each in (value, copy.deepcopy(value), pickle.loads(pickle.dumps(value))):
+            assert ENCODERS[library](each) == packed
 
 
 def test_a_moment_without_a_time_zone_is_refused():

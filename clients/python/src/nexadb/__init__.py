@@ -59,6 +59,7 @@ from .errors import (
 from .events import CommandEvent, ConnectionEvent, Listener
 from .objectid import ObjectId
 from .options import ClientOptions
+from .precise import PreciseDateTime
 from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Key, Page, Ranking, TextHit, UpdateResult
 from .uri import ConnectionString, parse_uri
 from .vector import Vector
@@ -111,6 +112,7 @@ __all__ = [
     "OverloadedError",
     "Page",
     "PermissionError",
+    "PreciseDateTime",
     "ProtocolError",
     "QueueFullError",
     "Ranking",

@@ -1,9 +1,11 @@
 """MessagePack with `ormsgpack` if it is installed, otherwise with `msgpack`. Both give the same results.
 
-A `datetime` with a time zone becomes a timestamp (ext type -1) and is decoded as UTC. Timestamps outside the range of
-`datetime` are decoded as `msgpack.Timestamp`. A `date` becomes its midnight in UTC. `extensions` has decimals, UUIDs, ObjectIds and
-regular expressions; other ext types are decoded as `msgpack.ExtType`. Vectors and arrays of floats become float32
-bytes, other arrays become lists, and dataclasses and pydantic models become maps. The error for any other value names its path.
+A `datetime` with a time zone becomes a timestamp (ext type -1) and is decoded as UTC, as a
+`PreciseDateTime` if it has nanoseconds. Timestamps outside the range of `datetime` are decoded as
+`msgpack.Timestamp`. A `date` becomes its midnight in UTC. `extensions` has decimals, UUIDs,
+ObjectIds and regular expressions; other ext types are decoded as `msgpack.ExtType`. Vectors and
+arrays of floats become float32 bytes, other arrays become lists, and dataclasses and pydantic models
+become maps. The error for any other value names its path.
 Decoding accepts exactly one value, and its memory use is proportional to the number of received bytes.
 """
 
@@ -14,6 +16,7 @@ import dataclasses
 import enum
 import functools
 import os
+import re
 import struct
 from collections.abc import Callable, Iterable, Mapping
 from datetime import date, datetime, timedelta, timezone
@@ -22,6 +25,7 @@ from typing import Any, cast, get_args
 import msgpack
 
 from ..errors import NexaError, ProtocolError, invalid
+from ..precise import PreciseDateTime
 from ..vector import Vector, float32_bytes, is_array
 from .extensions import from_extension, to_extension
 
@@ -33,6 +37,10 @@ except ImportError:
 Timestamp: Any = msgpack.Timestamp
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _TIMESTAMP_96 = struct.Struct(">Iq")
+#: The first four bytes of whatever may be a timestamp of 8 or of 12 bytes.
+_FRACTIONS = re.compile(rb"\xff(?:(?<=\xd7\xff)(?=(....))|(?<=\xc7\x0c\xff)(?=(....)))", re.DOTALL)
+#: The attribute in which a nested dataclass keeps the stored fields that it does not declare.
+UNDECLARED_FIELDS = "_nexadb_undeclared"
 
 
 def timestamp(moment: datetime) -> msgpack.Timestamp:
@@ -59,9 +67,10 @@ def _from_extension(code: int, data: bytes) -> object:
     else:
         raise ValueError("a timestamp has 4, 8 or 12 bytes")
     try:
-        return _EPOCH + timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
+        moment = _EPOCH + timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
     except OverflowError:
         return msgpack.Timestamp(seconds, nanoseconds)
+    return PreciseDateTime.of(moment, nanoseconds % 1000) if nanoseconds % 1000 else moment
 
 
 def _plain(value: object) -> object:
@@ -76,7 +85,8 @@ def _plain(value: object) -> object:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         # A new document may have no key yet. Then the node creates one.
-        return {name: each for name, each in fields.items() if each is not None or name not in ("id", "_id")}
+        declared = {name: each for name, each in fields.items() if each is not None or name not in ("id", "_id")}
+        return declared | getattr(value, UNDECLARED_FIELDS, {})
     dump = getattr(value, "model_dump", None)
     if dump is not None:
         if not _needs_none(cast(Any, type(value))):
@@ -192,12 +202,22 @@ def _unreadable(error: BaseException) -> ProtocolError:
     return ProtocolError(f"the node sent a payload that is not MessagePack: {error}")
 
 
+def _may_have_nanoseconds(data: bytes | memoryview) -> bool:
+    found = _FRACTIONS.findall(data) if type(data) is not bytes or 0xFF in data else None
+    return (
+        any((int.from_bytes(short, "big") >> 2 if short else int.from_bytes(long, "big")) % 1000 for short, long in found) if found else False
+    )
+
+
 def _msgpack_decode(data: bytes | memoryview) -> Any:
+    """msgpack's own conversion of timestamps is much faster than `_moments`, but drops nanoseconds."""
     try:
-        try:
-            return _msgpack_unpackb(data, raw=False, strict_map_key=True, ext_hook=_from_extension, timestamp=3)
-        except OverflowError:
-            return _moments(_msgpack_unpackb(data, raw=False, strict_map_key=True, ext_hook=_from_extension, timestamp=0))
+        if not _may_have_nanoseconds(data):
+            try:
+                return _msgpack_unpackb(data, raw=False, strict_map_key=True, ext_hook=_from_extension, timestamp=3)
+            except OverflowError:
+                pass
+        return _moments(_msgpack_unpackb(data, raw=False, strict_map_key=True, ext_hook=_from_extension, timestamp=0))
     except _UNREADABLE as error:
         raise _unreadable(error) from error
 
