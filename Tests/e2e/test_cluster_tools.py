@@ -49,7 +49,8 @@ def test_status_names_a_member_that_has_founded_another_cluster(cluster):
     del c[2].options[members:members + 2]
     c[2].follows = None
     c[2].start()
-    c.wait(c[2].takes_writes, "a second cluster")
+    # It leads its own cluster only until the leader reaches it, which may be before any poll.
+    c.wait(lambda: status(c[1])[1]["n3"][1] == "belongs to another cluster", "a second cluster")
     for seeds in ([c[1]], c.nodes):
         code, rows = status(*seeds)
         assert code == 1 and rows["n3"][1] == "belongs to another cluster", rows
