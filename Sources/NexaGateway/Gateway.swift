@@ -60,6 +60,7 @@ struct Gateway: Sendable {
             } catch {
                 answer = self.answer(to: request, error, requestID)
             }
+            if exchange.json.losesTypes { answer.fields[.nexaWarning] = RequestJSON.warning }
         }
         let nanoseconds = MonotonicClock.nanoseconds() &- admission.start
         answer.fields[.requestID] = requestID

@@ -170,7 +170,7 @@ def test_the_shell_has_the_constructors_of_mongosh(node, db, name, tmp_path):
 
     assert [own(each) for each in found(f"find({{ref: ObjectId('{OID}')}}).toArray()")] == [FORMS]
     assert found(r"aggregate([{$match: {text: /^it's #\d [(]a[/]b/i}}, {$count: 'n'}]).toArray()") == [{"n": 1}]
-    assert [len(found(f"find({json.dumps({'ref': FORMS['ref']})})", *options)) for options in ([], ["--keep-types"])] == [0, 1]
+    assert [len(found(f"find({json.dumps({'ref': FORMS['ref']})})", *options)) for options in ([], ["--keep-types"])] == [1, 1]
     for wrong, message in [("ObjectId('57')", "24 hexadecimal"), ("NumberDecimal(0.1)", "in quotes"), ("ISODate('today')", "ISO 8601"),
                            ("NumberInt(2147483648)", "32 bits"), ("new Map()", "after new"), ("/a", "/pattern/")]:
         assert message in run(node, "shell", "-e", f"db.{name}.find({{a: {wrong}}})", code=2)

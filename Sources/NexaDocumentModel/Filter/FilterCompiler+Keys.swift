@@ -21,6 +21,20 @@ extension FilterCompiler {
         }
     }
 
+    /// Narrows the keys of the matches of an `$or` to those from the least lower bound of `_id`, if each
+    /// of the next `count` filters has one.
+    mutating func bindKey(toBranches count: Int, _ reader: MessagePackReader) {
+        var (reader, lowers) = (reader, [[UInt8]]())
+        for _ in 0..<count {
+            guard let branch = try? reader.readRawValue(), let condition = findValue("_id", in: branch),
+                let bound = findValue("$gt", in: condition) ?? findValue("$gte", in: condition), comparesAsKey(bound),
+                let key = DocumentKey(id: bound)
+            else { return }
+            lowers.append(key.bytes)
+        }
+        if let least = lowers.min(by: { $0.lexicographicallyPrecedes($1) }) { keyRange.require(atLeast: least) }
+    }
+
     /// Compiles `{$expr: {$gt: ["$_id", id]}}` and the other three bounds without an expression; false
     /// for any other operand. Unlike `{_id: {$gt: id}}` it compares across types, so it is how a scan
     /// of ids of several types continues after the last one.

@@ -20,6 +20,8 @@ package struct FilterCompiler {
     /// The number of `$nor` around it.
     var norCount = 0
     var geoBudget = GeoBudget()
+    /// The members of `$in` that are further readings of a `TypedForm`.
+    private var extraReadingCount = 0
 
     init(limits: FilterLimits, elementName: UnsafeRawBufferPointer? = nil) {
         self.limits = limits
@@ -103,6 +105,7 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader(), count > 0 else {
             throw refuse(name, "needs an array of at least one filter")
         }
+        if bindsKey, op == NEXA_FILTER_OR { bindKey(toBranches: count, reader) }
         let node = begin(op)
         if op == NEXA_FILTER_NOR { norCount += 1 }
         for _ in 0..<count {
@@ -213,9 +216,8 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else {
             throw refuse(name, at: path, "needs an array of values")
         }
-        guard program.members.count + count <= limits.memberCountMax else {
-            throw tooComplex("has more than \(limits.memberCountMax) values in its arrays")
-        }
+        // The three readings of a `TypedForm` count as one value.
+        try checkMemberCount(adding: count / 3 - extraReadingCount)
         var members: [UnsafeRawBufferPointer] = []
         var patterns: [UnsafeRawBufferPointer] = []
         members.reserveCapacity(count)
@@ -224,7 +226,10 @@ package struct FilterCompiler {
             if limits.refusesOperatorsInLists, MessagePackReader(member).nextKind == .map,
                 FilterCompiler.beginsWithOperator(member)
             {
-                throw refuse(name, at: path, "cannot hold operators in its array")
+                guard limits.takesReadings, let typed = members.last, TypedForm.spells(member, typed) else {
+                    throw refuse(name, at: path, "cannot hold operators in its array")
+                }
+                extraReadingCount += 2
             }
             if limits.refusesOperatorsInLists, member.kind == .ext, FilterCompiler.isRegex(member) {
                 patterns.append(member)
@@ -233,6 +238,7 @@ package struct FilterCompiler {
             members.append(member)
             noteComputedField(path.name, operand: member)
         }
+        try checkMemberCount(adding: count - extraReadingCount)
         let alternatives = patterns.isEmpty ? nil : begin(NEXA_FILTER_OR)
         let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)
@@ -270,6 +276,11 @@ package struct FilterCompiler {
 
     mutating func end(_ node: Int) {
         program.nodes[node].end = UInt32(program.nodes.count)
+    }
+
+    private func checkMemberCount(adding count: Int) throws(DocumentError) {
+        guard program.members.count + count > limits.memberCountMax else { return }
+        throw tooComplex("has more than \(limits.memberCountMax) values in its arrays")
     }
 
     func checkNodeCount() throws(DocumentError) {

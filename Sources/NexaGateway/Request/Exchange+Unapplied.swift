@@ -61,7 +61,7 @@ extension Exchange {
         try await admitSender()
         let text = try await BodyReader(self).all()
         guard text.readableBytes > 0 else { return }
-        let name = try await work(on: text.readableBytes) { () throws(Problem) in try RequestMap(try Self.parse(text)).firstName }
+        let name = try await work(on: text.readableBytes) { () throws(Problem) in try RequestMap(try json.parse(text)).firstName }
         guard let name else { return }
         throw Problem(
             .badRequest,

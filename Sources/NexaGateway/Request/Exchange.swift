@@ -18,8 +18,6 @@ struct Exchange: Sendable {
     let buffers = ExchangeBuffers()
     /// The options for writing JSON.
     let style: JSONText.Style
-    /// The options for reading JSON.
-    let types: JSONExtensions
 
     init(_ request: Request, _ route: Route, channel: any Channel, access: NodeAccess, node: NodeContext, requestID: String)
         throws(Problem)
@@ -32,9 +30,8 @@ struct Exchange: Sendable {
         parameters = try QueryParameters(request.query)
         self.route = route == .namedDocument ? try parameters.document() : route
         identity = try Identity(request.headers)
-        types = try parameters.types()
         var style: JSONText.Style = .compact
-        if !types.isEmpty { style.forms = .named }
+        if parameters.json.keepsTypes { style.forms = .named }
         switch parameters.text("bigints") {
         case nil, "number": break
         case "string": style.writesLargeIntegersAsStrings = true
@@ -45,6 +42,8 @@ struct Exchange: Sendable {
         if isDestructive || method == .put, database == "" { throw QueryParameters.bad("database", "is empty") }
         try checkParameters(isNamedByParameters: route == .namedDocument)
     }
+
+    var json: RequestJSON { parameters.json }
 
     var method: HTTPRequest.Method { request.method }
 
@@ -123,56 +122,18 @@ struct Exchange: Sendable {
     /// Reads the body as a map of fields; nil if the body is empty.
     func optionalMap() async throws(Problem) -> RequestMap? {
         let text = try await body()
-        if text.readableBytes == 0 { return nil }
+        return text.readableBytes == 0 ? nil : try await map(text)
+    }
+
+    func map(_ text: ByteBuffer, with resolver: FormResolver = FormResolver(convertsData: false)) async throws(Problem)
+        -> RequestMap
+    {
+        guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         return try await work(on: text.readableBytes) { () throws(Problem) in
-            try RequestMap(try Self.parse(text, [types, .mongoTypesInQueries]))
+            try RequestMap(try json.parse(text, as: .request, .mongoTypesInQueries, with: resolver))
         }
     }
 
     /// Reads the body as a map of fields.
-    func map() async throws(Problem) -> RequestMap {
-        guard let map = try await optionalMap() else { throw Problem(.badPayload, "The body is missing: a JSON object") }
-        return map
-    }
-
-    static func parse(_ text: ByteBuffer, _ extensions: JSONExtensions = []) throws(Problem) -> [UInt8] {
-        let output = OutputBytes(capacity: text.readableBytes + 16)
-        try parse(text, extensions, into: output)
-        return Array(output.bytes)
-    }
-
-    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
-
-    /// Appends the JSON in `text` as MessagePack. A leading byte order mark, which some Windows editors write, is ignored (RFC
-    /// 8259, 8.1).
-    static func parse(_ text: ByteBuffer, _ extensions: JSONExtensions = [], into output: OutputBytes) throws(Problem) {
-        let failure = text.withUnsafeReadableBytes { bytes -> JSONError? in
-            let hasMark = bytes.starts(with: byteOrderMark)
-            let bytes = hasMark ? UnsafeRawBufferPointer(rebasing: bytes[byteOrderMark.count...]) : bytes
-            do throws(JSONError) {
-                try JSONParser.parse(bytes, into: output, extensions: extensions)
-                return nil
-            } catch {
-                return error
-            }
-        }
-        if let failure { throw Problem(failure, of: "The body") }
-    }
-
-    /// The JSON text of a parameter as MessagePack.
-    static func parse(parameter: (name: String, text: String), _ types: JSONExtensions = []) throws(Problem) -> [UInt8] {
-        do throws(JSONError) {
-            return try JSONParser.parse(parameter.text, extensions: [types, .mongoTypes])
-        } catch {
-            throw Problem(error, of: "The parameter '\(parameter.name)'")
-        }
-    }
-}
-
-extension Problem {
-    init(_ error: JSONError, of what: String) {
-        self.init(
-            .badPayload, "\(what) is not valid JSON: \(error)",
-            details: [.init("line", .int(Int64(error.line))), .init("column", .int(Int64(error.column)))])
-    }
+    func map() async throws(Problem) -> RequestMap { try await map(try await body()) }
 }

@@ -29,20 +29,20 @@ struct QueryDescription {
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
     init(_ parameters: QueryParameters) throws(Problem) {
         if let text = parameters.first("filter", "query", "filters") {
-            filter = try Exchange.parse(parameter: text, try parameters.types())
+            filter = try parameters.json.parse(parameter: text, as: .filter)
         }
         if let text = parameters.first("sort") {
             // JSON, or the short form: field,-field
             sort =
                 text.text.first == "{" || text.text.first == "["
-                ? try Exchange.parse(parameter: text) : Self.sort(text.text)
+                ? try parameters.json.parse(parameter: text, as: .data) : Self.sort(text.text)
         }
         if let text = parameters.first("fields", "projection") {
             projection =
                 text.text.first == "{" || text.text.first == "["
-                ? try Exchange.parse(parameter: text) : Self.list(text.text)
+                ? try parameters.json.parse(parameter: text, as: .expression) : Self.list(text.text)
         }
-        if let text = parameters.first("collation") { collation = try Exchange.parse(parameter: text) }
+        if let text = parameters.first("collation") { collation = try parameters.json.parse(parameter: text, as: .data) }
         limit = try parameters.count("limit")
         skip = try parameters.count(parameters.text("skip") == nil ? "offset" : "skip") ?? 0
         try take(cursor: parameters.text("cursor"))

@@ -5,6 +5,8 @@ import NexaWire
 
 package struct QueryParameters {
     private var values: [String: String] = [:]
+    /// Reads the JSON of the parameters and of the body, as `keep_types` says.
+    private(set) var json = RequestJSON(keepsTypes: false)
 
     /// Requests with more parameters are refused.
     package static let countMax = 64
@@ -22,6 +24,7 @@ package struct QueryParameters {
             else { throw Problem(.badRequest, "The query string is not percent-encoded UTF-8") }
             guard values.updateValue(value, forKey: name) == nil else { throw Self.bad(name, "is given twice") }
         }
+        if try flag("keep_types") == true { json = RequestJSON(keepsTypes: true) }
     }
 
     var isEmpty: Bool { values.isEmpty }
@@ -30,10 +33,6 @@ package struct QueryParameters {
     func firstName(notIn known: [String]) -> String? { values.keys.filter { !known.contains($0) }.min() }
 
     package func text(_ name: String) -> String? { values[name] }
-
-    /// `keep_types` chooses Extended JSON for the request and its response alike, so that a document
-    /// can be sent back as it was received.
-    func types() throws(Problem) -> JSONExtensions { try flag("keep_types") == true ? .keptTypes : [] }
 
     package func flag(_ name: String) throws(Problem) -> Bool? {
         switch values[name] {

@@ -78,6 +78,7 @@ extension HTTPField.Name {
     static let nexaToken = Self("X-Nexa-Token")!
     static let nexaRole = Self("X-Nexa-Role")!
     static let nexaSlowDown = Self("X-Nexa-Slow-Down")!
+    static let nexaWarning = Self("X-Nexa-Warning")!
     static let nexaAfter = Self("X-Nexa-After")!
     static let nexaReadConcern = Self("X-Nexa-Read-Concern")!
     static let nexaMaxStaleness = Self("X-Nexa-Max-Staleness-Ms")!

@@ -51,7 +51,7 @@ package struct CrossOrigin: Sendable {
         guard let allowed else { return }
         answer.fields[.accessControlAllowOrigin] = allowed
         answer.fields[.accessControlExposeHeaders] =
-            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down"
+            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down, X-Nexa-Warning"
         if allowed != "*" { answer.fields[.vary] = "Origin" }
     }
 }

@@ -13,13 +13,13 @@ extension Exchange {
         try checkTagless()
         let text: ByteBuffer = try await body()
         let frame: OutputBytes = try await work(on: text.readableBytes) { () throws(Problem) in
-            try operationsFrame(database ?? self.database, try RequestMap(try Self.parse(text, types)))
+            try operationsFrame(database ?? self.database, try RequestMap(try json.parse(text, as: .request)))
         }
         let response: LocalFrame = try await ask(frame, isWrite: true)
-        let json: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in
+        let result: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in
             try batchResult(try RequestMap(Array(buffer: response.payload)))
         }
-        return finish(Answer(status: 200, json: json), response)
+        return finish(Answer(status: 200, json: result), response)
     }
 
     private func operationsFrame(_ database: String?, _ map: RequestMap) throws(Problem) -> OutputBytes {

@@ -23,7 +23,7 @@ extension Exchange {
     }
 
     private func batchFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
-        let bytes = try Self.parse(text, types)
+        let bytes = try json.parse(text)
         var map = RequestMap()
         let documents: [UInt8]?
         switch bytes.withUnsafeBytes({ MessagePackReader($0).nextKind }) {

@@ -18,7 +18,7 @@ extension Exchange {
     private func createFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
         var create = NodeRequest(.create, capacity: text.readableBytes + 256)
         create.add(target, self)
-        try create.addDocument("data", text, types)
+        try create.addDocument("data", text, json)
         try create.addWriteOptions(self)
         return create.frame()
     }
@@ -163,9 +163,9 @@ extension Exchange {
         try update.add("updates") { output throws(Problem) in
             let start = output.byteCount
             if usesOperators, text.readableBytesView.first(where: { $0 > 0x20 }) == UInt8(ascii: "[") {
-                return try Exchange.parse(text, types, into: output)
+                return try json.parse(text, as: .update, into: output)
             }
-            try NodeRequest.write(document: text, types, into: output)
+            try NodeRequest.write(document: text, json, as: usesOperators ? .update : .data, into: output)
             try Self.checkUpdates(UnsafeRawBufferPointer(rebasing: output.bytes[start...]), usesOperators)
         }
         if let ifMatch { update.add("if_match", ifMatch) }
@@ -221,14 +221,16 @@ extension Exchange {
 
 extension NodeRequest {
     /// Adds JSON text, which has to be an object.
-    mutating func addDocument(_ field: StaticString, _ text: ByteBuffer, _ types: JSONExtensions) throws(Problem) {
-        try add(field) { output throws(Problem) in try Self.write(document: text, types, into: output) }
+    mutating func addDocument(_ field: StaticString, _ text: ByteBuffer, _ json: RequestJSON) throws(Problem) {
+        try add(field) { output throws(Problem) in try Self.write(document: text, json, into: output) }
     }
 
-    static func write(document text: ByteBuffer, _ types: JSONExtensions, into output: OutputBytes) throws(Problem) {
+    static func write(
+        document text: ByteBuffer, _ json: RequestJSON, as role: FormResolver.Role = .data, into output: OutputBytes
+    ) throws(Problem) {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         let start = output.byteCount
-        try Exchange.parse(text, types, into: output)
+        try json.parse(text, as: role, into: output)
         guard MessagePackReader(output.bytes, position: start).nextKind == .map else {
             throw Problem(.badPayload, "The body must be a JSON object")
         }

@@ -15,7 +15,18 @@ extension Exchange {
     /// POST /collections/{c}/indexes: answers when the index is built or the request's time limit has passed; `state` says
     /// which.
     func createIndex(_ target: Target) async throws(Problem) -> Answer {
-        let map = try await map()
+        let text = try await body()
+        do throws(Problem) {
+            return try await createIndex(
+                target, try await map(text, with: FormResolver(convertsData: false, storesFilters: true)))
+        } catch {
+            // An index that was defined with the conversions of Extended JSON before is not a conflict.
+            guard error.code == ErrorCode.conflict.rawValue, !json.keepsTypes else { throw error }
+            return try await createIndex(target, try RequestMap(try json.parse(text, .mongoTypes)))
+        }
+    }
+
+    private func createIndex(_ target: Target, _ map: RequestMap) async throws(Problem) -> Answer {
         try map.check(
             onlyHas: "keys", "key", "fields", "name", "unique", "sparse", "filter", "filters", "expire_after", "vector", "text",
             "wait", "collation")

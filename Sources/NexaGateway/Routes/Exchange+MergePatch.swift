@@ -12,7 +12,7 @@ extension Exchange {
     func mergePatch(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let text = try await body()
         let patch = try await work(on: text.readableBytes) { () throws(Problem) in
-            let patch = try Self.parse(text, types).withUnsafeBytes { try? MessagePackValue(decoding: $0) }
+            let patch = try json.parse(text).withUnsafeBytes { try? MessagePackValue(decoding: $0) }
             guard let patch, patch.mapValue != nil else {
                 throw Problem(.badPayload, "A merge patch for a document must be a JSON object")
             }

@@ -101,7 +101,7 @@ final class LineBatches: @unchecked Sendable {
             start = end
             do throws(Problem) {
                 let byteCount = batch.documents.byteCount
-                try NodeRequest.write(document: line, exchange.types, into: batch.documents)
+                try NodeRequest.write(document: line, exchange.json, into: batch.documents)
                 guard batch.documents.byteCount <= documentByteCountMax else {
                     batch.documents.truncate(to: byteCount)
                     throw Problem(.tooLarge, "The document has more than \(documentByteCountMax) bytes (max-frame)")

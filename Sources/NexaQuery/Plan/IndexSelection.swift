@@ -95,7 +95,10 @@ extension MatchScan {
         var rejectedRanges: IndexRanges?
         let isTextHinted: Bool = text != nil && request.hint != nil
         if request.behind == nil, !isTextHinted, request.hint != nil || (collection.hasKeptIndexes && !isKeyRead) {
-            let bounds: FilterBounds = bounds ?? filter.bounds()
+            var bounds: FilterBounds = bounds ?? filter.bounds()
+            if request.count != nil, let first = request.order?.first {
+                bounds = try bounds.withPresentValues(for: first, engine, collection, snapshot, reader)
+            }
             let cached = CachedPlans(engine, collection, bounds, request, snapshot, reader)
             if let (scan, plan, isCountable) = try cached?.find() {
                 self.init(.index(scan), filter, plan, presence, isCountable: isCountable && presence == nil)

@@ -6,7 +6,7 @@ extension ShellParser {
         guard scanner.take(".") else { throw scanner.problem("expected '.' and a method, as in db.\(collection).find()") }
         let start = scanner.position
         guard let method = scanner.name() else { throw scanner.problem("expected a method, such as find") }
-        let arguments = try arguments()
+        let arguments = try arguments(of: method)
         if let change = try changeByFilter(method, collection, arguments) { return change }
         if let command = try indexCall(method, collection, arguments) { return try explained(command, method) }
         if let read = try readCall(method, collection, arguments) { return read }
@@ -94,7 +94,7 @@ extension ShellParser {
     private mutating func chain(_ first: ShellCommand.Find) throws(TextProblem) -> ShellCommand {
         var find = first
         while let (method, start) = try link() {
-            let arguments = try arguments()
+            let arguments = try arguments(of: method)
             if ShellWords.chainMethods.contains(method) { try checkLink(method, arguments) }
             switch method {
             case "sort": find.sort = try value(arguments, 0, "fields with 1 or -1")
@@ -125,13 +125,13 @@ extension ShellParser {
             while let (method, start) = try link() {
                 let known: [String] = ["pretty", "toArray"]
                 guard known.contains(method) else { throw unknown("method of an aggregate", method, among: known, at: start) }
-                try checkLink(method, try arguments())
+                try checkLink(method, try arguments(of: method))
             }
             return command
         default: return command
         }
         guard let (method, start) = try link() else { return command }
-        let arguments = try arguments()
+        let arguments = try arguments(of: method)
         guard method == "explain" else { throw unknown("method of a \(search)", method, among: ["explain"], at: start) }
         try checkLink(method, arguments)
         return explained

@@ -5,6 +5,7 @@ import NexaWire
 /// JavaScript: there are no variables, functions or operators.
 package struct ShellParser {
     var scanner: RelaxedJSON
+    var forms = Forms()
 
     private init(_ text: String) { scanner = RelaxedJSON(text) }
 
@@ -17,7 +18,7 @@ package struct ShellParser {
             parser.scanner.skipSpace()
             while parser.scanner.take(";") { parser.scanner.skipSpace() }
             if parser.scanner.isAtEnd { return commands }
-            commands.append(try parser.statement())
+            commands.append(try keepsTypes ? parser.statement() : parser.statementWithForms())
             try parser.expectEnd()
         }
     }
@@ -32,7 +33,7 @@ package struct ShellParser {
         }
     }
 
-    private mutating func statement() throws(TextProblem) -> ShellCommand {
+    mutating func statement() throws(TextProblem) -> ShellCommand {
         let start = scanner.position
         if scanner.take(".") { return try dotCommand(at: start) }
         guard let word = scanner.name() else { throw scanner.problem("expected a command; try help") }
@@ -59,7 +60,7 @@ package struct ShellParser {
             guard let type = MessageType.allCases.first(where: { $0.isRequest && $0 != .cursorCredit && $0.name == word }) else {
                 throw unknown("command", word, among: ShellWords.commands + ShellWords.messages, at: start)
             }
-            let payload: MessagePackValue = try payload()
+            let payload = try resolveForms([try payload()], of: word, at: start)[0]
             try checkFields(payload, of: type, at: start)
             return .raw(type, payload)
         }

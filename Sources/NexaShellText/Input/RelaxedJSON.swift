@@ -14,6 +14,8 @@ package struct RelaxedJSON {
     private var path: [String] = []
     /// Whether `{$oid: ...}` and its like keep their types.
     package var keepsTypes = false
+    /// Whether they otherwise remain maps, for a `FormResolver`, instead of being converted.
+    package var defersTypes = false
     private static let nestingMax = 100
 
     package init(_ text: String, position: Int = 0) {
@@ -22,12 +24,17 @@ package struct RelaxedJSON {
     }
 
     /// Parses `text`, which has to be exactly one value.
-    package static func parse(_ text: String) throws(TextProblem) -> MessagePackValue {
+    package static func parse(_ text: String, as role: FormResolver.Role = .data) throws(TextProblem) -> MessagePackValue {
         var scanner = RelaxedJSON(text)
+        scanner.defersTypes = role != .data
         let value = try scanner.value()
         scanner.skipSpace()
         guard scanner.isAtEnd else { throw scanner.problem("expected nothing more after the value") }
-        return value
+        guard scanner.defersTypes else { return value }
+        var resolver = FormResolver(convertsData: true)
+        do throws(JSONError) { return try resolver.resolve(value, as: role) } catch {
+            throw scanner.problem(error.message, at: 0)
+        }
     }
 
     // MARK: Scanning
@@ -189,8 +196,8 @@ package struct RelaxedJSON {
         else { return nil }
         do throws(JSONError) {
             // In an array, because the parser takes a map at the top level for a document.
-            let bytes = try JSONParser.parse(
-                JSONText.write(.array([.map(entries)])), extensions: keepsTypes ? .keptTypes : .mongoTypes)
+            let extensions: JSONExtensions = keepsTypes ? .keptTypes : defersTypes ? [.mongoTypes, .deferredTypes] : .mongoTypes
+            let bytes = try JSONParser.parse(JSONText.write(.array([.map(entries)])), extensions: extensions)
             guard case .array(let values) = try? MessagePackValue(decoding: bytes) else { return nil }
             if case .map = values[0] { return nil }
             return values[0]

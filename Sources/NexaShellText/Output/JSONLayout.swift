@@ -5,20 +5,14 @@ import NexaWire
 package struct JSONLayout {
     private static let indent = 2
 
-    private var style: JSONText.Style = JSONText.Style()
+    private let style: JSONText.Style
 
     /// `value` in lines of about `width` columns.
     package static func pretty(_ value: MessagePackValue, width: Int = 100, forms: JSONText.Forms = .named) -> String {
-        var layout: JSONLayout = JSONLayout()
-        layout.style.forms = forms
-        return layout.lines(value, indent: 0, width: width)
+        JSONLayout(style: .exact(forms)).lines(value, indent: 0, width: width)
     }
 
-    private func text(_ value: MessagePackValue) -> String {
-        let output: OutputBytes = OutputBytes()
-        value.encoded().withUnsafeBytes { try? JSONText.write($0, into: output, style: style) }
-        return output.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
-    }
+    private func text(_ value: MessagePackValue) -> String { JSONText.write(value, style: style) }
 
     private func lines(_ value: MessagePackValue, indent: Int, width: Int) -> String {
         let line = text(value)

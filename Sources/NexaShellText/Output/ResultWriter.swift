@@ -41,7 +41,7 @@ package struct ResultWriter {
             let text = JSONLayout.pretty(
                 value, width: min(width ?? Self.jsonWidthMax, Self.jsonWidthMax), forms: isForTerminal ? .constructors : .named)
             emit(TerminalText.visible(text, keepsLineEnds: true))
-        case .jsonl: emit(TerminalText.visible(JSONText.write(value)))
+        case .jsonl: emit(TerminalText.visible(JSONText.write(value, style: .exact(.named))))
         case .line: addLines(value)
         case .box, .csv, .rawCSV, .markdown:
             held.append(value)

@@ -45,7 +45,7 @@ struct Table {
         if case .ext(let type, let body) = value, let typed = body.withUnsafeBytes({ TypedValue(type: type, body: $0) }) {
             return typed.text
         }
-        let text = JSONText.write(value)
+        let text = JSONText.write(value, style: .exact(.named))
         if case .ext(-1, _) = value, let date = text.split(separator: "\"").dropFirst(3).first { return String(date) }
         return text
     }

@@ -39,7 +39,7 @@ struct Watch: ParsableCommand {
             let topology: Topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
             let stream: ResumingChangeStream = try ResumingChangeStream(
                 topology, fields: fields, resumeAfter: token, notify: Console.note)
-            for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()))) }
+            for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()), style: .exact(.named))) }
         }
     }
 

@@ -61,7 +61,7 @@ extension ShellSession {
         }
         var options = ["unique", "sparse"].filter { index[$0] == true }
         if let seconds = index["expire_after"]?.intValue { options.append("expire after \(seconds) s") }
-        if let filter = index["filters"] { options.append(JSONText.write(filter)) }
+        if let filter = index["filters"] { options.append(JSONText.write(filter, style: .exact(.constructors))) }
         if let collation = index["collation"] { options.append("collation \(JSONText.write(collation))") }
         if let vector = index["vector"] {
             let names = ["metric", "dimensions", "precision"]

@@ -28,7 +28,7 @@ extension ShellSession {
                 if try !execute(command, from: text) { return false }
             } catch {
                 // That a document is missing is a result on which the transaction may build.
-                if case .get = command, error == ToolExit.notFound { throw error }
+                if command.isGet, error == ToolExit.notFound { throw error }
                 failTransaction()
                 throw error
             }

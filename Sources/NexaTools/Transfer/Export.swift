@@ -89,7 +89,7 @@ struct Export: ParsableCommand {
         }
         var plan = ExportPlan(collection: collection, format: format, path: file)
         plan.database = database
-        plan.filter = try filter.map { try Self.json($0, "--filter") }
+        plan.filter = try filter.map { try Self.json($0, "--filter", as: .filter) }
         plan.sort = try sort.map { $0.hasPrefix("{") || $0.hasPrefix("[") ? try Self.json($0, "--sort") : .string($0) }
         plan.limit = limit
         plan.fields = fields?.split(separator: ",").map(String.init) ?? []
@@ -107,9 +107,9 @@ struct Export: ParsableCommand {
         return plan
     }
 
-    private static func json(_ text: String, _ option: String) throws -> MessagePackValue {
+    private static func json(_ text: String, _ option: String, as role: FormResolver.Role = .data) throws -> MessagePackValue {
         do throws(TextProblem) {
-            return try RelaxedJSON.parse(text)
+            return try RelaxedJSON.parse(text, as: role)
         } catch {
             throw ValidationError("\(option):\n\(error.pointing(into: text))")
         }
@@ -144,7 +144,9 @@ struct Export: ParsableCommand {
             notes.append("warning: the file is not compressed: export compresses .gz and .zst, not \(ending)")
         }
         if !summary.indexes.isEmpty {
-            let statements: [String] = summary.indexes.map { "\n  CREATE_INDEX " + JSONText.write($0) }
+            let statements: [String] = summary.indexes.map {
+                "\n  CREATE_INDEX " + JSONText.write($0, style: .exact(.constructors))
+            }
             notes.append("indexes are not exported; to recreate them after an import, run in nexadb shell:" + statements.joined())
         }
         return notes

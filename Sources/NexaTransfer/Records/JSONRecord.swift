@@ -14,7 +14,7 @@ enum JSONRecord {
         throws(RecordProblem)
     {
         do throws(JSONError) {
-            return try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
+            return _ = try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
         } catch {}
         do throws(JSONError) {
             try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips])

@@ -10,10 +10,13 @@ package struct JSONExtensions: OptionSet, Sendable {
     /// Deviations from JSON that other parsers accept and that have only one meaning: comments, a comma behind the last element
     /// or value, tabs in strings, NaN and Infinity, the separators of RFC 7464, byte order marks between values.
     package static let slips = JSONExtensions(rawValue: 2)
-    /// `mongoTypes` in the filter or pipeline of a request, but not in the documents that it stores.
+    /// `mongoTypes` and `deferredTypes` in the filter or pipeline of a request, but not in the
+    /// documents that it stores.
     package static let mongoTypesInQueries = JSONExtensions(rawValue: 4)
     /// `mongoTypes` everywhere, and decimals, UUIDs, ObjectIds and regular expressions keep their types (`TypedValue`).
     package static let keptTypes = JSONExtensions(rawValue: 8)
+    /// `mongoTypes` leaves each `TypedForm` a map, for a `FormResolver`.
+    package static let deferredTypes = JSONExtensions(rawValue: 16)
 }
 
 /// Blanks, comments and separators between values.

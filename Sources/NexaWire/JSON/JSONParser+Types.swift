@@ -4,17 +4,18 @@
 extension JSONParser {
     /// Replaces the map of one or two entries at `start` by the value that it stands for, if there is one. Reads only as much of
     /// it as that takes, because such maps may be nested and large. `open`: where the map begins in the text.
-    func replaceTyped(from start: Int, count: Int, open: Int, isDocument: Bool) throws(JSONError) {
-        guard output.bytes[start + 2] == UInt8(ascii: "$") else { return }
+    /// Returns whether it has replaced the map.
+    mutating func replaceTyped(from start: Int, count: Int, open: Int, isDocument: Bool) throws(JSONError) -> Bool {
+        guard output.bytes[start + 2] == UInt8(ascii: "$") else { return false }
         var reader = MessagePackReader(output.bytes, position: start + 1)
-        guard let key = try? reader.readString() else { return }
-        if readsMongoTypes && firstKeyIsEscaped(open) { return }
+        guard let key = try? reader.readString() else { return false }
+        if readsMongoTypes && firstKeyIsEscaped(open) { return false }
         var replacement = count == 1 ? try own(key, reader) : nil
         if replacement == nil && !(readsMongoTypes && isDocument) {
             do throws(MongoTypes.Fault) {
                 if count == 1 && key == "$date" {
                     replacement = try MongoTypes.date(&reader)
-                } else if readsMongoTypes {
+                } else if readsMongoTypes, !defersTypes || MongoTypes.keptValue(key, reader, entryCount: count) == nil {
                     if keepsTypes && count == 1 { replacement = try MongoTypes.typedValue(key, reader)?.value }
                     if replacement == nil {
                         replacement = try MongoTypes.value(key, reader, entryCount: count, keepsTypes: keepsTypes)
@@ -24,9 +25,13 @@ extension JSONParser {
                 throw self.error(error.reason, at: open)
             }
         }
-        guard let replacement else { return }
+        guard let replacement else {
+            if !keepsTypes, MongoTypes.namesType(key, reader, entryCount: count), !firstKeyIsEscaped(open) { formCount += 1 }
+            return false
+        }
         output.truncate(to: start)
         replacement.encode(into: output)
+        return true
     }
 
     private func firstKeyIsEscaped(_ open: Int) -> Bool {

@@ -11,6 +11,9 @@ package struct JSONParser {
     private let depthMax: Int
     private(set) var readsMongoTypes: Bool
     let keepsTypes: Bool
+    let defersTypes: Bool
+    /// The maps of Extended JSON that have remained maps.
+    var formCount = 0
     private let readsQueries: Bool
     private let forgivesSlips: Bool
     let output: OutputBytes
@@ -39,9 +42,11 @@ package struct JSONParser {
     }
 
     /// Appends the MessagePack bytes of the one JSON value in `text` to `output`; on failure `output` is as before.
+    /// Returns the number of maps of Extended JSON that `extensions` has left maps.
+    @discardableResult
     package static func parse(
         _ text: UnsafeRawBufferPointer, into output: OutputBytes, depthMax: Int = nestingDepthMax, extensions: JSONExtensions = []
-    ) throws(JSONError) {
+    ) throws(JSONError) -> Int {
         let start = output.byteCount
         var parser = JSONParser(text: text, depthMax: depthMax, extensions: extensions, output: output)
         do throws(JSONError) {
@@ -52,6 +57,7 @@ package struct JSONParser {
             if let fault = status.error {
                 throw JSONError(message: fault.message, line: 1, column: 1, status: status)
             }
+            return parser.formCount
         } catch {
             output.truncate(to: start)
             throw error
@@ -64,6 +70,7 @@ package struct JSONParser {
         keepsTypes = extensions.contains(.keptTypes)
         readsMongoTypes = keepsTypes || extensions.contains(.mongoTypes)
         readsQueries = !keepsTypes && extensions.contains(.mongoTypesInQueries)
+        defersTypes = readsQueries || (!keepsTypes && extensions.contains(.deferredTypes))
         forgivesSlips = extensions.contains(.slips)
         self.output = output
     }
@@ -131,7 +138,7 @@ package struct JSONParser {
 
     private mutating func object(depth: Int) throws(JSONError) {
         guard depth < depthMax else { throw error("nesting is deeper than \(depthMax)") }
-        let open = position
+        let (open, formsBefore) = (position, formCount)
         position += 1
         let start = output.byteCount
         output.appendU8(0x80)
@@ -151,8 +158,8 @@ package struct JSONParser {
             guard take("}") else { throw error("',' or '}' is missing") }
         }
         closeContainer(at: start, count: count, fix: 0x80, wide: 0xDE)
-        if count == 1 || (count == 2 && readsMongoTypes) {
-            try replaceTyped(from: start, count: count, open: open, isDocument: depth == 0)
+        if count == 1 || count == 2, try replaceTyped(from: start, count: count, open: open, isDocument: depth == 0) {
+            formCount = formsBefore
         }
     }
 

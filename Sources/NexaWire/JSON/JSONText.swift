@@ -56,6 +56,13 @@ package enum JSONText {
         /// For programs: exact, without blanks.
         package static let compact = Style(isExact: true, isCompact: true)
 
+        /// For values that may be pasted into a statement or a request.
+        package static func exact(_ forms: Forms) -> Style {
+            var style = Style(isExact: true)
+            style.forms = forms
+            return style
+        }
+
         /// For files: what an import makes of it equals what was written.
         package static let file = Style(isExact: true, marksPlainMaps: true)
     }
@@ -97,9 +104,13 @@ package enum JSONText {
 
     /// The JSON text of `value`.
     package static func write(_ value: MessagePackValue, indent: Int? = nil) -> String {
-        let bytes = value.encoded()
-        let text = bytes.withUnsafeBytes { raw in (try? write(raw, indent: indent)) ?? [] }
-        return String(decoding: text, as: UTF8.self)
+        write(value, style: Style(indent: indent))
+    }
+
+    package static func write(_ value: MessagePackValue, style: Style) -> String {
+        let output = OutputBytes()
+        value.encoded().withUnsafeBytes { try? write($0, into: output, style: style) }
+        return output.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
     }
 }
 

@@ -73,6 +73,21 @@ package enum MongoTypes {
         return value
     }
 
+    /// The typed value that the map stands for if types are kept; nil if it is malformed.
+    static func keptValue(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> TypedValue? {
+        if entryCount == 1, let value = try? typedValue(key, reader) { return value }
+        guard key == "$binary" || key == "$type",
+            case .ext(_, let bytes)? = try? value(key, reader, entryCount: entryCount, keepsTypes: true)
+        else { return nil }
+        return .uuid(bytes)
+    }
+
+    /// Whether the map is a well-formed value of another type if types are kept.
+    static func namesType(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> Bool {
+        keptValue(key, reader, entryCount: entryCount) != nil
+            || (try? value(key, reader, entryCount: entryCount, keepsTypes: true)) != .none
+    }
+
     /// The strings of a map that has these two keys, in either order.
     private static func pair(_ first: String, _ second: String, _ reader: inout MessagePackReader) -> (String, String)? {
         guard (try? reader.readMapHeader()) == 2, let key = text(&reader), let value = text(&reader),
@@ -107,7 +122,7 @@ package enum MongoTypes {
     }
 
     /// A decimal has up to 34 digits, a double 17 at most: what has more would be stored as another number.
-    private static func decimal(_ text: String) throws(Fault) -> MessagePackValue? {
+    static func decimal(_ text: String) throws(Fault) -> MessagePackValue? {
         guard let number = double(text) else { return nil }
         guard !number.isFinite || significand(text) == significand(number.description) else { throw lossy(text) }
         guard number.isFinite || !isDecimal(text) else { throw lossy(text) }

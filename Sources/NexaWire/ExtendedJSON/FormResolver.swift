@@ -1,0 +1,179 @@
+/// Resolves the `TypedForm`s of a request from HTTP or a tool that does not keep types.
+///
+/// In a condition a form matches each of its readings. Anywhere else it has one meaning, the one that
+/// released programs rely on; that loses the type, which `losesTypes` reports.
+package struct FormResolver: Sendable {
+    /// What a value is in its request.
+    package enum Role: Sendable { case request, filter, update, expression, data }
+
+    /// Whether forms in documents and updates are converted. Otherwise they remain objects.
+    var convertsData: Bool
+    /// Filters are for a partial index. Every member of a cluster compiles those, and older versions
+    /// refuse an object with a `$` in `$in`.
+    let storesFilters: Bool
+    var hasConditions = false
+    var hasLostTypes = false
+    private var upserts = false
+
+    package init(convertsData: Bool, storesFilters: Bool = false) {
+        (self.convertsData, self.storesFilters) = (convertsData, storesFilters)
+    }
+
+    /// Whether a form was taken as something else than its typed value. An upsert inserts conversions.
+    package var losesTypes: Bool { hasLostTypes || (upserts && hasConditions) }
+
+    package mutating func resolve(_ value: MessagePackValue, as role: Role) throws(JSONError) -> MessagePackValue {
+        switch role {
+        case .request: try request(value)
+        case .filter: try converting { resolver throws(JSONError) in try resolver.filter(value) }
+        case .update: try update(value)
+        case .expression: try expression(value)
+        case .data: try data(value)
+        }
+    }
+
+    /// False if all forms in `value` are data, which saves decoding a large batch of documents.
+    package static func mayHaveConditions(_ value: UnsafeRawBufferPointer, as role: Role) -> Bool {
+        guard role == .request, let operations = findValue("operations", in: value) else { return role != .data }
+        var reader = MessagePackReader(operations)
+        return (0..<((try? reader.readArrayHeader()) ?? 0)).contains { _ in
+            guard let operation = try? reader.readRawValue() else { return false }
+            return ["filter", "filters", "updates"].contains { findValue($0, in: operation) != nil }
+        }
+    }
+
+    /// The fields of the protocol, of HTTP bodies and of the shell's options.
+    private mutating func request(_ request: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        if request.arrayValue != nil { return try request.mapChildren { each throws(JSONError) in try self.request(each) } }
+        if TypedForm(request) != nil { return try data(request) }
+        if request["upsert"] == true { upserts = true }
+        return try request.mapValues { name, value throws(JSONError) in
+            switch name {
+            case "filter", "filters", "query", "partialFilterExpression", "arrayFilters": try resolve(value, as: .filter)
+            case "pipeline", "stages": try converting { resolver throws(JSONError) in try resolver.expression(value) }
+            case "projection", "fields": try expression(value)
+            case "update", "updates": try update(value)
+            case "validator": try schema(value)
+            case "operations", "updateOne", "updateMany", "replaceOne", "deleteOne", "deleteMany": try self.request(value)
+            default: try data(value)
+            }
+        }
+    }
+
+    /// Queries convert their constants in every interface.
+    private mutating func converting(_ body: (inout Self) throws(JSONError) -> MessagePackValue) throws(JSONError)
+        -> MessagePackValue
+    {
+        let before = convertsData
+        convertsData = true
+        defer { convertsData = before }
+        return try body(&self)
+    }
+
+    mutating func data(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        guard let form = TypedForm(value) else {
+            if TypedForm.read(value, MongoTypes.namesType) == true { hasLostTypes = true }
+            return try value.mapChildren { each throws(JSONError) in try data(each) }
+        }
+        hasLostTypes = true
+        return convertsData ? try form.conversion() : value
+    }
+
+    private mutating func update(_ update: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        if update.arrayValue != nil { return try expression(update) }
+        if TypedForm(update) != nil { return try data(update) }
+        return try update.mapValues { name, operand throws(JSONError) in
+            switch name {
+            case "$arrayFilters": try resolve(operand, as: .filter)
+            case "$pull": try operand.mapChildren { each throws(JSONError) in try elementCondition(each) }
+            case "$pullAll": operand.mapChildren { $0.arrayValue.map { .array($0.flatMap(TypedForm.readings)) } ?? $0 }
+            default: try data(operand)
+            }
+        }
+    }
+
+    private mutating func schema(_ schema: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        if schema.arrayValue != nil { return try schema.mapChildren { each throws(JSONError) in try self.schema(each) } }
+        return try schema.mapValues { keyword, value throws(JSONError) in
+            if keyword == "enum", let members = value.arrayValue, TypedForm.occurs(in: value) {
+                return .array(members.flatMap(Self.enumMembers).distinct())
+            }
+            guard let form = TypedForm(value) else { return try self.schema(value) }
+            let isLower = keyword == "minimum" ? schema["exclusiveMinimum"] != true : schema["exclusiveMaximum"] == true
+            guard let bound = form.bound(isLower: isLower) else { return try data(value) }
+            return keyword == "multipleOf" ? form.typed.value : bound
+        }
+    }
+
+    /// The members of `enum` have to differ in value, which the decimal 2.5 and its double do not.
+    private static func enumMembers(_ value: MessagePackValue) -> [MessagePackValue] {
+        var readings = TypedForm.readings(of: value)
+        guard readings.count == 3 else { return readings }
+        let (converted, typed) = (readings[0].encoded(), readings[1].encoded())
+        if converted.withUnsafeBytes({ left in typed.withUnsafeBytes { valuesAreEqual(left, $0) } }) { readings.remove(at: 1) }
+        return readings
+    }
+
+    // MARK: Pipelines and expressions
+
+    mutating func expression(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        if TypedForm(value) != nil { return try data(value) }
+        if value.arrayValue != nil { return try value.mapChildren { each throws(JSONError) in try expression(each) } }
+        if let entries = value.mapValue, entries.count == 1, let name = entries[0].key.stringValue,
+            let operands = entries[0].value.arrayValue, operands.count == 2, let rewritten = try comparison(name, operands)
+        {
+            return rewritten
+        }
+        return try value.mapValues { name, operand throws(JSONError) in
+            switch name {
+            case "$match": try resolve(operand, as: .filter)
+            case "$elemMatch": try elementCondition(operand)
+            case "$literal": try data(operand)
+            case "$geoNear", "$graphLookup":
+                try operand.mapValues { option, value throws(JSONError) in
+                    try resolve(value, as: option == "query" || option == "restrictSearchWithMatch" ? .filter : .expression)
+                }
+            default: try expression(operand)
+            }
+        }
+    }
+
+    /// A comparison with a form; nil for any other expression.
+    private mutating func comparison(_ name: String, _ operands: [MessagePackValue]) throws(JSONError) -> MessagePackValue? {
+        func constant(_ operand: MessagePackValue) -> MessagePackValue? {
+            guard let literal = operand["$literal"] else { return TypedForm(operand) == nil ? .none : operand }
+            return TypedForm.occurs(in: literal) ? literal : .none
+        }
+        func literals(_ value: MessagePackValue) -> [MessagePackValue] { TypedForm.readings(of: value).map { ["$literal": $0] } }
+        func call(_ name: String, _ operands: [MessagePackValue]) -> MessagePackValue { .map([.init(name, .array(operands))]) }
+
+        if name == "$in", constant(operands[0]) == .none {
+            if let members = constant(operands[1])?.arrayValue {
+                return call(name, [try expression(operands[0]), ["$literal": .array(members.flatMap(TypedForm.readings))]])
+            }
+            guard let members = operands[1].arrayValue else { return .none }
+            var all: [MessagePackValue] = []
+            for member in members {
+                if let value = constant(member) { all += literals(value) } else { all.append(try expression(member)) }
+            }
+            return call(name, [try expression(operands[0]), .array(all)])
+        }
+        guard ["$eq", "$ne", "$in", "$gt", "$gte", "$lt", "$lte", "$cmp"].contains(name),
+            let side = operands.firstIndex(where: { constant($0) != .none }), let value = constant(operands[side]),
+            constant(operands[1 - side]) == .none
+        else { return .none }
+        let other = try expression(operands[1 - side])
+        switch name {
+        case "$eq": return call("$in", [other, .array(literals(value))])
+        case "$ne": return call("$not", [call("$in", [other, .array(literals(value))])])
+        case "$in": return call("$or", literals(value).map { call(name, [$0, other]) })
+        default:
+            guard let form = TypedForm(value) else { return .none }
+            let branches = [TypedForm.Reading.typed, .converted].map { reading in
+                let bound: MessagePackValue = ["$literal": form.value(reading)]
+                return call(name, side == 0 ? [bound, other] : [other, bound])
+            }
+            return call("$cond", [call("$eq", [["$type": [other]], .string("\(form.typed.typeName)")])] + branches)
+        }
+    }
+}
