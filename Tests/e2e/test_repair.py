@@ -74,6 +74,14 @@ class Rot:
         self.node.wait_until(found, "report of the damage")
         return self
 
+    def is_repaired(self) -> bool:
+        """Strikes again if a compaction has replaced the table: a repair is counted before it removes any file."""
+        is_gone = not self.victim or not self.victim.exists()
+        count = repairs(self.node)
+        if is_gone and count == 0:
+            self.strike()
+        return count == 1
+
 
 def is_whole(path: Path) -> bool:
     return tool("dump", "sst", str(path)).returncode == 0
@@ -129,10 +137,8 @@ def test_damaged_members_repair_themselves_under_load(cluster, victims):
     load.start()
     try:
         c.wait(lambda: len(load.acknowledged) > 10, "writes")
-        for index in victims:
-            Rot(c[index]).until_found()
-        for index in victims:
-            c.wait(lambda: repairs(c[index]) == 1, f"repair of {c[index].name}", within=60)
+        for rot in [Rot(c[index]).until_found() for index in victims]:
+            c.wait(rot.is_repaired, f"repair of {rot.node.name}", within=60)
         count = len(load.acknowledged)
         c.wait(lambda: len(load.acknowledged) > count + 10, "writes after the repair")
     finally:
