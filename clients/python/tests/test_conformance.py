@@ -4,10 +4,11 @@ import asyncio
 import copy
 import itertools
 import json
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from faces import FLAVOURS, client
+from faces import FLAVOURS, Blocking, client, finish
 from shared_values import holds, value_of
 
 from nexadb import NexaError, UpdateResult
@@ -45,6 +46,14 @@ class Runner:
             for _ in range(step["times"]):
                 for each in step["steps"]:
                     await self.do(each)
+            return
+        if op == "concurrently":
+            tasks = [self.do({**step, "op": "repeat", "times": 1}) for _ in range(step["times"])]
+            if isinstance(self.db, Blocking):
+                with ThreadPoolExecutor(len(tasks)) as pool:
+                    list(pool.map(finish, tasks))
+            else:
+                await asyncio.gather(*tasks)
             return
         try:
             result = await self.perform(op, step)

@@ -33,6 +33,7 @@ from .frames import (
 )
 from .messages import CHANGE_EVENT, DUPLICATE, ERROR, NOT_FOUND, STREAM_CHUNK, STREAM_START, SUCCESS, Request
 from .retry import too_large, too_old_for
+from .stream_queue import StreamQueue
 
 Reply = tuple[int, int, bytes | memoryview, Position | None]
 """Message type, flags, payload (still encoded), and the position that a write reached."""
@@ -135,6 +136,7 @@ class Link(Generic[W]):
         self.options = options
         self.framer = Framer(min(options.max_frame_bytes, 16 << 20))
         self.pending: dict[int, W | Tombstone | Bind | Begin] = {}
+        self.streams = StreamQueue(self.pending)
         self.info: ServerInfo | None = None
         self.has_ids = self.has_compact = self.has_lz4 = self.has_tokens = self.has_op_ids = self.has_streams = False
         self.has_traces = False
@@ -371,6 +373,8 @@ class Link(Generic[W]):
         self.is_slowed = flags & FLAG_SLOW_DOWN != 0
         if kind in _CONTINUES or (kind == SUCCESS and request_id in self._subscriptions):
             waiter = self.pending.get(request_id)
+            if kind == STREAM_START:
+                self.streams.started(request_id)
         else:
             waiter = self.pending.pop(request_id, None)
             self._subscriptions.discard(request_id)

@@ -15,13 +15,14 @@ from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
+from .._core.stream_queue import stream_limit
 from .._core.topology import Server
 from .._core.tracing import current_traceparent
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..options import text_of
 from ..types import Document
 from .alone import read_alone
-from .connection import Connection, Expired, Sink
+from .connection import Connection, Expired, Sink, Ticket
 from .pool import Pool
 
 
@@ -187,6 +188,7 @@ class Runner:
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
+        ticket: Ticket | None = None
         try:
             started = engine.begin(call, timeout_ms)
             while True:
@@ -206,9 +208,17 @@ class Runner:
                 except Expired:
                     raise engine.timed_out(call) from None
                 except NexaError as error:
-                    pause = self._after(call, connection, error)
+                    limit = stream_limit(error)
+                    pause = 0.0 if limit else self._after(call, connection, error)
                     _forget_frames(error)
-                if pause:
+                if ticket is not None:
+                    ticket.leave()
+                if limit:
+                    # Waiting uses up none of the call's retries.
+                    call.attempts -= 1
+                    is_first, ticket = ticket is not None, Ticket(connection)
+                    ticket.wait(limit, call.deadline, is_first=is_first)
+                elif pause:
                     time.sleep(pause)
         except BaseException as error:
             failure = error
@@ -219,6 +229,8 @@ class Runner:
                 engine.in_flight -= 1
                 call.is_counted = False
                 engine.end(call, server, started, failure)
+            if ticket is not None:
+                ticket.leave()
 
     def _after(self, call: Call, connection: Connection, error: NexaError) -> float:
         """The seconds until the next attempt. Raises the error if there is none."""
