@@ -14,8 +14,9 @@ import pyarrow as pa
 import pytest
 from msgpack import ExtType, Timestamp
 
-from nexadb import AsyncNexaClient, BulkWriteError, NexaClient, SchemaError, ServerError, ValidationError, Vector
+from nexadb import AsyncNexaClient, BulkWriteError, ConversionWarning, NexaClient, SchemaError, ServerError, ValidationError, Vector
 from nexadb._frames import reading
+from nexadb.arrow import OBJECT_ID
 
 UTC = dt.timezone.utc
 NOON = dt.datetime(2026, 3, 1, 12, 0, 0, 5, UTC)
@@ -75,7 +76,7 @@ def stored(collection):
 @pytest.mark.parametrize("start", [0, 1])
 def test_every_type_round_trips_with_its_schema(items, omit_nulls, start):
     table = pa.table(INFERRED | DECLARED).slice(start)
-    assert items.insert_frame(table, omit_nulls=omit_nulls) == len(table)
+    assert items.insert_frame(table, omit_nulls=omit_nulls, keep_types=True) == len(table)
     read = items.find(batch_size=3).to_arrow(table.schema)
     read.validate(full=True)
     assert read.schema == table.schema
@@ -135,15 +136,18 @@ def test_the_values_of_an_object_column_keep_their_types(items):
         (dt.timedelta(milliseconds=-1500), -1.5),
         (key, str(key)),
         (b"a", b"a"),
+        (ExtType(1, b"a"), ExtType(1, b"a")),
         ({"a": (np.int64(1), pd.NaT)}, {"a": [1, None]}),
         (np.array([0.1, 0.2]), [0.1, 0.2]),
         (pd.NA, None),
         (np.nan, None),
     ]
-    items.insert_frame(pd.DataFrame({"v": pd.Series([given for given, _ in pairs], dtype=object)}))
+    with pytest.warns(ConversionWarning, match="UUIDs as strings in column 'v'; decimals as"):
+        items.insert_frame(pd.DataFrame({"v": pd.Series([given for given, _ in pairs], dtype=object)}))
     assert [each["v"] for each in stored(items)] == [expected for _, expected in pairs]
 
 
+@pytest.mark.filterwarnings("ignore:storing integer keys")
 def test_a_named_index_is_a_column(items):
     frame = pd.DataFrame({"sku": [7, 8, 9], "n": [1, 2, 3]})
     items.insert_frame(frame.set_index("sku").iloc[:1], key="sku")
@@ -163,6 +167,7 @@ def test_a_column_named_id_is_an_ordinary_column(items):
 
 @pytest.mark.parametrize("method", ["insert_frame", "put_frame"])
 @pytest.mark.parametrize(("ids", "key"), [(["x", "x"], "k"), (["2", "1"], "k"), ([7, None], "k"), (["1", "2"], "id"), ([1, 2], "id")], ids=str)
+@pytest.mark.filterwarnings("ignore:storing integer keys")
 def test_a_column_named_id_is_the_key_only_on_request(items, method, ids, key):
     table = pa.table({"k": [1, 2], "id": ids})
     getattr(items, method)(table, key=key)
@@ -281,6 +286,11 @@ def test_a_transaction_reads_frames_but_does_not_write_them(db, items, name):
         (0.5, pa.duration("s"), "v"),
         (1.005, pa.decimal128(5, 2), "v"),
         (1000, pa.decimal128(5, 2), "v"),
+        (Decimal("1.005"), pa.decimal128(5, 2), "v"),
+        (Decimal("NaN"), pa.decimal128(5, 2), "v"),
+        (Decimal("0.1"), pa.float64(), "v"),
+        ("0" * 32, pa.uuid(), "v"),
+        ("0" * 24, OBJECT_ID, "v"),
         ("ab", pa.list_(pa.string()), "v"),
         ([1], pa.list_(pa.int8(), 2), "v"),
         ([1], pa.struct({"x": pa.int64()}), "v"),
@@ -305,7 +315,7 @@ def test_numbers_fit_by_value():
 
 @pytest.mark.parametrize(
     ("first", "second"),
-    [(1, "1"), (1, True), (0.5, 2**53 + 1), (2**63, -1), ([1], [{}]), ({"a": 1}, {"a": []}), (None, ExtType(1, b"")), ("a", b"a")],
+    [(1, "1"), (1, True), (0.5, 2**53 + 1), (2**63, -1), ([1], [{}]), ({"a": 1}, {"a": []}), (1, Decimal(1)), ("a", b"a")],
     ids=str,
 )
 def test_inference_does_not_coerce_mixed_types(first, second):
@@ -337,7 +347,7 @@ def test_an_unusable_schema_is_refused_even_without_documents(items, schema):
         (pd.DataFrame({"n": pd.period_range("2026-01", periods=1, freq="M")}), {}, "column 'n'"),
         (pd.DataFrame({"n": [2**64]}), {}, "'n'"),
         (pd.DataFrame({"n": [{1}]}), {}, "'n'"),
-        (pa.table({"n": [Decimal("0.12345678901234567891")]}), {}, "column 'n'.*digits"),
+        (pa.table({"n": [Decimal("0.12345678901234567891")]}), {}, "column 'n'.*digits.*keep_types=True"),
         (pa.table({"n": pa.array([[(1, 1)]], pa.map_(pa.int8(), pa.int8()))}), {}, "column 'n'.*map"),
         (pa.table({"n": pa.array([[("a", 1), ("a", 2)]], pa.map_(pa.string(), pa.int8()))}), {}, "repeats a key"),
         (pa.table({"_collection_init": [True]}), {}, "'_collection_init' is reserved"),

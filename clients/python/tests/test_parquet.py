@@ -5,11 +5,14 @@ import decimal
 import struct
 import subprocess
 import sys
+import uuid
 
+import msgpack
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 from rig.node import BINARY
+from stored_values import documents, exact
 
 from nexadb import NexaClient
 
@@ -28,6 +31,7 @@ def test_rows_become_documents_with_vectors(node, name, tmp_path):
     pq.write_table(pa.Table.from_pylist(rows[2000:]), tmp_path / "b", compression="zstd")
     converted, loaded = imported(node, name, tmp_path / "a", tmp_path / "b", "--vector", "embedding")
     assert (converted.returncode, loaded.returncode) == (0, 0), converted.stderr + loaded.stderr
+    assert converted.stderr == b"warning: storing decimals as integers or doubles in column 'price'. --keep-types keeps their types\n"
     with NexaClient(host="127.0.0.1", port=node.port) as db:
         assert db.count(name) == 3000
         expected = {**same, "day": moment.replace(hour=0, minute=0, second=0), "price": 1.1, "embedding": struct.pack("<2f", 1250.5, 1)}
@@ -41,7 +45,7 @@ def test_rows_become_documents_with_vectors(node, name, tmp_path):
         ({"v": [[1.0], [float("nan")]]}, "row 2: 'v' is no list of finite"),
         ({"v": [[1.0], [None]]}, "row 2: 'v' is no list of finite"),
         ({"w": [1, 2]}, "0 columns are named 'v'; it has key, w"),
-        ({"v": [[1.0], [2.0]], "d": [None, decimal.Decimal("0.12345678901234567891")]}, "row 2: no double has the digits"),
+        ({"v": [[1.0], [2.0]], "d": [None, decimal.Decimal("0.12345678901234567891")]}, "row 2: no integer or double has the digits"),
         (None, "Parquet"),
     ],
 )
@@ -54,6 +58,29 @@ def test_a_fault_is_named_and_fails_the_import_too(node, name, tmp_path, columns
     assert converted.returncode == 1
     assert cause in converted.stderr.decode()
     assert loaded.returncode != 0
+
+
+def test_keep_types_leaves_the_other_conversions_alone(tmp_path):
+    row = {"price": decimal.Decimal("1.10"), "key": uuid.UUID(int=1), "at": datetime.time(8, 30), "for": datetime.timedelta(seconds=2)}
+    table = pa.Table.from_pylist([row]).append_column(
+        "map", pa.array([[(1, datetime.time(0, 0, 0, 500_000))]], pa.map_(pa.int8(), pa.time32("ms")))
+    )
+    pq.write_table(table, tmp_path / "a")
+    converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a", "--keep-types"], capture_output=True)
+    price, key = msgpack.ExtType(98, b"d128" + bytes([110, *[0] * 13, 0x3C, 0x30])), msgpack.ExtType(96, bytes(15) + b"\1")
+    expected = {"price": price, "key": key, "at": "08:30:00", "for": 2.0, "map": [[1, "00:00:00.500000"]]}
+    assert (converted.stdout, converted.stderr) == (msgpack.packb(expected), b"")
+
+
+def test_a_file_that_was_read_from_a_collection_imports_with_all_its_types(node, name, tmp_path):
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        original, copy = db.collection(name), db.collection(f"{name}_copy")
+        original.insert_many(documents("objectid"))
+        pq.write_table(original.find().to_arrow(), tmp_path / "a")
+        converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a"], capture_output=True, check=True)
+        assert converted.stderr == b""
+        subprocess.run([BINARY, "import", copy.name, "-", "--format", "msgpack", "--port", str(node.port)], input=converted.stdout, check=True)
+        assert exact(copy) == exact(original)
 
 
 def test_timestamps_are_exact_before_1970_and_at_the_end_of_9999(node, name, tmp_path):

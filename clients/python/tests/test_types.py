@@ -40,6 +40,17 @@ def test_a_value_has_the_documented_bytes(value, extension):
     assert [repr(decode(msgpack.packb(extension))) for decode in DECODERS] == [repr(value)] * 2
 
 
+@pytest.mark.parametrize("decode", DECODERS)
+@pytest.mark.parametrize("encode", ENCODERS)
+def test_a_value_that_was_read_is_written_with_the_same_bytes(encode, decode):
+    patterns = [b"a\0u", b"a\0", b"a\0iu", b"(?i)a\0", b"(?i)a\0i", b"(?i)a\0u", b"(?a)a\0u", b"[[:alpha:]]\0"]
+    for packed in [*(msgpack.packb(msgpack.ExtType(99, each)) for each in patterns), b"\xd4\xfb\x01", b"\xd4\x80\x01"]:
+        assert encode(decode(packed)) == packed
+    read = decode(msgpack.packb(msgpack.ExtType(99, b"a\0u")))
+    assert read == re.compile("a")
+    assert encode(re.compile(read.pattern, re.IGNORECASE)) == msgpack.packb(msgpack.ExtType(99, b"a\0i"))
+
+
 @pytest.mark.parametrize("text", ["1E+6144", "1" + "0" * 50, "1000E-6179", "0E+9999"])
 def test_zeros_give_way_to_the_limits_of_a_decimal(text):
     assert codec.decode(codec.encode(Decimal(text))) == Decimal(text)

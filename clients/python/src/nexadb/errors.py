@@ -21,6 +21,7 @@
         IncompleteWriteError           a change of many documents stopped before the end; `__cause__` is the reason
 
 `ConnectionError`, `TimeoutError` and `PermissionError` are subclasses of Python's errors with the same names.
+`ConversionWarning` is a warning, not a `NexaError`.
 """
 
 from __future__ import annotations
@@ -232,6 +233,10 @@ class SchemaError(NexaError, ValueError):
     def __init__(self, message: str, key: object, path: str):
         super().__init__(message)
         self.key, self.path = key, path
+
+
+class ConversionWarning(UserWarning):
+    """The write of a data frame changes the type of values or keys."""
 
 
 class BulkWriteError(NexaError):

@@ -19,6 +19,8 @@ import pytest
 from driver import content
 from gated import GatedSource
 from pyspark.sql import SparkSession
+from stored_values import documents as typed_documents
+from stored_values import exact
 
 from nexadb import NexaClient
 from nexadb.spark import NexaDataSource
@@ -190,6 +192,16 @@ def test_the_types_of_spark_round_trip(spark, target, items):
     assert spark.read.format("nexadb").options(**target).schema(frame.schema).load().collect() == frame.collect()
     stored = items.find_one()
     assert (stored["at"], Decimal(str(stored["price"]))) == (dt.datetime(2026, 3, 1, 0, 0, 0, 1, dt.timezone.utc), Decimal("1.1"))
+
+
+@soak_only
+def test_a_copy_keeps_every_stored_type(spark, url, items):
+    spark.dataSource.register(NexaDataSource)
+    items.insert_many(typed_documents("objectid"))
+    frame = spark.read.format("nexadb").options(url=url).load(items.name).where("price IS NOT NULL").repartition(2)
+    frame.write.format("nexadb").options(url=url).mode("append").save(f"{items.name}_copy")
+    with NexaClient(url) as db:
+        assert exact(db.collection(f"{items.name}_copy")) == exact(items)
 
 
 @soak_only

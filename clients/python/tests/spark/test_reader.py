@@ -78,9 +78,11 @@ def test_inference(items, target):
         assert table.select(list(fields)).to_pylist() == [{**fields, "huge": Decimal(2**64 - 1)}, {**dict.fromkeys(fields), "x": 0.5}]
 
 
-@pytest.mark.parametrize(("late", "path"), [({"extra": 1}, "extra"), ({"o": {"extra": 1}}, "o.extra"), ({"n": 1.5}, "n")])
+@pytest.mark.parametrize(
+    ("late", "path"), [({"extra": 1}, "extra"), ({"o": {"extra": 1}}, "o.extra"), ({"n": 1.5}, "n"), ({"d": Decimal("1.5")}, "d")]
+)
 def test_what_the_sample_missed_is_an_error(items, target, late, path):
-    items.insert_one({"_id": "a", "n": 1, "o": {"x": 1}})
+    items.insert_one({"_id": "a", "n": 1, "o": {"x": 1}, "d": Decimal("1.50")})
     planned, _ = reader(**target)
     items.insert_one({"_id": "b", **late})
     with pytest.raises(SchemaError, match=f"field '{path}' of document 'b'.*sampleSize"):
@@ -100,6 +102,16 @@ def test_a_time_in_the_option_filter_keeps_its_nanoseconds(items, target):
     items.insert_many({"n": n, "at": Timestamp(0, n)} for n in (0, 500, 500_000_000))
     for text, n in (("00:00:00.000000500Z", 500), ("01:00:00.5+01:00", 500_000_000), ("00:00:00", 0)):
         assert read(NUMBERS, filter=f'{{"at": {{"$date": "1970-01-01T{text}"}}}}', **target)["n"].to_pylist() == [n]
+
+
+def test_typed_values_in_the_option_filter_and_in_columns(items, target):
+    typed = {"ref": ObjectId(bytes(12)), "key": uuid.UUID(int=1), "price": Decimal("19.90")}
+    items.insert_many([{"n": 1, "name": "Mug", **typed}, {"n": 2}])
+    row = {"ref": "0" * 24, "key": "00000000-0000-0000-0000-000000000001", "price": Decimal("19.90")}
+    for name, form in (("ref", "$oid"), ("key", "$uuid"), ("price", "$numberDecimal")):
+        assert read(NUMBERS, filter=f'{{"{name}": {{"$ne": {{"{form}": "{row[name]}"}}}}}}', **target)["n"].to_pylist() == [2]
+    assert read(filter='{"name": {"$regularExpression": {"pattern": "^m", "options": "i"}}}', **target).select(list(row)).to_pylist() == [row]
+    assert translate([ds.EqualTo(("ref",), row["ref"])], source(target).schema()) == []
 
 
 def test_a_schema_or_columns_select_fields_on_the_node(items, target, monkeypatch):
@@ -223,6 +235,7 @@ def test_pushed_filters_stay_within_the_limits_of_the_node(items, target):
         ({"filter": '{"n": {"$gt": 1}, "n": {"$lt": 5}}'}, "repeats a name"),
         ({"filter": '{"at": {"$date": "noon"}}'}, "not valid"),
         ({"filter": '{"at": {"$date": "2026-03-01T08:00:00.0000000001"}}'}, "not valid"),
+        ({"filter": '{"n": {"$oid": "57"}}'}, "not a valid objectid"),
         ({"path": "other"}, "name one collection"),
         ({"columns": "n"}, "cannot be combined with a schema"),
         ({"url": "http://ann:secret@127.0.0.1"}, "scheme"),

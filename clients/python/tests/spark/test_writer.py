@@ -2,12 +2,14 @@
 
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import pytest
 from driver import batches, read, source, struct, writer
 from pyspark.sql import types as T
+from stored_values import KEYS, documents, exact
 
-from nexadb import ConfigurationError, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
+from nexadb import ConfigurationError, ConversionWarning, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
 
 KEYED = struct(_id=T.StringType(), n=T.LongType())
 KEYLESS = struct(n=T.LongType())
@@ -70,9 +72,31 @@ def test_attempts_with_different_rows_fail_the_commit_and_the_abort_removes_only
     assert [each["n"] for each in items.find()] == [0]
 
 
+@pytest.mark.parametrize("key", KEYS)
+def test_rows_that_were_read_are_written_back_with_their_types(items, target, key):
+    items.insert_many(documents(key))
+    before, schema = exact(items), source(target).schema()
+    table = read(**target)
+    items.delete_many({})
+    writer(schema, **target).write_partition(0, table.slice(1).to_batches() + table.slice(0, 1).to_batches())
+    assert exact(items) == before
+
+
+def test_keep_types_keeps_decimals_and_replaces_the_documents_of_a_write_without_it(items, target):
+    schema = struct(n=T.LongType(), price=T.DecimalType(5, 2))
+    rows = batches([{"n": n, "price": Decimal("1.10")} for n in (1, 2)], schema)
+    with pytest.warns(ConversionWarning, match="decimals as integers or doubles in column 'price'"):
+        writer(schema, key="n", **target).write_partition(0, [rows[0][:1]])
+    assert items.get("1")["price"] == 1.1
+    with pytest.warns(ConversionWarning, match="the key 1 exists as '1'"):
+        writer(schema, key="n", keepTypes=True, **target).write_partition(0, rows)
+    assert [(each["_id"], str(each["price"])) for each in items.find()] == [(2, "1.10"), ("1", "1.10")]
+
+
 def test_key_vectors_and_nulls(items, target):
     schema = struct(id=T.LongType(), v=T.ArrayType(T.FloatType()), note=T.StringType())
-    planned = writer(schema, key="id", vectors="v", omitNulls=True, **target)
+    with pytest.warns(ConversionWarning, match="integer keys as strings in column 'id'. keepTypes=true"):
+        planned = writer(schema, key="id", vectors="v", omitNulls=True, **target)
     planned.write_partition(0, batches([{"id": 7, "v": [1, 0.5]}], schema))
     planned.abort([None])
     document = items.get("7")
@@ -83,7 +107,7 @@ def test_key_vectors_and_nulls(items, target):
 def test_a_column_named_id_is_not_the_key(items, target, key):
     schema = struct(id=T.StringType(), n=T.LongType())
     rows = [{"id": "same", "n": 1}, {"id": "same", "n": 2}]
-    writer(schema, **target, **({"key": key} if key else {})).write_partition(0, batches(rows, schema))
+    writer(schema, **target, **({"key": key, "keepTypes": True} if key else {})).write_partition(0, batches(rows, schema))
     assert items.find(sort="n").to_arrow().select(schema.names).to_pylist() == rows
 
 
@@ -122,6 +146,8 @@ def test_bad_writes_fail_before_any_task(target):
         source(target).writer(KEYED, overwrite=True)
     with pytest.raises(ConfigurationError, match="not an option of a write"):
         writer(KEYED, filter="{}", **target)
+    with pytest.raises(ConfigurationError, match=r"field 'n' .* cannot have the nexadb.type 'uuid'"):
+        writer(T.StructType().add("n", T.LongType(), metadata={"nexadb.type": "uuid"}), **target)
     with pytest.raises(ConfigurationError, match="no columns"):
         writer(struct(), **target)
     with pytest.raises(ValidationError, match="no column 'k'"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeVar, cast
 
@@ -20,6 +21,7 @@ from .._core.arguments import (
     row_of,
 )
 from .._core.messages import NOT_FOUND
+from ..errors import ConversionWarning
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import AsyncBulkWriter
@@ -99,31 +101,67 @@ class AsyncCollection(AsyncText[T]):
             timeout_ms=self._timeout_ms,
         )
 
-    async def insert_frame(self, frame: Any, *, key: str | None = None, vectors: Sequence[str] = (), omit_nulls: bool = False) -> int:
+    async def insert_frame(
+        self, frame: Any, *, key: str | None = None, vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: bool = False
+    ) -> int:
         """Inserts the rows of a pandas DataFrame or an Arrow table or stream, and returns their number.
 
         The keys are in the column `key`, by default `_id`, or else generated. The columns in `vectors`
-        are stored as float32. Rows are written in order and in batches; an existing key ends the write
-        with a BulkWriteError. Needs the extra `arrow` or `pandas`.
+        are stored as float32. Without `keep_types`, decimals become numbers, and UUIDs and the integer
+        keys of `key` strings, with a ConversionWarning; a frame that a cursor returned keeps its types.
+        Rows are written in order and in batches; an existing key ends the write with a BulkWriteError.
+        Needs the extra `arrow` or `pandas`.
         """
-        return await self._write_frame(frame, key, vectors, omit_nulls, replaces=False)
+        return await self._write_frame(frame, key, vectors, omit_nulls, keep_types, replaces=False)
 
-    async def put_frame(self, frame: Any, *, key: str = "_id", vectors: Sequence[str] = (), omit_nulls: bool = False) -> int:
-        """Like `insert_frame`, but replaces the documents whose keys exist."""
-        return await self._write_frame(frame, key, vectors, omit_nulls, replaces=True)
+    async def put_frame(
+        self, frame: Any, *, key: str = "_id", vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: bool = False
+    ) -> int:
+        """Like `insert_frame`, but replaces the documents whose keys exist, as given or as their text."""
+        return await self._write_frame(frame, key, vectors, omit_nulls, keep_types, replaces=True)
 
-    async def _write_frame(self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, *, replaces: bool) -> int:
-        from .._frames.sources import keyed_slices
+    async def _write_frame(
+        self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool, *, replaces: bool
+    ) -> int:
+        from .._frames.keys import ALIAS_WARNING
+        from .._frames.sources import open_frame, with_keys
 
+        has_aliases = False
         async with self.bulk_writer() as writer:
-            for rows in keyed_slices(frame, column, vectors, omit_nulls):
-                for key, fields in rows:
+            layout, slices = open_frame(frame, column, vectors, omit_nulls, keep_types)
+            for rows in with_keys(slices):
+                if warning := layout.warning():
+                    warnings.warn(warning, ConversionWarning, stacklevel=3)
+                aliases = await self._existing_aliases(rows, layout.key) if replaces else {}
+                if aliases and not has_aliases:
+                    has_aliases = True
+                    warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=3)
+                for given, fields in rows:
+                    key = aliases.get(given, given)
                     document = cast(T, {"_id": key, **fields})
                     if replaces:
                         await writer.put(key, document)
                     else:
                         await writer.insert(document)
         return writer.acknowledged
+
+    async def _existing_aliases(self, rows: Iterable[tuple[Key | None, Document]], column: str | None) -> dict[Key, Key]:
+        """For the keys of rows that exist only with another type, the existing key."""
+        from .._frames.keys import aliases_of
+
+        aliases = aliases_of(rows, column)
+        found = await self._existing_keys(aliases.values())
+        aliases = {key: alias for key, alias in aliases.items() if alias in found}
+        found = await self._existing_keys(aliases)
+        return {key: alias for key, alias in aliases.items() if key not in found}
+
+    async def _existing_keys(self, keys: Iterable[Key]) -> set[Key]:
+        """Asks the leader, because a follower may lack the latest documents."""
+        if not (wanted := list(keys)):
+            return set()
+        query = requests.query(packed_filter({"_id": {"$in": wanted}}), {"projection": {"_id": 1}, "limit": len(wanted)})
+        call = self._runner.call(query, self.name, database=self.database, preference="primary")
+        return {each["_id"] for each in await self._runner.documents(call, self._timeout_ms)}
 
     # Reading
 

@@ -86,15 +86,18 @@ class AsyncCursor(Generic[T]):
             if schema is not None:
                 schema = reading.checked_schema(schema)
             parts: list[Any] = []
+            sources: set[type] = set()
             while chunk := await self._next_exact_chunk():
-                parts.append(chunk if schema is None else reading.record_batch(chunk, schema))
-        return reading.table(parts) if schema is None else require("pyarrow", "arrow").Table.from_batches(parts, schema)
+                parts.append(chunk if schema is None else reading.record_batch(chunk, schema, sources))
+        return reading.table(parts) if schema is None else reading.joined(parts, schema)
 
     async def to_pandas(self, schema: Any = None) -> Any:
         """Like `to_arrow`, as a `pandas.DataFrame` with Arrow-backed columns. Needs the extra `pandas`."""
-        pandas = require("pandas", "pandas")
+        require("pandas", "pandas")
         require("pyarrow", "pandas")
-        return (await self.to_arrow(schema)).to_pandas(types_mapper=pandas.ArrowDtype)
+        from .._frames import reading
+
+        return reading.data_frame(await self.to_arrow(schema))
 
     async def arrow_batches(self, schema: Any) -> AsyncIterator[Any]:
         """Like `to_arrow`, as one `pyarrow.RecordBatch` for each chunk, so that memory use is bounded."""

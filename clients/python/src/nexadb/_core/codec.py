@@ -27,7 +27,7 @@ import msgpack
 from ..errors import NexaError, ProtocolError, invalid
 from ..precise import PreciseDateTime
 from ..vector import Vector, float32_bytes, is_array
-from .extensions import from_extension, to_extension
+from .extensions import REGEX, from_extension, to_extension
 
 try:
     import ormsgpack
@@ -35,6 +35,7 @@ except ImportError:
     ormsgpack = None  # type: ignore[assignment]
 
 Timestamp: Any = msgpack.Timestamp
+ExtType: Any = msgpack.ExtType
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _TIMESTAMP_96 = struct.Struct(">Iq")
 #: The first four bytes of whatever may be a timestamp of 8 or of 12 bytes.
@@ -53,10 +54,15 @@ def timestamp(moment: datetime) -> msgpack.Timestamp:
     return msgpack.Timestamp(seconds, rest * 1000 + getattr(moment, "nanosecond", 0))
 
 
+def opaque(code: int, data: bytes) -> Any:
+    """An `ExtType`. Its constructor would refuse the negative codes, which the node stores."""
+    return ExtType._make((code, data))
+
+
 def _from_extension(code: int, data: bytes) -> object:
     if code != -1:
         value = from_extension(code, bytes(data))
-        return msgpack.ExtType(code, bytes(data)) if value is None else value
+        return opaque(code, bytes(data)) if value is None else value
     if len(data) == 12:
         nanoseconds, seconds = _TIMESTAMP_96.unpack(data)
     elif len(data) == 8:
@@ -222,10 +228,14 @@ def _msgpack_decode(data: bytes | memoryview) -> Any:
         raise _unreadable(error) from error
 
 
+def _uncompiled(code: int, data: bytes) -> object:
+    return opaque(code, data) if code == REGEX else _from_extension(code, data)
+
+
 def decode_exactly(data: bytes | memoryview) -> Any:
-    """Like `decode`, but returns every timestamp as a `Timestamp`, which keeps its nanoseconds."""
+    """Like `decode`, but every timestamp is a `Timestamp`, and every regular expression an `ExtType`."""
     try:
-        return _msgpack_unpackb(data, raw=False, strict_map_key=True)
+        return _msgpack_unpackb(data, raw=False, strict_map_key=True, ext_hook=_uncompiled)
     except _UNREADABLE as error:
         raise _unreadable(error) from error
 

@@ -9,10 +9,21 @@ from uuid import UUID
 
 from ..objectid import ObjectId
 
-_UUID, _OBJECT_ID, _DECIMAL, _REGEX = 96, 97, 98, 99
+_UUID, _OBJECT_ID, _DECIMAL, REGEX = 96, 97, 98, 99
 _DECIMAL_MARKER = b"d128"
 _DIGIT_COUNT_MAX, _EXPONENT_MIN, _EXPONENT_MAX = 34, -6176, 6111
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE}
+
+
+class _StoredSource(str):
+    """The source of a stored pattern whose options do not follow from its flags.
+
+    A `re.Pattern` keeps the string that it was compiled from. Its flags lack `u`, and include those
+    set within the source, as by `(?i)`.
+    """
+
+    options = ""
+    flags = 0
 
 
 def to_extension(value: object) -> tuple[int, bytes] | None:
@@ -27,8 +38,7 @@ def to_extension(value: object) -> tuple[int, bytes] | None:
         pattern = cast("re.Pattern[str] | re.Pattern[bytes]", value)
         if not isinstance(pattern.pattern, str):
             raise TypeError("a regular expression matches text, not bytes")
-        options = "".join(letter for letter, flag in _OPTIONS.items() if pattern.flags & flag)
-        return _REGEX, f"{pattern.pattern}\0{options}".encode()
+        return REGEX, f"{pattern.pattern}\0{_options(cast('re.Pattern[str]', pattern))}".encode()
     return None
 
 
@@ -40,13 +50,30 @@ def from_extension(code: int, data: bytes) -> object | None:
         return UUID(bytes=data)
     if code == _OBJECT_ID and len(data) == 12:
         return ObjectId(data)
-    if code == _REGEX and b"\0" in data:
+    if code == REGEX and b"\0" in data:
         pattern, _, options = data.rpartition(b"\0")
         try:
-            return re.compile(pattern.decode(), sum({_OPTIONS[letter] for letter in options.decode() if letter != "u"}))
-        except (re.error, KeyError, ValueError, OverflowError, RecursionError):
+            return _compiled(pattern.decode(), options.decode())
+        except (re.error, KeyError, ValueError, OverflowError, RecursionError, Warning):
             return None
     return None
+
+
+def _options(pattern: re.Pattern[str]) -> str:
+    source = pattern.pattern
+    if isinstance(source, _StoredSource) and source.flags == pattern.flags:
+        return source.options
+    return "".join(letter for letter, flag in _OPTIONS.items() if pattern.flags & flag)
+
+
+def _compiled(text: str, options: str) -> re.Pattern[str]:
+    flags = sum({re.UNICODE if letter == "u" else _OPTIONS[letter] for letter in options})
+    pattern = re.compile(text, flags)
+    if _options(pattern) == options:
+        return pattern
+    source = _StoredSource(text)
+    source.options, source.flags = options, pattern.flags
+    return re.compile(source, flags)
 
 
 def _decimal_bits(value: Decimal) -> int:

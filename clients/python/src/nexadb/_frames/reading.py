@@ -12,20 +12,29 @@ import itertools
 import reprlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from decimal import Decimal
 from types import NoneType
 from typing import Any
+from uuid import UUID
 
-from .._core.codec import Timestamp
+from .._core.codec import ExtType, Timestamp
 from ..errors import SchemaError, invalid
+from ..objectid import ObjectId
 from ..types import Document
 from ..vector import Vector
-from .scalars import converter, native_type, pa
+from . import require
+from .scalars import SECOND, converter, is_uuid, native_type, pa, scale_of
+from .stored_type import KEEP_TYPES, StoredType, is_marked
+from .text_forms import FORMS
 
 #: The node returns these fields as ISO 8601 strings in UTC, and ignores them in a write.
 SERVER_TIMES = ("_created_at", "_updated_at")
 #: Objects whose field names are data would otherwise become a column for each distinct name.
 INFERRED_FIELDS_MAX = 10_000
-_INFERRED = {str: pa.string(), bytes: pa.binary(), bool: pa.bool_()}
+#: Not Arrow's own UUID, which Polars turns into plain bytes.
+_INFERRED = {str: pa.string(), bytes: pa.binary(), bool: pa.bool_(), UUID: StoredType("uuid"), ObjectId: StoredType("objectid")}
+#: The lower precision leaves room for arithmetic, whose results have at most 38 digits in Arrow.
+_DECIMAL_PRECISIONS = (18, 38)
 
 
 @dataclass(frozen=True)
@@ -35,12 +44,14 @@ class _Place:
     path: str
     #: The document that contains the value with this index.
     owner: Callable[[int], Document]
+    #: Collects the types of the values that enter decimal and UUID columns anywhere in the frame.
+    sources: set[type]
 
     def field(self, name: str) -> _Place:
-        return _Place(f"{self.path}.{name}" if self.path else name, self.owner)
+        return _Place(f"{self.path}.{name}" if self.path else name, self.owner, self.sources)
 
     def elements(self, offsets: list[int]) -> _Place:
-        return _Place(f"{self.path}[]", lambda index: self.owner(bisect.bisect_right(offsets, index) - 1))
+        return _Place(f"{self.path}[]", lambda index: self.owner(bisect.bisect_right(offsets, index) - 1), self.sources)
 
     def error(self, index: int, problem: str) -> SchemaError:
         key = self.owner(index).get("_id")
@@ -64,44 +75,74 @@ def checked_schema(schema: Any) -> Any:
 def table(chunks: Sequence[list[Document]]) -> Any:
     """A table of all fields of these documents."""
     schema = infer_schema([document for chunk in chunks for document in chunk])
-    return pa.Table.from_batches([record_batch(chunk, schema) for chunk in chunks], schema)
+    sources: set[type] = set()
+    return joined([record_batch(chunk, schema, sources) for chunk in chunks], schema)
+
+
+def joined(batches: list[Any], schema: Any) -> Any:
+    """A table of batches that shared their `sources`, so that the last has the mark for all."""
+    return pa.Table.from_batches(batches, batches[-1].schema if batches else schema)
+
+
+def data_frame(source: Any) -> Any:
+    """A table as a pandas DataFrame. Arrow cannot compare or group extension types, so they become objects."""
+    pandas = require("pandas", "pandas")
+    frame = source.to_pandas(types_mapper=pandas.ArrowDtype)
+    for index, column in enumerate(source.columns):
+        if isinstance(column.type, pa.BaseExtensionType):
+            frame.isetitem(index, pandas.Series(column.to_pylist(), dtype=object))
+    if is_marked(source.schema):
+        frame.attrs[KEEP_TYPES] = True
+    return frame
 
 
 def infer_schema(documents: list[Document]) -> Any:
     """The schema of all fields, in the order of their first appearance."""
-    top = _Place("", documents.__getitem__)
+    top = _Place("", documents.__getitem__, set())
     fields: list[Any] = []
     for name in _names(documents, top):
         values = [each.get(name) for each in documents]
-        if name == "id" and any(type(each) not in (str, NoneType) for each in values):
-            values = _stored_ids(documents)
+        if name == "id" and len(set(map(type, values)) - {NoneType}) > 1:
+            values = _ids(documents, lambda key: False)
         elif name in SERVER_TIMES:
             values = _server_times(values)
         fields.append(pa.field(name, _infer(values, top.field(name))))
     return pa.schema(fields)
 
 
-def record_batch(documents: list[Document], schema: Any, *, checks_fields: bool = False, checks_nested_fields: bool = False) -> Any:
-    """Converts documents. Fields outside the schema are ignored, or an error if they are checked."""
-    top = _Place("", documents.__getitem__)
+def record_batch(
+    documents: list[Document], schema: Any, sources: set[type] | None = None, *, checks_fields: bool = False, checks_nested_fields: bool = False
+) -> Any:
+    """Converts documents. Fields outside the schema are ignored, or an error if they are checked.
+
+    The batch has the mark `KEEP_TYPES` if all values of its decimal and UUID columns were stored as
+    such. `sources` carries that knowledge from one batch to the next.
+    """
+    top = _Place("", documents.__getitem__, set() if sources is None else sources)
     if checks_fields:
         _check_names(documents, schema, top)
     columns: list[Any] = []
     for field in schema:
         name = field.name
-        if name == "id" and native_type(getattr(field.type, "value_type", field.type)) is not str:
-            values = _stored_ids(documents)
-        else:
-            values = [each.get(name) for each in documents]
+        values = _ids(documents, _fits(field.type)) if name == "id" else [each.get(name) for each in documents]
         if name in SERVER_TIMES and pa.types.is_timestamp(field.type):
             values = _server_times(values)
         columns.append(_column(values, documents, field, top.field(name), checks_nested_fields))
-    return pa.RecordBatch.from_struct_array(pa.Array.from_buffers(pa.struct(schema), len(documents), [None], children=columns))
+    batch = pa.RecordBatch.from_struct_array(pa.Array.from_buffers(pa.struct(schema), len(documents), [None], children=columns))
+    is_typed = top.sources and top.sources <= {Decimal, UUID}
+    return batch.replace_schema_metadata({**(schema.metadata or {}), **({KEEP_TYPES.encode(): b"true"} if is_typed else {})} or None)
 
 
-def _stored_ids(documents: list[Document]) -> list[Any]:
-    """The values of `id`, without the copy of a string `_id` that the node shows in a document that has none."""
-    return [None if type(each.get("_id")) is str and each.get("id") == each["_id"] else each.get("id") for each in documents]
+def _ids(documents: list[Document], fits: Callable[[Any], bool]) -> list[Any]:
+    """The values of `id`. The copy of `_id` that the node shows in a document without one is left out unless it fits."""
+    pairs = ((each.get("id"), each.get("_id")) for each in documents)
+    return [None if type(shown) is type(key) and shown == key and not fits(key) else shown for shown, key in pairs]
+
+
+def _fits(kind: Any) -> Callable[[Any], bool]:
+    scalar = kind.value_type if pa.types.is_dictionary(kind) else kind
+    convert = converter(scalar)
+    return lambda key: native_type(scalar) is str if type(key) is str else convert is not None and convert(key) is not None
 
 
 def _server_times(values: list[Any]) -> list[Any]:
@@ -133,19 +174,38 @@ def _infer(values: list[Any], place: _Place) -> Any:
     if kinds <= {int, float}:
         return pa.float64()
     if kinds == {Timestamp}:
-        return pa.timestamp("ns" if any(each.nanoseconds % 1000 for each in present) else "us", "UTC")
+        return _timestamp_type(present)
+    if kinds == {Decimal}:
+        return _decimal_type(present)
+    if kinds == {ExtType}:
+        return StoredType("regex" if all(map(FORMS["regex"].holds, present)) else "ext")
     if kinds == {dict}:
         return pa.struct([(name, _infer(_members(values, name), place.field(name))) for name in _names(values, place)])
     if kinds == {list}:
         return pa.list_(_infer([element for each in present for element in each], place.elements(_offsets(values))))
     first: Any = present[0]
     if len(kinds) == 1:
-        if type(first) in _INFERRED:
-            return _INFERRED[type(first)]
-        raise place.error(values.index(first), f"is {reprlib.repr(first)}, which has no Arrow type")
+        return _INFERRED[type(first)]
     alike: tuple[Any, ...] = (int, float, NoneType) if type(first) in (int, float) else (first.__class__, NoneType)
     index = next(index for index, each in enumerate(values) if type(each) not in alike)
     raise place.error(index, f"is {reprlib.repr(values[index])}, but an earlier value is {reprlib.repr(first)}: a column has one type")
+
+
+def _timestamp_type(values: list[Any]) -> Any:
+    unit, tick = ("ns", 1) if any(each.nanoseconds % 1000 for each in values) else ("us", 1000)
+    fits = all(-(1 << 63) <= (each.seconds * SECOND + each.nanoseconds) // tick < 1 << 63 for each in values)
+    return pa.timestamp(unit, "UTC") if fits else StoredType("timestamp")
+
+
+def _decimal_type(values: list[Decimal]) -> Any:
+    """An Arrow decimal has one scale for all values, and would change the trailing zeros of others."""
+    scale, *others = set(map(scale_of, values))
+    if not others and scale is not None and scale >= 0:
+        digits = max(scale, max(each.adjusted() for each in values) + 1 + scale)
+        for precision in _DECIMAL_PRECISIONS:
+            if digits <= precision:
+                return pa.decimal128(precision, scale)
+    return StoredType("decimal")
 
 
 def _members(objects: list[Any], name: str) -> list[Any]:
@@ -250,4 +310,8 @@ def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
     for index, each in enumerate(converted):
         if each is None and values[index] is not None:
             raise place.mismatch(index, values[index], kind)
+    if pa.types.is_decimal(kind) or is_uuid(kind) or kind in (StoredType("decimal"), StoredType("uuid")):
+        place.sources.update({each.__class__ for each in values} - {NoneType})
+    if isinstance(kind, pa.BaseExtensionType):
+        return pa.ExtensionArray.from_storage(kind, pa.array(converted, kind.storage_type))
     return pa.array(converted, kind)

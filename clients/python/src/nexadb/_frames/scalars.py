@@ -1,4 +1,4 @@
-"""Exact conversions of the scalar types that documents lack: times, dates, durations, decimals.
+"""Exact conversions of stored scalars to Arrow types, and of decimals and durations to numbers.
 
 Timestamps are `msgpack.Timestamp` here, because `datetime` has no nanoseconds and ends with the
 year 9999.
@@ -13,9 +13,12 @@ from collections.abc import Callable
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any
+from uuid import UUID
 
 from .._core.codec import Timestamp
 from . import require
+from .stored_type import StoredType
+from .text_forms import FORMS
 
 pa = require("pyarrow", "arrow")
 
@@ -39,7 +42,7 @@ def number(value: Decimal) -> int | float:
     if -(1 << 63) <= value < 1 << 64 and value == int(value):
         return int(value)
     if Decimal(repr(float(value))) != value:
-        raise ValueError(f"no integer or double has the digits of {value}; cast it to a string or a double")
+        raise ValueError(f"no integer or double has the digits of {value}: cast it to a string or a double")
     return float(value)
 
 
@@ -53,6 +56,10 @@ def converter(kind: Any) -> Callable[[Any], Any] | None:
     The function returns None if the type cannot hold the value exactly.
     """
     types = pa.types
+    if isinstance(kind, StoredType):
+        return _stored_converter(kind)
+    if is_uuid(kind):
+        return _uuid
     if (same := native_type(kind)) in (bool, str, bytes):
         return lambda value: value if type(value) is same else None
     if types.is_null(kind):
@@ -79,6 +86,36 @@ def converter(kind: Any) -> Callable[[Any], Any] | None:
     return None
 
 
+def _stored_converter(kind: Any) -> Callable[[Any], Any] | None:
+    """Takes only what a write of the column restores, so a decimal must also have its scale."""
+    if native_type(kind.storage_type) is str:
+        form = FORMS[kind.name]
+        return lambda value: form.format(value) if form.holds(value) else None
+    precision, scale = kind.storage_type.precision, kind.storage_type.scale
+    if kind.name == "integer":
+        return lambda value: _decimal(value, precision, scale) if type(value) is int else None
+    return lambda value: _decimal(value, precision, scale) if type(value) is Decimal and scale_of(value) == scale else None
+
+
+def scale_of(value: Decimal) -> int | None:
+    """The digits after the point; None for what Arrow's decimals lack: NaN, infinities and -0."""
+    exponent = value.as_tuple().exponent
+    return -exponent if isinstance(exponent, int) and (value or not value.is_signed()) else None
+
+
+def is_uuid(kind: Any) -> bool:
+    return getattr(kind, "extension_name", None) == "arrow.uuid"
+
+
+def _uuid(value: Any) -> bytes | None:
+    """Also takes the text that a write stores by default."""
+    try:
+        parsed = UUID(value) if type(value) is str else value
+    except ValueError:
+        return None
+    return parsed.bytes if type(parsed) is UUID and value in (parsed, str(parsed)) else None
+
+
 def native_type(kind: Any) -> type | None:
     """The Python type that pyarrow converts to and from this Arrow type without loss."""
     types = pa.types
@@ -101,9 +138,9 @@ def _printed_value(value: float) -> Fraction:
 
 
 def _scaled(value: Any, factor: Fraction, low: int, high: int, exact: Callable[[float], Fraction]) -> int | None:
-    if type(value) not in (int, float) or not math.isfinite(value):
+    if not (value.is_finite() if isinstance(value, Decimal) else type(value) in (int, float) and math.isfinite(value)):
         return None
-    scaled = exact(value) * factor
+    scaled = (Fraction(value) if isinstance(value, Decimal) else exact(value)) * factor
     return scaled.numerator if scaled.denominator == 1 and low <= scaled < high else None
 
 
@@ -113,10 +150,10 @@ def _decimal(value: Any, precision: int, scale: int) -> Decimal | None:
 
 
 def _float(value: Any, layout: struct.Struct) -> float | None:
-    if type(value) not in (int, float):
+    if type(value) not in (int, float, Decimal):
         return None
     try:
-        rounded: float = layout.unpack(layout.pack(value))[0]
+        rounded: float = layout.unpack(layout.pack(float(value)))[0]
     except OverflowError:
         return None
     return rounded if rounded == value or math.isnan(rounded) else None

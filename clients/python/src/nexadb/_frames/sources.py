@@ -14,30 +14,36 @@ from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, cast
 
-from .._core.codec import timestamp
+from .._core.codec import ExtType, timestamp
 from ..errors import invalid
-from ..types import Document
+from ..types import Document, Key
 from . import require
-from .scalars import number, pa, seconds
-from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix, stored_values
+from .scalars import pa, seconds
+from .stored_type import KEEP_TYPES, is_marked
+from .values import Conversion
+from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def keyed_slices(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[tuple[str | int, Document]]]:
-    """The rows of a frame, a slice at a time. Generated keys ascend in the order of the rows."""
+def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool) -> tuple[Layout, Iterator[list[Row]]]:
+    """The layout of a frame, and its rows a slice at a time."""
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
-        frame = _with_index(frame)
-        slices = _pandas_slices(frame, Layout.of(list(frame.columns), key, vectors, omit_nulls))
-    else:
-        try:
-            reader = pa.RecordBatchReader.from_stream(frame)
-        except (TypeError, pa.ArrowInvalid) as error:
-            raise invalid(f"a frame is a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
-        layout = Layout.of(reader.schema.names, key, vectors, omit_nulls)
-        layout.check_types(reader.schema)
-        slices = (rows for batch in reader for rows in layout.arrow_rows(batch))
+        columns = _with_index(frame)
+        layout = Layout(list(columns.columns), key, vectors, omit_nulls, keep_types, is_marked=KEEP_TYPES in frame.attrs)
+        return layout, _pandas_slices(columns, layout)
+    try:
+        reader = pa.RecordBatchReader.from_stream(frame)
+    except (TypeError, pa.ArrowInvalid) as error:
+        raise invalid(f"a frame is a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
+    layout = Layout(reader.schema.names, key, vectors, omit_nulls, keep_types, is_marked=is_marked(reader.schema))
+    layout.check_types(reader.schema)
+    return layout, (rows for batch in reader for rows in layout.arrow_rows(batch))
+
+
+def with_keys(slices: Iterator[list[Row]]) -> Iterator[list[tuple[Key, Document]]]:
+    """Generates the missing keys, which ascend in the order of the rows."""
     prefix, count = new_key_prefix(), 0
     for rows in slices:
         yield [(f"{prefix}-{n:010x}" if given is None else given, document) for n, (given, document) in enumerate(rows, count)]
@@ -61,14 +67,14 @@ def _with_index(frame: Any) -> Any:
 def _pandas_slices(frame: Any, layout: Layout) -> Iterator[list[Row]]:
     for start in range(0, len(frame), SLICE_ROW_COUNT):
         part = frame.iloc[start : start + SLICE_ROW_COUNT]
-        yield layout.rows({name: _series(name, part[name], layout) for name in layout.names}, len(part))
+        yield layout.rows({name: _series(name, part[name], layout) for name in layout.columns}, len(part))
 
 
 def _series(name: str, series: Any, layout: Layout) -> list[Any]:
     pandas = require("pandas", "pandas")
     try:
         if series.dtype == object:
-            values = (_stored(each, pandas) for each in series)
+            values = (_stored(each, pandas, layout.columns[name]) for each in series)
             return [None if isinstance(each, float) and math.isnan(each) else each for each in values]
         array = pa.array(series, from_pandas=True)
     except (TypeError, ValueError, RecursionError, pa.ArrowException) as error:
@@ -76,33 +82,35 @@ def _series(name: str, series: Any, layout: Layout) -> list[Any]:
     return layout.values(name, array.combine_chunks() if isinstance(array, pa.ChunkedArray) else array)
 
 
-def _stored(value: Any, pandas: Any) -> Any:
+def _stored(value: Any, pandas: Any, conversion: Conversion) -> Any:
     """Converts a Python object as its Arrow type is converted. The codec handles other objects."""
     if value is None or value is pandas.NA or value is pandas.NaT:
         return None
-    if isinstance(value, str | bytes | int | float):
+    if isinstance(value, str | bytes | int | float) or type(value) is ExtType:
         return value
     if isinstance(value, Mapping):
-        return {name: _stored(each, pandas) for name, each in cast("Mapping[Any, Any]", value).items()}
+        return {name: _stored(each, pandas, conversion) for name, each in cast("Mapping[Any, Any]", value).items()}
     if isinstance(value, list | tuple):
-        return [_stored(each, pandas) for each in cast("Sequence[Any]", value)]
+        return [_stored(each, pandas, conversion) for each in cast("Sequence[Any]", value)]
     if isinstance(value, datetime.datetime):
         return timestamp(value if value.tzinfo else value.replace(tzinfo=datetime.timezone.utc))
     if isinstance(value, datetime.date):
         return timestamp(datetime.datetime.combine(value, datetime.time(), datetime.timezone.utc))
     if isinstance(value, datetime.timedelta):
         return seconds(value // _MICROSECOND * 1000 + getattr(value, "nanoseconds", 0))
-    if isinstance(value, datetime.time | uuid.UUID):
+    if isinstance(value, datetime.time):
         return str(value)
+    if isinstance(value, uuid.UUID):
+        return conversion.uuids([value])[0]
     if isinstance(value, Decimal):
-        return number(value)
+        return conversion.decimals([value])[0]
     kind = getattr(getattr(value, "dtype", None), "kind", None)
     if kind in ("M", "m") and value.ndim <= 1:
-        moments = stored_values(pa.array(value.reshape(-1), from_pandas=True), omit_nulls=False)
+        moments = conversion.values(pa.array(value.reshape(-1), from_pandas=True))
         return moments if value.ndim else moments[0]
     # The codec would round an array of doubles to a float32 vector.
     if kind in ("f", "i", "u", "O"):
         if value.dtype.itemsize > 8:
             raise ValueError(f"a document cannot hold the numpy type {value.dtype}")
-        return _stored(value.tolist(), pandas)
+        return _stored(value.tolist(), pandas, conversion)
     return value

@@ -13,7 +13,7 @@ from typing import Any
 
 from .._frames.reading import SERVER_TIMES
 from ..types import Document
-from .api import types
+from .api import STORED_TYPE, types
 
 #: Together these stay below the node's limits of 1,000 conditions and 50,000 values in `$in`.
 _FILTERS_MAX, _IN_VALUES_MAX = 40, 1000
@@ -80,6 +80,8 @@ def _literal_type(attribute: Sequence[str], schema: Any) -> type | None:
     kind = schema
     for name in attribute:
         if not is_path_segment(name) or not isinstance(kind, types.StructType) or name not in kind.names:
+            return None
+        if STORED_TYPE in kind[name].metadata:
             return None
         kind = kind[name].dataType
     literal_type = _LITERALS.get(kind.typeName())

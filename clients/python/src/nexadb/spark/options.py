@@ -9,7 +9,10 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, cast
 
-from .._core.codec import Timestamp, timestamp
+from .._core.codec import ExtType, Timestamp, timestamp
+from .._core.extensions import REGEX
+from .._core.values import map_of
+from .._frames.text_forms import parse
 from .._sync.client import NexaClient
 from ..errors import ConfigurationError, suggestion
 from ..options import BY_URI_NAME
@@ -20,7 +23,8 @@ from ..uri import parse_uri
 PARTITIONS_MAX = 4096
 _COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
 _READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters")
-_WRITE = (*_COMMON, "key", "vectors", "omitNulls")
+_WRITE = (*_COMMON, "key", "vectors", "omitNulls", "keepTypes")
+_TEXT_FORMS = {"$numberDecimal": "decimal", "$uuid": "uuid", "$oid": "objectid"}
 _FRACTION = re.compile(r"[.,]([0-9]+)")
 #: A follower serves a linearizable read once it has every acknowledged write, so a job reads what
 #: the previous one wrote, and a scan that resumes on another node does not go back in time.
@@ -74,13 +78,16 @@ class WriteOptions:
     key: str | None
     vectors: list[str]
     omit_nulls: bool
+    keep_types: bool
     batch_size: int
 
     @staticmethod
     def parse(options: Mapping[str, str]) -> WriteOptions:
         given = _Given(options, _WRITE, "write")
         batch_size = given.number("batchSize", 100_000) or 1000
-        return WriteOptions(given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), batch_size)
+        return WriteOptions(
+            given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), given.flag("keepTypes"), batch_size
+        )
 
 
 class _Given:
@@ -137,12 +144,24 @@ def _object(pairs: list[tuple[str, Any]]) -> object:
     fields = dict(pairs)
     if len(fields) < len(pairs):
         raise ValueError("an object repeats a name; combine such conditions with $and")
-    if list(fields) != ["$date"]:
+    if len(pairs) != 1:
         return fields
-    if not isinstance(fields["$date"], str):
-        raise ValueError("$date takes an ISO 8601 string")
+    ((name, value),) = pairs
+    if name == "$regularExpression":
+        parts = map_of(value)
+        if sorted(parts) != ["options", "pattern"] or not all(isinstance(each, str) for each in parts.values()):
+            raise ValueError("$regularExpression takes the strings pattern and options")
+        return ExtType(REGEX, f"{parts['pattern']}\0{''.join(sorted(parts['options']))}".encode())
+    if name != "$date" and name not in _TEXT_FORMS:
+        return fields
+    if not isinstance(value, str):
+        raise ValueError(f"{name} takes a string")
+    return _date(value) if name == "$date" else parse(_TEXT_FORMS[name], value)
+
+
+def _date(given: str) -> object:
     # `datetime` would drop the digits after the microseconds.
-    text, digits = fields["$date"].replace("Z", "+00:00"), ""
+    text, digits = given.replace("Z", "+00:00"), ""
     if fraction := _FRACTION.search(text):
         text, digits = text[: fraction.start()] + text[fraction.end() :], fraction[1]
     if len(digits) > 9:

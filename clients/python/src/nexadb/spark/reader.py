@@ -14,7 +14,6 @@ from typing import Any
 from uuid import UUID
 
 from .._core import requests
-from .._core.codec import decode, encode
 from .._core.values import list_of, map_of
 from .._frames.reading import infer_schema, record_batch
 from .._sync.client import NexaClient
@@ -24,7 +23,7 @@ from ..objectid import ObjectId
 from ..options import Address
 from ..types import Document, Key
 from ..uri import parse_address
-from .api import arrow_schema, datasource, pa, spark_type
+from .api import arrow_schema, datasource, retyped, spark_field, stored_schema, types
 from .filters import is_path_segment, translate
 from .options import PARTITIONS_MAX, ReadOptions
 from .retry import pause_or_raise
@@ -62,7 +61,7 @@ def sample_schema(options: ReadOptions) -> Any:
     for name in options.columns:
         if name not in fields:
             raise ConfigurationError(f"no sampled document has the field '{name}': give a schema, or raise the option 'sampleSize'")
-    return spark_type(pa.struct([fields[name] for name in options.columns or fields]))
+    return types.StructType([spark_field(fields[name]) for name in options.columns or fields])
 
 
 def _sample(collection: Collection[Document], options: ReadOptions) -> list[Document]:
@@ -76,8 +75,7 @@ def _sample(collection: Collection[Document], options: ReadOptions) -> list[Docu
             found = [each for chunk in _scan(collection, keys, [options.filter], options.columns, options.batch_size, share) for each in chunk]
             documents += found
             if len(found) == share:
-                # A chunk has UUIDs and ObjectIds as undecoded extensions.
-                unread.append(KeyRange(decode(encode(found[-1]["_id"])), keys.high, excludes_low=True))
+                unread.append(KeyRange(found[-1]["_id"], keys.high, excludes_low=True))
         ranges = unread
     return documents
 
@@ -87,10 +85,11 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
         if options.columns and not is_inferred:
             raise ConfigurationError("the option 'columns' cannot be combined with a schema, which selects the columns itself")
         self._options, self._schema, self._arrow_schema = options, schema, arrow_schema(schema)
+        self._stored_schema = stored_schema(schema)
         #: An inferred schema stands for all fields, so one that the sample missed is an error.
         self._is_inferred = is_inferred
         self._conditions = [options.filter]
-        record_batch([], self._arrow_schema)
+        record_batch([], self._stored_schema)
 
     def partitions(self) -> list[KeyRange]:
         with self._options.target.client() as client:
@@ -106,13 +105,14 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
         with options.target.client(hosts=partition.hosts) as client:
             collection = client.collection(options.target.collection)
             for chunk in _scan(collection, partition, self._conditions, columns, options.batch_size):
-                yield self._batch(chunk)
+                batch = self._batch(chunk)
+                yield batch if self._stored_schema == self._arrow_schema else retyped(batch, self._arrow_schema)
 
     def _batch(self, documents: list[Document]) -> Any:
         if not self._is_inferred:
-            return record_batch(documents, self._arrow_schema)
+            return record_batch(documents, self._stored_schema)
         try:
-            return record_batch(documents, self._arrow_schema, checks_fields=not self._options.columns, checks_nested_fields=True)
+            return record_batch(documents, self._stored_schema, checks_fields=not self._options.columns, checks_nested_fields=True)
         except SchemaError as error:
             advice = "The schema was inferred from a sample: give one, or raise the option 'sampleSize'"
             raise SchemaError(f"{error}. {advice}", error.key, error.path) from None

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import warnings
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -20,10 +21,11 @@ from .._core.batching import Batcher
 from .._core.calls import array_header
 from .._core.codec import encode, encode_portably
 from .._frames import require
+from .._frames.keys import ALIAS_WARNING
 from .._frames.writing import Layout, new_key_prefix
 from .._sync.client import NexaClient
-from ..errors import ConfigurationError, ConflictError, NexaError
-from .api import arrow_schema, datasource
+from ..errors import ConfigurationError, ConflictError, ConversionWarning, NexaError
+from .api import arrow_schema, datasource, retyped, stored_schema
 from .keys import ContentKeys, keys_of
 from .options import WriteOptions
 from .retry import retried
@@ -47,9 +49,13 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
             # Spark passes no rows of such a DataFrame to a Python data source.
             raise ConfigurationError("a DataFrame with no columns cannot be written")
         self._target, self._batch_size = options.target, options.batch_size
-        self._layout = Layout.of(schema.names, options.key, options.vectors, options.omit_nulls)
+        self._layout = Layout(schema.names, options.key, options.vectors, options.omit_nulls, options.keep_types, option="keepTypes=true")
         # The elements of `array()` are void but not nullable, which Arrow does not allow.
-        self._layout.check_types(arrow_schema(schema.toNullable()))
+        self._schema = stored_schema(schema.toNullable())
+        self._has_stored_types = self._schema != arrow_schema(schema.toNullable())
+        self._layout.check_types(self._schema)
+        if warning := self._layout.warning():
+            warnings.warn(warning, ConversionWarning, stacklevel=1)
         self._prefix = new_key_prefix()
 
     def write(self, iterator: Iterator[Any]) -> Written:
@@ -60,7 +66,7 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
         row_count = 0
         sending: Future[None] | None = None
         with self._target.client() as client, ThreadPoolExecutor(1) as sender, closing(ContentKeys(self._prefix, partition)) as keys:
-            for operations in self._batches(record_batches, keys):
+            for operations in self._batches(client, record_batches, keys):
                 packed = array_header(len(operations)) + b"".join(operations)
                 op_id = hashlib.blake2b(f"{self._prefix}-{partition}-{row_count}-".encode() + packed, digest_size=24).digest()
                 if sending is not None:
@@ -95,14 +101,19 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
             with self._target.client(timeout_ms=0) as client:
                 retried(lambda: client.collection(self._target.collection).delete_many(keys_of(self._prefix)))
 
-    def _batches(self, record_batches: Iterable[Any], keys: ContentKeys) -> Iterator[list[bytes]]:
+    def _batches(self, client: NexaClient, record_batches: Iterable[Any], keys: ContentKeys) -> Iterator[list[bytes]]:
         """Batch boundaries depend on the rows alone, never on time, so that attempts agree on them."""
         batcher = Batcher(self._batch_size, _BATCH_BYTES_MAX, 0)
+        collection, has_aliases = client.collection(self._target.collection), False
         for record_batch in record_batches:
-            for rows in self._layout.arrow_rows(record_batch):
+            for rows in self._layout.arrow_rows(retyped(record_batch, self._schema) if self._has_stored_types else record_batch):
+                aliases = retried(functools.partial(collection._existing_aliases, rows, self._layout.key))
+                if aliases and not has_aliases:
+                    has_aliases = True
+                    warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=1)
                 for key, document in rows:
                     data = encode_portably(document)
-                    key = keys.next(data) if key is None else key
+                    key = keys.next(data) if key is None else aliases.get(key, key)
                     if "id" in document:
                         # Without `_id`, the node takes `id` for the key.
                         data = encode_portably({"_id": key, **document})
