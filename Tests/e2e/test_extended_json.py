@@ -57,12 +57,13 @@ def random_filter(rng, forms, has_ranges, depth=0):
         ({"in": {"v": one}}, lambda v, _: v == rank),
         ({"in": {"$ne": {"v": one}}}, lambda v, _: v != rank),
         ({"v": {"$ne": one, "$nin": two}}, lambda v, _: v not in [rank, *ranks]),
-        ({"v": {"$in": two, "$eq": one}}, lambda v, _: v == rank and v in ranks) if has_ranges else ({"v": {"$in": two}}, lambda v, _: v in ranks),
+        ({"v": {"$in": two, "$eq": one}}, lambda v, _: v == rank and v in ranks),
         ({"v": {"$not": {"$in": two}}}, lambda v, _: v not in ranks),
         ({"list": one}, lambda _, members: rank in members),
         ({"list": {"$all": two}}, lambda _, members: set(ranks) <= set(members)),
         ({"list": {"$not": {"$all": two}}}, lambda _, members: not set(ranks) <= set(members)),
         ({"list": {"$elemMatch": {"$ne": one}}}, lambda _, members: set(members) != {rank}),
+        ({"$expr": {"$ne": ["$in", {"v": one}]}}, lambda v, _: v != rank),
         ({"$expr": {"$eq": [one, "$v"]}}, lambda v, _: v == rank),
         ({"$expr": {"$ne": ["$v", {"$literal": one}]}}, lambda v, _: v != rank),
         ({"$expr": {"$in": ["$v", two]}}, lambda v, _: v in ranks),
@@ -75,6 +76,7 @@ def random_filter(rng, forms, has_ranges, depth=0):
             ({"v": {"$not": {bound: one}}}, lambda v, _: not holds(v, rank)),
             ({"list": {"$elemMatch": {bound: one}}}, lambda _, members: any(holds(each, rank) for each in members)),
             ({"list": {"$not": {"$elemMatch": {bound: one}}}}, lambda _, members: not any(holds(each, rank) for each in members)),
+            ({"list": {"$elemMatch": {"$not": {bound: one}}}}, lambda _, members: not all(holds(each, rank) for each in members)),
             ({"$expr": {bound: ["$v", one]}}, lambda v, _: holds(v, rank)),
         ] * 2
     if depth == 2 or rng.random() < 0.7:
@@ -117,19 +119,33 @@ def test_a_printed_regular_expression_is_compared_or_applied(node, db, name):
         assert [each["_id"] for each in response["documents"]] == keys, (condition, response)
 
 
-def test_indexes_and_limits_hold_as_for_plain_values(node, db, name):
-    db.batch(name, documents=[{"_id": f"{n:024x}", "ref": f"{n % 50:024x}", "n": n} for n in range(500)])
+@pytest.mark.parametrize(("make", "other"), [(str, object_id), (object_id, str)], ids=["converted", "typed"])
+def test_indexes_serve_a_form_as_they_serve_its_value(node, db, name, make, other):
+    db.batch(name, documents=[{"_id": make(f"{n:024x}"), "ref": make(f"{n % 50:024x}"), "n": n} for n in range(500)])
     db.call(wire.CREATE_INDEX, {"collection": name, "keys": {"ref": 1, "n": 1}})
     api, form = Http(node), {"$oid": f"{7:024x}"}
     for query in [{"filter": {"_id": form}}, {"filter": {"ref": form}, "sort": {"n": -1}, "limit": 2},
-                  {"filter": {"_id": {"$gt": {"$oid": f"{498:024x}"}}}}, {"filter": {"ref": {"$gt": {"$oid": f"{48:024x}"}}}}]:
+                  {"filter": {"_id": {"$gt": {"$oid": f"{498:024x}"}}}}, {"filter": {"ref": {"$gt": {"$oid": f"{48:024x}"}}}},
+                  {"filter": {"_id": {"$gte": form, "$lt": {"$oid": f"{9:024x}"}}}}, {"filter": {"_id": {"$lt": form}}},
+                  {"filter": {"ref": {"$gt": form}}, "sort": {"ref": 1, "n": 1}, "limit": 2}]:
         plan = api("POST", f"/collections/{name}/explain", query)[1]
         assert 1 <= plan["documents_returned"] <= plan["documents_examined"] <= plan["documents_returned"] + 1, (query, plan)
-    db.create(name, {"_id": "typed", "ref": object_id(form["$oid"]), "n": 450})
+    db.create(name, {"_id": "typed", "ref": other(form["$oid"]), "n": 450})
     newest = api("POST", f"/collections/{name}/query", {"filter": {"ref": form}, "sort": {"n": -1}, "limit": 3})[1]["documents"]
     assert [each["n"] for each in newest] == [457, 450, 407]
+
+
+def test_a_form_counts_as_one_value_and_nests_in_linear_time(node, db, name):
+    api, form = Http(node), {"$oid": f"{7:024x}"}
+    document, condition, expression = {"a": object_id(form["$oid"])}, {"a": {"$gte": form}}, 1
+    for _ in range(8):
+        document, condition = {"a": [document]}, {"a": {"$elemMatch": condition}}
+    for _ in range(18):
+        expression = {"$cmp": [expression, {"$numberDecimal": "-1"}]}
+    db.create(name, {"_id": object_id(form["$oid"]), **document})
+    assert api("POST", f"/collections/{name}/count", {"filter": {**condition, "$expr": expression}})[1]["count"] == 1
     many = [{"$oid": f"{n:024x}"} for n in range(50_001)]
-    assert api("POST", f"/collections/{name}/count", {"filter": {"_id": {"$in": many[1:]}}})[1]["count"] == 499
+    assert api("POST", f"/collections/{name}/count", {"filter": {"_id": {"$in": many[1:]}}})[1]["count"] == 1
     assert "more than 50000 values" in api("POST", f"/collections/{name}/count", {"filter": {"_id": {"$in": many}}})[1]["detail"]
     with pytest.raises(Refused, match="cannot hold operators"):
         db.query(name, {"_id": {"$nin": [form]}})
@@ -140,18 +156,23 @@ def test_a_write_by_id_reaches_the_stored_document(node, db, name, stored):
     db.create(name, {"_id": stored, "n": 0})
     api, form = Http(node), json.dumps(OID)
     assert api("POST", f"/collections/{name}/update", {"filter": {"_id": OID}, "update": {"$inc": {"n": 1}}, "upsert": True})[1]["matched"] == 1
-    shell(node, f"db.{name}.put({form}, {{n: 2}})", f"db.{name}.replaceOne({{_id: {form}}}, {{n: 3}}, {{upsert: true}})",
+    shell(node, f"db.{name}.put({form}, {{n: 2}})", f"db.{name}.replaceOne({{_id: {form}}}, {{_id: {form}, n: 3}}, {{upsert: true}})",
+          f"BATCH_WRITE {{collection: '{name}', operations: [{{op: 'put', key: {form}, data: {{_id: {form}, n: 3}}}}]}}",
+          f"db.{name}.updateMany({{}}, {{$inc: {{n: 100}}}}, {{start_after: {form}}})",
           f"db.{name}.updateOne({{_id: {form}}}, {{$inc: {{n: 1}}}}, {{upsert: true}})", f"db.{name}.update({form}, {{$inc: {{n: 1}}}})",
           f"db.{name}.bulkWrite([{{updateOne: {{filter: {{_id: {form}}}, update: {{$inc: {{n: 1}}}}, upsert: true}}}}])",
           f"db.{name}.deleteMany({{_id: {{$ne: {form}}}}})")
     assert [(each["_id"], each["n"]) for each in db.query(name)] == [(stored, 6)]
+    db.update(name, stored, {"list": [TYPED, "other"]})
+    shell(node, f"db.{name}.updateOne({{_id: {form}}}, {{$pull: {{list: {{$ne: {form}}}}}}})")
+    assert db.get(name, stored)["list"] == [TYPED]
     assert json.loads(shell(node, f"db.{name}.get({form})").stdout)["n"] == 6
     assert shell(node, f"db.{name}.deleteOne({{_id: {form}}})").stderr == "" and db.query(name) == []
 
 
 def test_a_write_that_loses_a_type_warns(node, db, name):
     api, form, path = Http(node), json.dumps(OID), f"/collections/{name}"
-    assert api("POST", f"{path}/update", {"filter": {"_id": OID, "in": {"ref": OID}}, "update": {"$set": {"n": 1}}, "upsert": True})[0] == 200
+    assert api("POST", f"{path}/update", {"filter": {"_id": {"$in": [OID, OID]}, "in": {"ref": OID}}, "update": {"$set": {"n": 1}}, "upsert": True})[0] == 200
     assert "keep_types" in api.last.headers[WARNING] and own(db.get(name, TEXT)) == {"in": {"ref": TEXT}, "n": 1}
     for value, warns in [(OID, True), ({"$numberLong": "5"}, True), ({"$date": {"$numberLong": "5"}}, False), ({"$oid": "own"}, False)]:
         for route, body in [(path, {"v": value}), (f"{path}/bulk", [{"v": value}]),
@@ -171,9 +192,9 @@ def test_conditions_of_updates_match_each_stored_form(node, db, name):
               "$set": {"marked.$[m].ref": 1}, "$arrayFilters": [{"m.ref": OID}]}
     operations = [{"op": "update", "collection": name, "key": "a", "filter": {"ref": OID}, "updates": update}]
     assert api("POST", "/batch", {"operations": operations})[1].get("status") == "success"
-    assert api("POST", f"/collections/{name}/update", {"filter": {"first.ref": OID}, "update": {"$set": {"first.$.ref": 1}}})[0] == 200
+    assert api("POST", f"/collections/{name}/update", {"filter": {"first.ref": {"$lte": OID}}, "update": {"$set": {"first.$.ref": 1}}})[0] == 200
     assert own(db.get(name, "a")) == {"ref": TYPED, "pull": ["other"], "all": ["other"], "items": items[3:], "marked": [{"ref": 1}] * 3 + items[3:],
-                                      "first": [items[3], {"ref": 1}, items[1], items[0]]}
+                                      "first": [items[3], items[2], {"ref": 1}, items[0]]}
 
 
 @pytest.mark.parametrize("tool_name", ["http", "shell"])

@@ -17,6 +17,8 @@ package final class CompiledFilter: @unchecked Sendable {
     package let matchesEverything: Bool
     /// Bounds on `_id` that the filter implies: a scan of this key range sees every match.
     package let keyRange: KeyRange
+    /// Unless it is empty, each match also lies in one of these ranges.
+    package let keyAlternatives: [KeyRange]
 
     /// The computed fields that the conditions name, and those that the request can name.
     package let computedFields: ComputedFields
@@ -46,7 +48,7 @@ package final class CompiledFilter: @unchecked Sendable {
         self.keyRange = keyRange
         self.availableFields = availableFields
         computedFields = parts.computedFields
-        computedIDRange = parts.computedIDRange
+        (computedIDRange, keyAlternatives) = (parts.computedIDRange, parts.keyAlternatives)
         matchesEverything = parts.nodes.count == 1 && parts.nodes[0].op == NEXA_FILTER_AND.rawValue
         regexes = parts.regexes
         text = parts.text
@@ -81,7 +83,7 @@ package final class CompiledFilter: @unchecked Sendable {
         (self.program, collation) = (program, filter.collation)
         // The root and the TEXT node.
         matchesEverything = program.node_count == 2 && program.nodes[1].op == NEXA_FILTER_TEXT.rawValue
-        (keyRange, computedIDRange) = (filter.keyRange, filter.computedIDRange)
+        (keyRange, computedIDRange, keyAlternatives) = (filter.keyRange, filter.computedIDRange, filter.keyAlternatives)
         (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
         (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, nil, filter)
         (expressions, hasExpressions) = (filter.expressions, filter.hasExpressions)
@@ -231,4 +233,5 @@ struct FilterProgram {
     var near: NearCondition?
     var computedFields: ComputedFields = []
     var computedIDRange = KeyRange()
+    var keyAlternatives: [KeyRange] = []
 }

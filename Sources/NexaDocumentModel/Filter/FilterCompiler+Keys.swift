@@ -21,18 +21,19 @@ extension FilterCompiler {
         }
     }
 
-    /// Narrows the keys of the matches of an `$or` to those from the least lower bound of `_id`, if each
-    /// of the next `count` filters has one.
-    mutating func bindKey(toBranches count: Int, _ reader: MessagePackReader) {
-        var (reader, lowers) = (reader, [[UInt8]]())
-        for _ in 0..<count {
-            guard let branch = try? reader.readRawValue(), let condition = findValue("_id", in: branch),
-                let bound = findValue("$gt", in: condition) ?? findValue("$gte", in: condition), comparesAsKey(bound),
-                let key = DocumentKey(id: bound)
-            else { return }
-            lowers.append(key.bytes)
+    /// Narrows `keyAlternatives` by two bounds, of which each match meets the one of its id's type.
+    mutating func bindKey(
+        string: (op: nexa_filter_op, operand: UnsafeRawBufferPointer),
+        typed: (op: nexa_filter_op, operand: UnsafeRawBufferPointer)
+    ) {
+        guard string.operand.kind == .string, comparesAsKey(string.operand), typed.operand.kind == .ext,
+            Decimal128(typed.operand) == nil
+        else { return }
+        if program.keyAlternatives.isEmpty {
+            program.keyAlternatives = [KeyRange(upper: DocumentKey.extensionBound), KeyRange()]
         }
-        if let least = lowers.min(by: { $0.lexicographicallyPrecedes($1) }) { keyRange.require(atLeast: least) }
+        program.keyAlternatives[0].require(string.op, ofTypeOf: string.operand)
+        program.keyAlternatives[1].require(typed.op, ofTypeOf: typed.operand)
     }
 
     /// Compiles `{$expr: {$gt: ["$_id", id]}}` and the other three bounds without an expression; false

@@ -105,7 +105,6 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader(), count > 0 else {
             throw refuse(name, "needs an array of at least one filter")
         }
-        if bindsKey, op == NEXA_FILTER_OR { bindKey(toBranches: count, reader) }
         let node = begin(op)
         if op == NEXA_FILTER_NOR { norCount += 1 }
         for _ in 0..<count {
@@ -176,6 +175,7 @@ package struct FilterCompiler {
             case .size: try compileSize(name, path, &reader)
             case .all: try compileAll(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
+            case .readings: try compileReadings(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
             case .geoWithin: try compileRegion(name, path, try value(&reader), intersects: false)

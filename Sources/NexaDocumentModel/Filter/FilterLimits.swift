@@ -13,8 +13,8 @@ package struct FilterLimits: Sendable {
     /// Whether `$in` and `$nin` refuse maps that begin with an operator. A client that sends one expects it to be executed.
     /// Without it, a regular expression in them is a value too.
     var refusesOperatorsInLists = true
-    /// Whether such a map may follow the typed value whose Extended JSON it is (`TypedForm`). Older
-    /// versions refuse that, so a stored filter must not have it.
+    /// Whether such a map may follow the typed value whose Extended JSON it is (`TypedForm`), and
+    /// `$readings` is known. Older versions refuse both, so a stored filter must not have them.
     package var takesReadings = true
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10

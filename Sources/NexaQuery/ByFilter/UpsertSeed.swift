@@ -138,18 +138,30 @@ struct UpsertSeed {
                 if let part = onlyValue(of: walk.value) { collect(part, isImplied: true, into: &fields) }
             } else if walk.name.first == UInt8(ascii: "$") {
                 continue
-            } else if FilterCompiler.beginsWithOperator(walk.value), var operators = FieldWalk(walk.value) {
-                while operators.next() {
-                    if operators.isNamed("$eq") {
-                        fields.append(Equality(path: walk.name, value: operators.value, isImplied: isImplied))
-                    } else if operators.isNamed("$in") || operators.isNamed("$all"), let value = onlyValue(of: operators.value),
-                        !FilterCompiler.beginsWithOperator(value), !FilterCompiler.isRegex(value)
-                    {
-                        fields.append(Equality(path: walk.name, value: value, isImplied: true))
-                    }
-                }
+            } else if FilterCompiler.beginsWithOperator(walk.value) {
+                collect(operators: walk.value, on: walk.name, isImplied: isImplied, into: &fields)
             } else if !FilterCompiler.isRegex(walk.value) {
                 fields.append(Equality(path: walk.name, value: walk.value, isImplied: isImplied))
+            }
+        }
+    }
+
+    private static func collect(
+        operators: UnsafeRawBufferPointer, on path: UnsafeRawBufferPointer, isImplied: Bool, into fields: inout [Equality]
+    ) {
+        guard var walk = FieldWalk(operators) else { return }
+        while walk.next() {
+            if walk.isNamed("$eq") {
+                fields.append(Equality(path: path, value: walk.value, isImplied: isImplied))
+            } else if walk.isNamed("$in") || walk.isNamed("$all"), let value = onlyValue(of: walk.value),
+                !FilterCompiler.beginsWithOperator(value), !FilterCompiler.isRegex(value)
+            {
+                fields.append(Equality(path: path, value: value, isImplied: true))
+            } else if walk.isNamed("$readings") {
+                for first in (ArrayAddition.elements(of: walk.value) ?? []).compactMap({ ArrayAddition.elements(of: $0)?.first })
+                {
+                    collect(operators: first, on: path, isImplied: true, into: &fields)
+                }
             }
         }
     }

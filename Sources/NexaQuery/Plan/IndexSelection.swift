@@ -86,6 +86,9 @@ extension MatchScan {
         var keyRange = keyRange
         if let start = request.start, request.order?.isEmpty ?? false { keyRange.begin(behind: start.key) }
         if let key = request.behind { keyRange.begin(behind: key) }
+        if !filter.keyAlternatives.isEmpty, keyRange.exactKeys == nil {
+            keyRange = try keyRange.narrowed(toPresentOf: filter.keyAlternatives, collection, snapshot, reader)
+        }
         // No index beats point lookups of the keys that the filter names.
         let isKeyRead = keyRange.exactKeys != nil || keyRange.isEmpty
         let text: TextAccess? =

@@ -61,11 +61,16 @@ package enum ShellCommand: Equatable {
     case explainVectorSearch(collection: String, vector: MessagePackValue?, options: MessagePackValue?)
     /// TEXT_SEARCH, HYBRID_SEARCH or EXPLAIN of either, with the other fields of the request.
     case textSearch(MessageType, collection: String, fields: MessagePackValue)
-    /// A command in which Extended JSON has been converted.
-    indirect case losingTypes(ShellCommand)
-    /// A command with Extended JSON as an id or in the filter of an index, and the same command with
-    /// the conversion in its place.
-    indirect case either(ShellCommand, converted: ShellCommand)
+    /// A command with Extended JSON that needs attention when it runs.
+    indirect case withForms(ShellCommand, StatementForms)
+
+    package var isGet: Bool {
+        switch self {
+        case .get: true
+        case .withForms(let command, _): command.isGet
+        default: false
+        }
+    }
 
     /// The collection of a query that has an empty result, and no error, if the collection does not exist.
     package var queriedCollection: String? {

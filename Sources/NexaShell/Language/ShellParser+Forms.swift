@@ -1,14 +1,19 @@
 import NexaWire
 
-/// Extended JSON without `--keep-types`: see `FormResolver`.
-extension ShellParser {
-    /// What has been found in the statement that is being parsed.
-    struct Forms {
-        var losesTypes = false
-        /// The statement names a document by a form, or has one in the filter of an index.
-        var needsSecondReading = false
-    }
+/// What became of the Extended JSON of a statement without `--keep-types`: see `FormResolver`.
+package struct StatementForms: Equatable {
+    package static let warning =
+        "Extended JSON such as $oid is converted to a string or a double; ObjectId(), UUID() and NumberDecimal() keep the type"
 
+    package var losesTypes = false
+    /// The statement has these ids in their types, but means their strings if no document has them.
+    package var ids: Set<DocumentKey> = []
+    /// At most one: the statement that creates its index with only the conversions in the filter. An
+    /// existing index of that definition is not a conflict.
+    package var convertedIndex: [ShellCommand] = []
+}
+
+extension ShellParser {
     private static let methodsWithID: Set = ["put", "update", "updateOne", "delete", "deleteOne", "remove"]
 
     /// The roles of the leading arguments of a method. Those that follow are options.
@@ -17,7 +22,7 @@ extension ShellParser {
         case "find", "findOne": [.filter, .expression]
         case "count", "countDocuments", "delete", "deleteOne", "deleteMany", "findOneAndDelete", "remove": [.filter]
         case "update", "updateOne", "updateMany", "findOneAndUpdate": [.filter, .update]
-        case "put", "replaceOne", "findOneAndReplace": [.filter, .data]
+        case "put", "replaceOne", "findOneAndReplace": [.filter, .replacement]
         case "distinct": [.data, .filter]
         case "insert", "insertOne", "insertMany": [.data]
         case "project": [.expression]
@@ -25,35 +30,28 @@ extension ShellParser {
         }
     }
 
-    /// Parses a statement, and a second time if its forms have two meanings that one request cannot
-    /// express.
     mutating func statementWithForms() throws(TextProblem) -> ShellCommand {
         let start = scanner.position
-        forms = Forms()
-        scanner.defersTypes = true
+        (forms, definesIndex, scanner.defersTypes) = (StatementForms(), false, true)
         let command = try statement()
-        let first = forms.losesTypes ? .losingTypes(command) : command
-        guard forms.needsSecondReading else { return first }
-        (scanner.position, scanner.defersTypes) = (start, false)
-        guard let second = try? statement() else { return first }
-        return .either(first, converted: forms.losesTypes || second.storesID ? .losingTypes(second) : second)
+        if definesIndex {
+            var converting = self
+            (converting.scanner.position, converting.scanner.defersTypes) = (start, false)
+            if let converted = try? converting.statement() { forms.convertedIndex = [converted] }
+        }
+        return forms == StatementForms() ? command : .withForms(command, forms)
     }
 
     /// Resolves the arguments of a method, or the payload of a message.
     mutating func resolveForms(_ values: [MessagePackValue], of method: String, at offset: Int) throws(TextProblem)
         -> [MessagePackValue]
     {
-        guard values.contains(where: TypedForm.occurs), scanner.defersTypes else { return values }
-        var values = values
-        let definesIndex = ["createIndex", "ensureIndex", MessageType.createIndex.name].contains(method)
-        if let id = Self.id(in: values, of: method) {
-            values[0] = id.typed.value
-            forms.needsSecondReading = true
-        } else if definesIndex {
-            forms.needsSecondReading = true
-        }
-        var resolver = FormResolver(convertsData: true, storesFilters: definesIndex)
-        let roles = Self.roles(of: method)
+        guard scanner.defersTypes, values.contains(where: TypedForm.occurs) else { return values }
+        definesIndex = ["createIndex", "ensureIndex", MessageType.createIndex.name].contains(method)
+        var (values, resolver) = (values, FormResolver(convertsData: true, storesFilters: definesIndex))
+        resolver.typedIDs = []
+        var roles = Self.roles(of: method)
+        if let id = Self.id(in: values, of: method) { (values[0], roles) = (id, [.id] + roles.dropFirst()) }
         do throws(JSONError) {
             for index in values.indices {
                 let other: FormResolver.Role = method == "aggregate" ? .expression : .request
@@ -63,46 +61,18 @@ extension ShellParser {
             throw scanner.problem(error.message, at: offset)
         }
         if resolver.losesTypes { forms.losesTypes = true }
+        forms.ids.formUnion(resolver.typedIDs ?? [])
         return values
     }
 
     /// The form in the first argument, if the call is for one document by its id.
-    private static func id(in values: [MessagePackValue], of method: String) -> TypedForm? {
+    private static func id(in values: [MessagePackValue], of method: String) -> MessagePackValue? {
         var id = values[0]
         if methodsWithID.contains(method) {
             if id.mapValue?.count == 1, values.last?["collation"] == nil { id = id["_id"] ?? id }
         } else if method != "get" && method != "findOne" {
-            return nil
+            return .none
         }
-        return TypedForm(id).flatMap { DocumentKey($0.typed.value) == nil ? nil : $0 }
-    }
-}
-
-extension ShellCommand {
-    /// The document that the command names by its id.
-    package var document: (collection: String, key: DocumentKey)? {
-        switch self {
-        case .get(let collection, let key), .put(let collection, let key, _, _), .update(let collection, let key, _, _),
-            .delete(let collection, let key, _):
-            (collection, key)
-        case .losingTypes(let command): command.document
-        default: nil
-        }
-    }
-
-    package var isGet: Bool {
-        switch self {
-        case .get: true
-        case .either(let command, _): command.isGet
-        default: false
-        }
-    }
-
-    fileprivate var storesID: Bool {
-        switch self {
-        case .put: true
-        case .update(_, _, _, let options): options?["upsert"] == true
-        default: false
-        }
+        return TypedForm(id)?.key == nil ? .none : id
     }
 }

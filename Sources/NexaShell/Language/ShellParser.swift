@@ -5,7 +5,9 @@ import NexaWire
 /// JavaScript: there are no variables, functions or operators.
 package struct ShellParser {
     var scanner: RelaxedJSON
-    var forms = Forms()
+    var forms = StatementForms()
+    /// The statement creates an index, and has Extended JSON.
+    var definesIndex = false
 
     private init(_ text: String) { scanner = RelaxedJSON(text) }
 

@@ -24,17 +24,13 @@ package struct RelaxedJSON {
     }
 
     /// Parses `text`, which has to be exactly one value.
-    package static func parse(_ text: String, as role: FormResolver.Role = .data) throws(TextProblem) -> MessagePackValue {
+    package static func parse(_ text: String, defersTypes: Bool = false) throws(TextProblem) -> MessagePackValue {
         var scanner = RelaxedJSON(text)
-        scanner.defersTypes = role != .data
+        scanner.defersTypes = defersTypes
         let value = try scanner.value()
         scanner.skipSpace()
         guard scanner.isAtEnd else { throw scanner.problem("expected nothing more after the value") }
-        guard scanner.defersTypes else { return value }
-        var resolver = FormResolver(convertsData: true)
-        do throws(JSONError) { return try resolver.resolve(value, as: role) } catch {
-            throw scanner.problem(error.message, at: 0)
-        }
+        return value
     }
 
     // MARK: Scanning

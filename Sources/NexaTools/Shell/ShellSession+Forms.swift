@@ -4,25 +4,59 @@ import NexaWire
 
 /// Statements with Extended JSON, without `--keep-types`.
 extension ShellSession {
-    mutating func warnOfLostTypes() {
-        guard !hasWarnedOfTypes else { return }
-        hasWarnedOfTypes = true
-        Console.note(
-            "warning: Extended JSON such as $oid is converted to a string or a double; "
-                + "--keep-types keeps the types, as do ObjectId(), UUID() and NumberDecimal()")
+    /// A class, because sending a request does not mutate the session.
+    final class FormState {
+        var hasWarned = false
+        /// Those of the running statement.
+        var ids: Set<DocumentKey> = []
     }
 
-    /// A typed id is meant if its document exists. An index that was defined with the conversions
-    /// before is not a conflict.
-    mutating func run(_ first: ShellCommand, orConverted second: ShellCommand) throws -> Bool {
-        if let (collection, key) = first.document {
-            let fields: [MessagePackValue.Entry] = [.init("collection", .string(collection)), .init("key", key.value)]
-            return try run(try reply(to: .read, payload(fields + readFields)).type == .success ? first : second)
-        }
+    mutating func run(_ command: ShellCommand, with found: StatementForms) throws -> Bool {
+        if found.losesTypes { warnOfLostTypes() }
+        forms.ids = found.ids
+        defer { forms.ids = [] }
         do {
-            return try run(first)
-        } catch ClientError.refused(let refusal) where refusal.code == "CONFLICT" {
-            return try run(second)
+            return try run(command)
+        } catch ClientError.refused(let refusal) where refusal.code == "CONFLICT" && !found.convertedIndex.isEmpty {
+            return try run(found.convertedIndex[0])
         }
+    }
+
+    /// Replaces each id that was written as a form by its string, unless its document exists.
+    func resolvingIDs(_ request: MessagePackValue, in outer: MessagePackValue? = nil) throws -> MessagePackValue {
+        guard let entries = request.mapValue else { return request }
+        func resolved(_ id: MessagePackValue, isStored: Bool) throws -> MessagePackValue {
+            guard let key = DocumentKey(id), forms.ids.contains(key) else { return id }
+            let target = ["database", "collection"].compactMap { name in
+                (request[name] ?? outer?[name]).map { MessagePackValue.Entry(name, $0) }
+            }
+            if try route(.read, .map(target + [.init("key", id)] + readFields)).type == .success { return id }
+            if isStored { warnOfLostTypes() }
+            return id.encoded().withUnsafeBytes { TypedValue($0) }.map { .string($0.text) } ?? id
+        }
+        return .map(
+            try entries.map { entry in
+                var entry = entry
+                switch entry.key.stringValue {
+                case "key", "start_after":
+                    let creates = request["upsert"] == true || request["data"] != nil
+                    entry.value = try resolved(entry.value, isStored: creates)
+                case "data" where entry.value["_id"] != nil:
+                    entry.value = .map(
+                        try (entry.value.mapValue ?? []).map {
+                            $0.key == "_id" ? .init("_id", try resolved($0.value, isStored: true)) : $0
+                        })
+                case "operations" where entry.value.arrayValue != nil:
+                    entry.value = .array(try (entry.value.arrayValue ?? []).map { try resolvingIDs($0, in: request) })
+                default: break
+                }
+                return entry
+            })
+    }
+
+    private func warnOfLostTypes() {
+        guard !forms.hasWarned else { return }
+        forms.hasWarned = true
+        Console.note("warning: " + StatementForms.warning + ", as does --keep-types")
     }
 }

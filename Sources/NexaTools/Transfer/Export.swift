@@ -89,7 +89,7 @@ struct Export: ParsableCommand {
         }
         var plan = ExportPlan(collection: collection, format: format, path: file)
         plan.database = database
-        plan.filter = try filter.map { try Self.json($0, "--filter", as: .filter) }
+        plan.filter = try filter.map(Self.filter)
         plan.sort = try sort.map { $0.hasPrefix("{") || $0.hasPrefix("[") ? try Self.json($0, "--sort") : .string($0) }
         plan.limit = limit
         plan.fields = fields?.split(separator: ",").map(String.init) ?? []
@@ -107,9 +107,16 @@ struct Export: ParsableCommand {
         return plan
     }
 
-    private static func json(_ text: String, _ option: String, as role: FormResolver.Role = .data) throws -> MessagePackValue {
+    private static func filter(_ text: String) throws -> MessagePackValue {
+        let parsed = try json(text, "--filter", defersTypes: true)
+        var resolver = FormResolver(convertsData: true)
+        defer { if resolver.losesTypes { Console.note("warning: --filter: " + StatementForms.warning) } }
+        do { return try resolver.resolve(parsed, as: .filter) } catch { throw ValidationError("--filter: \(error.message)") }
+    }
+
+    private static func json(_ text: String, _ option: String, defersTypes: Bool = false) throws -> MessagePackValue {
         do throws(TextProblem) {
-            return try RelaxedJSON.parse(text, as: role)
+            return try RelaxedJSON.parse(text, defersTypes: defersTypes)
         } catch {
             throw ValidationError("\(option):\n\(error.pointing(into: text))")
         }

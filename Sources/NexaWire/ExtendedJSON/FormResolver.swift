@@ -4,13 +4,16 @@
 /// released programs rely on; that loses the type, which `losesTypes` reports.
 package struct FormResolver: Sendable {
     /// What a value is in its request.
-    package enum Role: Sendable { case request, filter, update, expression, data }
+    package enum Role: Sendable { case request, filter, update, expression, data, id, replacement }
 
     /// Whether forms in documents and updates are converted. Otherwise they remain objects.
     var convertsData: Bool
     /// Filters are for a partial index. Every member of a cluster compiles those, and older versions
-    /// refuse an object with a `$` in `$in`.
+    /// refuse `$readings`, and an object with a `$` in `$in`.
     let storesFilters: Bool
+    /// If not nil, a form that names one document becomes its typed value and is added here, for a
+    /// caller that can look up which of the two ids exists.
+    package var typedIDs: Set<DocumentKey>?
     var hasConditions = false
     var hasLostTypes = false
     private var upserts = false
@@ -29,7 +32,17 @@ package struct FormResolver: Sendable {
         case .update: try update(value)
         case .expression: try expression(value)
         case .data: try data(value)
+        case .id: try id(value)
+        case .replacement where TypedForm(value) == nil:
+            try value.mapValues { name, field throws(JSONError) in name == "_id" ? try id(field) : try data(field) }
+        case .replacement: try data(value)
         }
+    }
+
+    private mutating func id(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
+        guard typedIDs != nil, let key = TypedForm(value)?.key else { return try data(value) }
+        typedIDs?.insert(key)
+        return key.value
     }
 
     /// False if all forms in `value` are data, which saves decoding a large batch of documents.
@@ -53,6 +66,8 @@ package struct FormResolver: Sendable {
             case "pipeline", "stages": try converting { resolver throws(JSONError) in try resolver.expression(value) }
             case "projection", "fields": try expression(value)
             case "update", "updates": try update(value)
+            case "key", "start_after": try id(value)
+            case "data", "replacement": try resolve(value, as: .replacement)
             case "validator": try schema(value)
             case "operations", "updateOne", "updateMany", "replaceOne", "deleteOne", "deleteMany": try self.request(value)
             default: try data(value)
@@ -96,7 +111,7 @@ package struct FormResolver: Sendable {
         if schema.arrayValue != nil { return try schema.mapChildren { each throws(JSONError) in try self.schema(each) } }
         return try schema.mapValues { keyword, value throws(JSONError) in
             if keyword == "enum", let members = value.arrayValue, TypedForm.occurs(in: value) {
-                return .array(members.flatMap(Self.enumMembers).distinct())
+                return .array(members.flatMap(enumMembers).distinct())
             }
             guard let form = TypedForm(value) else { return try self.schema(value) }
             let isLower = keyword == "minimum" ? schema["exclusiveMinimum"] != true : schema["exclusiveMaximum"] == true
@@ -106,9 +121,11 @@ package struct FormResolver: Sendable {
     }
 
     /// The members of `enum` have to differ in value, which the decimal 2.5 and its double do not.
-    private static func enumMembers(_ value: MessagePackValue) -> [MessagePackValue] {
+    /// The object is one of them only where documents keep it.
+    private func enumMembers(_ value: MessagePackValue) -> [MessagePackValue] {
         var readings = TypedForm.readings(of: value)
         guard readings.count == 3 else { return readings }
+        if convertsData { readings.removeLast() }
         let (converted, typed) = (readings[0].encoded(), readings[1].encoded())
         if converted.withUnsafeBytes({ left in typed.withUnsafeBytes { valuesAreEqual(left, $0) } }) { readings.remove(at: 1) }
         return readings
@@ -129,51 +146,62 @@ package struct FormResolver: Sendable {
             case "$match": try resolve(operand, as: .filter)
             case "$elemMatch": try elementCondition(operand)
             case "$literal": try data(operand)
-            case "$geoNear", "$graphLookup":
+            case "$geoNear", "$graphLookup", "$textSearch", "$vectorSearch", "$hybridSearch":
                 try operand.mapValues { option, value throws(JSONError) in
-                    try resolve(value, as: option == "query" || option == "restrictSearchWithMatch" ? .filter : .expression)
+                    let isFilter = ["filter", "filters", "query", "restrictSearchWithMatch"].contains(option)
+                    return try resolve(value, as: isFilter ? .filter : .expression)
                 }
             default: try expression(operand)
             }
         }
     }
 
-    /// A comparison with a form; nil for any other expression.
+    /// A comparison with a constant that contains a form; nil for any other expression.
     private mutating func comparison(_ name: String, _ operands: [MessagePackValue]) throws(JSONError) -> MessagePackValue? {
-        func constant(_ operand: MessagePackValue) -> MessagePackValue? {
-            guard let literal = operand["$literal"] else { return TypedForm(operand) == nil ? .none : operand }
-            return TypedForm.occurs(in: literal) ? literal : .none
-        }
-        func literals(_ value: MessagePackValue) -> [MessagePackValue] { TypedForm.readings(of: value).map { ["$literal": $0] } }
+        guard ["$eq", "$ne", "$in", "$gt", "$gte", "$lt", "$lte", "$cmp"].contains(name) else { return .none }
         func call(_ name: String, _ operands: [MessagePackValue]) -> MessagePackValue { .map([.init(name, .array(operands))]) }
-
-        if name == "$in", constant(operands[0]) == .none {
-            if let members = constant(operands[1])?.arrayValue {
+        func literals(_ value: MessagePackValue) -> [MessagePackValue] { TypedForm.readings(of: value).map { ["$literal": $0] } }
+        let constants = operands.map(Self.constant)
+        if name == "$in", constants[0] == .none {
+            if let members = constants[1]?.arrayValue {
                 return call(name, [try expression(operands[0]), ["$literal": .array(members.flatMap(TypedForm.readings))]])
             }
             guard let members = operands[1].arrayValue else { return .none }
             var all: [MessagePackValue] = []
             for member in members {
-                if let value = constant(member) { all += literals(value) } else { all.append(try expression(member)) }
+                if let value = Self.constant(member) { all += literals(value) } else { all.append(try expression(member)) }
             }
             return call(name, [try expression(operands[0]), .array(all)])
         }
-        guard ["$eq", "$ne", "$in", "$gt", "$gte", "$lt", "$lte", "$cmp"].contains(name),
-            let side = operands.firstIndex(where: { constant($0) != .none }), let value = constant(operands[side]),
-            constant(operands[1 - side]) == .none
+        guard let side = constants.firstIndex(where: { $0 != .none }), let value = constants[side], constants[1 - side] == .none
         else { return .none }
-        let other = try expression(operands[1 - side])
+        // The other operand is evaluated, and written, once.
+        let other: MessagePackValue = "$$operand"
+        let result: MessagePackValue
         switch name {
-        case "$eq": return call("$in", [other, .array(literals(value))])
-        case "$ne": return call("$not", [call("$in", [other, .array(literals(value))])])
-        case "$in": return call("$or", literals(value).map { call(name, [$0, other]) })
+        case "$eq": result = call("$in", [other, .array(literals(value))])
+        case "$ne": result = call("$not", [call("$in", [other, .array(literals(value))])])
+        case "$in": result = call("$or", literals(value).map { call(name, [$0, other]) })
         default:
             guard let form = TypedForm(value) else { return .none }
             let branches = [TypedForm.Reading.typed, .converted].map { reading in
                 let bound: MessagePackValue = ["$literal": form.value(reading)]
                 return call(name, side == 0 ? [bound, other] : [other, bound])
             }
-            return call("$cond", [call("$eq", [["$type": [other]], .string("\(form.typed.typeName)")])] + branches)
+            result = call("$cond", [call("$eq", [["$type": [other]], .string("\(form.typed.typeName)")])] + branches)
         }
+        return ["$let": ["vars": ["operand": try expression(operands[1 - side])], "in": result]]
+    }
+
+    /// The value of an expression without fields, variables or operators, if it contains a form.
+    private static func constant(_ expression: MessagePackValue) -> MessagePackValue? {
+        func isConstant(_ value: MessagePackValue) -> Bool {
+            if let entries = value.mapValue, TypedForm(value) == nil {
+                return entries.allSatisfy { isConstant($0.key) && isConstant($0.value) }
+            }
+            return value.arrayValue?.allSatisfy(isConstant) ?? (value.stringValue?.hasPrefix("$") != true)
+        }
+        guard let value = isConstant(expression) ? expression : expression["$literal"] else { return .none }
+        return TypedForm.occurs(in: value) ? value : .none
     }
 }

@@ -26,6 +26,12 @@ package struct TypedForm {
         }
     }
 
+    /// Nil unless the type is one of ids.
+    package var key: DocumentKey? { if case .decimal = typed { nil } else { DocumentKey(typed.value) } }
+
+    /// Converted, typed and as written; a reading that does not exist is omitted.
+    var readings: [MessagePackValue] { ((try? conversion()).map { [$0] } ?? []) + [typed.value] + (isRegex ? [] : [object]) }
+
     var isRegex: Bool { if case .regex = typed { true } else { false } }
 
     /// A decimal without a conversion has only its typed reading.
@@ -55,6 +61,7 @@ package struct TypedForm {
 
     /// The distinct values that `value` stands for: converted, typed and as written, in this order.
     static func readings(of value: MessagePackValue) -> [MessagePackValue] {
+        if let form = TypedForm(value) { return form.readings }
         guard occurs(in: value) else { return [value] }
         return [resolving(value, as: .converted), resolving(value, as: .typed), value].distinct()
     }

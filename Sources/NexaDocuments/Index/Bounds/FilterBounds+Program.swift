@@ -59,7 +59,7 @@ private struct FilterBoundsReader {
         let node = program.nodes[index]
         switch nexa_filter_op(node.op) {
         case NEXA_FILTER_AND: for child in children(of: index) { readNode(child, into: &bounds) }
-        case NEXA_FILTER_OR:
+        case NEXA_FILTER_OR where node.operand != filterReadingsMark:
             bounds.unions.append(
                 children(of: index).map { child in
                     var branch = FilterBounds(collation: collation)
@@ -72,7 +72,7 @@ private struct FilterBoundsReader {
             readRegion(node, into: &bounds)
         case NEXA_FILTER_NOT:
             let child = program.nodes[index + 1]
-            guard child.end == node.end, let path = path(child), let (values, certainty) = values(of: child) else {
+            guard child.end == node.end, let path = path(child), let (values, certainty) = values(of: index + 1) else {
                 bounds.isKnown = false
                 return
             }
@@ -86,7 +86,7 @@ private struct FilterBoundsReader {
             bounds.isKnown = false
             readElements(index, into: &bounds)
         default:
-            guard let path = path(node), let (values, certainty) = values(of: node) else {
+            guard let path = path(node), let (values, certainty) = values(of: index) else {
                 bounds.isKnown = false
                 return
             }
@@ -131,7 +131,7 @@ private struct FilterBoundsReader {
                 let node = program.nodes[index]
                 if nexa_filter_op(node.op) == NEXA_FILTER_AND { readConditions(children(of: index)) }
                 if nexa_filter_op(node.op) == NEXA_FILTER_EXPRESSION { readRegion(node, in: path, into: &bounds) }
-                guard !hasArrayIndex(node), let (values, _) = values(of: node) else { continue }
+                guard !hasArrayIndex(node), let (values, _) = values(of: index) else { continue }
                 if let inner = self.path(node) {
                     guard values.intersection(.missing).isEmpty else { continue }
                     bounds.conditions.append(.init(path: path + [UInt8(ascii: ".")] + inner, values: values, certainty: .perhaps))
@@ -152,8 +152,14 @@ private struct FilterBoundsReader {
         UnsafeRawBufferPointer(start: program.pool + Int(offset), count: Int(byteCount))
     }
 
-    private func values(of node: nexa_filter_node) -> (ValueRanges, FilterBounds.Condition.Certainty)? {
+    private func values(of index: Int) -> (ValueRanges, FilterBounds.Condition.Certainty)? {
+        let node = program.nodes[index]
         switch nexa_filter_op(node.op) {
+        case NEXA_FILTER_OR where node.operand == filterReadingsMark:
+            let alternatives = children(of: index)
+            let known = alternatives.compactMap(values(of:))
+            guard known.count == alternatives.count else { return nil }
+            return (ValueRanges(union: known.flatMap(\.0.ranges)), known.allSatisfy { $0.1 == .always } ? .always : .perhaps)
         case NEXA_FILTER_EQ, NEXA_FILTER_GT, NEXA_FILTER_GTE, NEXA_FILTER_LT, NEXA_FILTER_LTE:
             let value = EncodedValue(operand(node.operand, node.operand_len), collation)
             return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut ? .perhaps : .always)

@@ -1,0 +1,44 @@
+import CSupport
+import NexaWire
+
+/// The operand of an OR node whose children are comparisons on the node's own path.
+package let filterReadingsMark: UInt32 = 1
+
+extension FilterCompiler {
+    /// `$readings`, which `FormResolver` writes: an array of clauses that all have to hold. A clause is
+    /// an array of one map of operators, or of several comparisons of which one has to hold.
+    mutating func compileReadings(
+        _ name: UnsafeRawBufferPointer, _ path: FilterPath, _ reader: inout MessagePackReader, depth: Int, bindsKey: Bool
+    ) throws(DocumentError) {
+        guard limits.takesReadings, let clauseCount = try? reader.readArrayHeader() else { throw malformedReadings(name, path) }
+        for _ in 0..<clauseCount {
+            guard let count = try? reader.readArrayHeader(), count > 0 else { throw malformedReadings(name, path) }
+            if count == 1 {
+                try compileOperators(path, &reader, depth: depth + 1, bindsKey: bindsKey)
+                continue
+            }
+            let node = begin(NEXA_FILTER_OR, path)
+            program.nodes[node].operand = filterReadingsMark
+            var bounds: [(op: nexa_filter_op, operand: UnsafeRawBufferPointer)] = []
+            for _ in 0..<count {
+                try checkNodeCount()
+                guard (try? reader.readMapHeader()) == 1, let op = Self.comparisons[try key(&reader).text] else {
+                    throw malformedReadings(name, path)
+                }
+                let operand = try value(&reader)
+                try compileComparison(op, path, operand, bindsKey: false)
+                if op != NEXA_FILTER_EQ { bounds.append((op, operand)) }
+            }
+            end(node)
+            if bindsKey, path.isKey, count == 2, bounds.count == 2 { bindKey(string: bounds[0], typed: bounds[1]) }
+        }
+    }
+
+    private static let comparisons: [String: nexa_filter_op] = [
+        "$eq": NEXA_FILTER_EQ, "$gt": NEXA_FILTER_GT, "$gte": NEXA_FILTER_GTE, "$lt": NEXA_FILTER_LT, "$lte": NEXA_FILTER_LTE,
+    ]
+
+    private func malformedReadings(_ name: UnsafeRawBufferPointer, _ path: FilterPath) -> DocumentError {
+        refuse(name, at: path, "needs an array of arrays of comparisons, and cannot be stored")
+    }
+}
