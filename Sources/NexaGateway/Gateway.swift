@@ -57,8 +57,9 @@ struct Gateway: Sendable {
         case .serve(let exchange):
             do throws(Problem) {
                 answer = try await exchange.answer()
-            } catch {
-                answer = self.answer(to: request, error, requestID)
+            } catch var problem {
+                if exchange.json.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
+                answer = self.answer(to: request, problem, requestID)
             }
             if exchange.json.losesTypes { answer.fields[.nexaWarning] = RequestJSON.warning }
         }

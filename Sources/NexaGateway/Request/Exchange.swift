@@ -31,7 +31,8 @@ struct Exchange: Sendable {
         self.route = route == .namedDocument ? try parameters.document() : route
         identity = try Identity(request.headers)
         var style: JSONText.Style = .compact
-        if parameters.json.keepsTypes { (style.forms, style.marksPlainMaps) = (.named, true) }
+        style.marksPlainMaps = true
+        if parameters.json.keepsTypes { style.forms = .named }
         switch parameters.text("bigints") {
         case nil, "number": break
         case "string": style.writesLargeIntegersAsStrings = true

@@ -28,7 +28,7 @@ final class RequestJSON: Sendable {
                 try parse(UnsafeRawBufferPointer(rebasing: bytes[start...]), role, extensions, resolver, output)
             }
         } catch {
-            throw Problem(error, of: "The body")
+            throw Problem(error, of: "The body", text.readableBytesView)
         }
     }
 
@@ -48,7 +48,7 @@ final class RequestJSON: Sendable {
                 try parse(bytes, role, [.mongoTypes, .deferredTypes], FormResolver(convertsData: true), output)
             }
         } catch {
-            throw Problem(error, of: "The parameter '\(parameter.name)'")
+            throw Problem(error, of: "The parameter '\(parameter.name)'", text)
         }
         return Array(output.bytes)
     }
@@ -73,9 +73,12 @@ final class RequestJSON: Sendable {
 }
 
 extension Problem {
-    init(_ error: JSONError, of what: String) {
+    fileprivate init(_ error: JSONError, of what: String, _ text: some Collection<UInt8>) {
+        let rest = String(decoding: text.dropFirst(error.offset ?? text.count).prefix(20), as: UTF8.self)
+        let isCall = ["ObjectId(", "UUID(", "NumberDecimal(", "RegExp(", "ISODate("].contains(where: rest.hasPrefix)
+        let hint = isCall ? "; this is the notation of the shell: write Extended JSON, with keep_types=true" : ""
         self.init(
-            .badPayload, "\(what) is not valid JSON: \(error)",
+            .badPayload, "\(what) is not valid JSON: \(error)\(hint)",
             details: [.init("line", .int(Int64(error.line))), .init("column", .int(Int64(error.column)))])
     }
 }

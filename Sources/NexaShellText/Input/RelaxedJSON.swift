@@ -157,6 +157,9 @@ package struct RelaxedJSON {
         try expect("{", "to begin a document")
         var entries: [MessagePackValue.Entry] = []
         var keys: Set<String> = []
+        skipSpace()
+        // As in JSON, a first key that begins with `\u0024` names no type.
+        let isPlain = peek(1) == UInt8(ascii: "\\")
         while !take("}") {
             skipSpace()
             let keyStart = position
@@ -171,7 +174,7 @@ package struct RelaxedJSON {
             if take("}") { break }
             try expect(",", "or '}' in a document")
         }
-        return try extended(entries, at: start) ?? .map(entries)
+        return isPlain ? .map(entries) : try extended(entries, at: start) ?? .map(entries)
     }
 
     private mutating func key() throws(TextProblem) -> String {

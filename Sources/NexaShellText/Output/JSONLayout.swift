@@ -27,9 +27,11 @@ package struct JSONLayout {
                 : elements.map { margin + lines($0, indent: inner, width: width) }
             return "[" + parts.joined(separator: ",") + "\n" + String(repeating: " ", count: indent) + "]"
         case .map(let entries):
-            let parts = entries.map { entry in
-                let key = entry.key.stringValue ?? JSONText.write(entry.key)
-                return margin + JSONText.write(.string(key)) + ": " + lines(entry.value, indent: inner, width: width)
+            let parts = entries.enumerated().map { place, entry in
+                let key = JSONText.write(.string(entry.key.stringValue ?? JSONText.write(entry.key)))
+                let isMarked = place == 0 && line.hasPrefix("{\"\\u0024")
+                return margin + (isMarked ? "\"\\u0024" + key.dropFirst(2) : key) + ": "
+                    + lines(entry.value, indent: inner, width: width)
             }
             return "{" + parts.joined(separator: ",") + "\n" + String(repeating: " ", count: indent) + "}"
         default: return line

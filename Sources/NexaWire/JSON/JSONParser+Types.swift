@@ -9,7 +9,7 @@ extension JSONParser {
         guard output.bytes[start + 2] == UInt8(ascii: "$") else { return false }
         var reader = MessagePackReader(output.bytes, position: start + 1)
         guard let key = try? reader.readString() else { return false }
-        if readsMongoTypes && firstKeyIsEscaped(open) { return false }
+        if firstKeyIsEscaped(open) { return false }
         var replacement = count == 1 ? try own(key, reader) : nil
         if replacement == nil && !(readsMongoTypes && isDocument) {
             do throws(MongoTypes.Fault) {
@@ -26,7 +26,7 @@ extension JSONParser {
             }
         }
         guard let replacement else {
-            if !keepsTypes, MongoTypes.namesType(key, reader, entryCount: count), !firstKeyIsEscaped(open) { formCount += 1 }
+            if !keepsTypes, MongoTypes.namesType(key, reader, entryCount: count) { formCount += 1 }
             return false
         }
         output.truncate(to: start)

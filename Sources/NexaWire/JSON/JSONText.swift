@@ -58,7 +58,7 @@ package enum JSONText {
 
         /// For values that may be pasted into a statement or a request.
         package static func exact(_ forms: Forms) -> Style {
-            var style = Style(isExact: true)
+            var style = file
             style.forms = forms
             return style
         }
@@ -171,7 +171,7 @@ private struct Writer {
         output.appendU8(UInt8(ascii: "{"))
         for index in 0..<count {
             separate(index, depth: depth)
-            if index > 0 || !style.marksPlainMaps || !writeMarkedKey(&reader) { try writeKey(&reader) }
+            if index > 0 || !style.marksPlainMaps || !writeMarkedKey(&reader, entryCount: count) { try writeKey(&reader) }
             append(colon)
             try write(&reader, depth: depth + 1)
         }
@@ -209,9 +209,11 @@ private struct Writer {
 
     /// Writes the key with `\u0024` in place of the dollar if it is the name of a type; false: it is not, and nothing was
     /// written.
-    private func writeMarkedKey(_ reader: inout MessagePackReader) -> Bool {
+    private func writeMarkedKey(_ reader: inout MessagePackReader, entryCount: Int) -> Bool {
         var behind = reader
         guard let key = try? behind.readStringBytes(), MongoTypes.isTypeName(key) else { return false }
+        // Alone, this is the operator of filters.
+        if entryCount == 1, key.elementsEqual("$type".utf8) { return false }
         append("\"\\u0024")
         output.append(UnsafeRawBufferPointer(rebasing: key.dropFirst()))
         append("\"")
