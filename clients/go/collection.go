@@ -7,7 +7,7 @@ import (
 )
 
 // A Collection reads and writes the documents of a collection as values of type T, which is a
-// struct, a pointer to one, or a map. It is safe for concurrent use.
+// struct, a pointer to one, a D or a map. It is safe for concurrent use.
 type Collection[T any] struct {
 	client   *Client
 	tx       *Tx

@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -421,6 +422,17 @@ func (r runner) perform(written M) (any, error) {
 			runner{r.t, r.client, tx, r.saved}.steps(written["steps"])
 			return nil
 		})
+	case "concurrently":
+		var running sync.WaitGroup
+		for i := 0; i < integer(step["times"]); i++ {
+			running.Add(1)
+			go func() {
+				defer running.Done()
+				r.steps(written["steps"])
+			}()
+		}
+		running.Wait()
+		return nil, nil
 	case "repeat":
 		for i := 0; i < integer(step["times"]); i++ {
 			r.steps(written["steps"])

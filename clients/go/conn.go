@@ -40,10 +40,11 @@ type conn struct {
 	info    *nodeInfo // immutable
 	onClose func(*conn, error)
 
-	load       atomic.Int32 // len(waiters)
-	quietTicks atomic.Int32 // ticks of the monitor with waiters and without input
-	flush      chan struct{}
-	closed     chan struct{}
+	load        atomic.Int32 // len(waiters)
+	quietTicks  atomic.Int32 // ticks of the monitor with waiters and without input
+	flush       chan struct{}
+	closed      chan struct{}
+	streamQueue streamQueue
 
 	mu      sync.Mutex
 	unpause sync.Cond // backlog has shrunk, or err is set
@@ -252,6 +253,7 @@ func (c *conn) close(reason error) {
 	c.unpause.Signal()
 	c.mu.Unlock()
 	close(c.closed)
+	c.streamQueue.signal()
 	closeSocket(c.socket)
 }
 
@@ -397,6 +399,9 @@ func (c *conn) deliver(w *waiter, f *frame) (bool, error) {
 		return false, newError(ErrConnection, "%s ignores flow control", c.node.address)
 	default:
 		isLast = f.kind != responseStreamStart && !(f.kind == responseSuccess && w.isSubscription)
+		if f.kind == responseStreamEnd || f.kind == responseError && w.err != nil {
+			c.streamQueue.signal()
+		}
 	}
 	if w.err == nil {
 		f.payload = append([]byte(nil), f.payload...)

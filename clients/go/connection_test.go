@@ -151,13 +151,39 @@ func TestThePoolGrowsWithItsLoadUpToItsSize(t *testing.T) {
 		}
 		return len(cursors) == 32
 	})
-	fails(t, c.Find(ctx, nil, WithBatchSize(1)).Err(), ErrOverloaded, "max-streams")
+	fails(t, c.Find(within(t, 300*time.Millisecond), nil, WithBatchSize(1)).Err(), ErrOverloaded, "max-streams")
 	_, conns = ticketsInUse(c.client)
 	equal(t, conns, 2)
 	for _, cursor := range cursors {
 		equal(t, cursor.Next(), true)
 		cursor.Close()
 	}
+}
+
+func TestReadsQueueForAStreamUntilTheirContextEnds(t *testing.T) {
+	client := open(t, "nexadb://"+startNode(t, "--max-streams", "1").address())
+	c := NewCollection[item](client, "c")
+	fill(t, c, 10)
+	held := c.Find(ctx, nil, WithBatchSize(1))
+	ok(t, held.Err())
+	queue := &held.stream.conn.streamQueue
+	results := make(chan error)
+	for i := 0; i < 3; i++ {
+		go func() { results <- errOf(c.Find(ctx, nil, WithBatchSize(1)).Collect()) }()
+		eventually(t, "the read to queue", func() bool {
+			queue.mu.Lock()
+			defer queue.mu.Unlock()
+			return len(queue.places) == i+1
+		})
+	}
+	err := c.Find(within(t, 300*time.Millisecond), nil, WithBatchSize(1)).Err()
+	fails(t, err, ErrOverloaded, "max-streams")
+	fails(t, err, context.DeadlineExceeded)
+	held.Close()
+	for i := 0; i < 3; i++ {
+		ok(t, <-results)
+	}
+	equal(t, len(queue.places), 0)
 }
 
 func TestSecretsAreNotPrinted(t *testing.T) {

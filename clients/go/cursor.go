@@ -27,7 +27,11 @@ func (s *stream) open(ctx context.Context, c *conn) ([]codec.Raw, error) {
 		s.isOver = true
 		return nil, err
 	}
-	return s.next(ctx)
+	documents, err := s.next(ctx)
+	if err == nil {
+		_ = s.r.leaveStreamQueue(nil)
+	}
+	return documents, err
 }
 
 // next returns the next documents, which may be none. It sets isOver at the end and on an error.

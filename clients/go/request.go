@@ -44,7 +44,8 @@ type request struct {
 	// hasCollation keeps the request from a node that would ignore the field.
 	hasCollation bool
 
-	deadline time.Time // zero for none
+	place    *streamPlace // nil unless it waits for a stream
+	deadline time.Time    // zero for none
 	// isOpenEnded withholds the deadline from the node, where it would end a whole stream.
 	isOpenEnded bool
 	// reportsProgress gives the node an earlier deadline, so that its response arrives in time.

@@ -32,6 +32,10 @@ func (r *request) run(ctx context.Context, attempt func(*conn) error) error {
 	} else if r.err != nil {
 		return r.err
 	}
+	return r.leaveStreamQueue(r.retry(ctx, attempt))
+}
+
+func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 	client := r.client
 	if err := client.enter(); err != nil {
 		return r.outcome(err)
@@ -59,6 +63,16 @@ func (r *request) run(ctx context.Context, attempt func(*conn) error) error {
 		r.isSent, r.after = false, position{}
 		if err = attempt(c); err == nil || err == errNoDocument {
 			return err
+		}
+		if e := asError(err); isStreamLimit(e) {
+			r.attempts--
+			if r.place == nil {
+				r.place = c.streamQueue.join(e)
+			}
+			if err := r.place.wait(ctx, r.deadline); err != nil {
+				return r.outcome(err)
+			}
+			continue
 		}
 		r.observe(c, asError(err))
 		delay, ok := r.retryDelay(asError(err), client.config, c.info)

@@ -13,5 +13,17 @@ type UUID = codec.UUID
 // An ObjectID is MongoDB's identifier of 12 bytes. UnmarshalText reads its 24 hexadecimal digits.
 type ObjectID = codec.ObjectID
 
+// A Regex is a regular expression with its options, any of the letters i, m, s and x. In a filter
+// it matches strings, and in a document it is stored.
+type Regex = codec.Regex
+
+// A D is an object whose fields keep their order, which an M does not. A document that is read as a
+// D and written back is unchanged: its nested objects are D too, arrays []any, regular expressions
+// Regex, and unknown extensions msgpack.RawMessage. Get, Set and Delete take linear time.
+type D = codec.D
+
+// An E is a field of a D.
+type E = codec.E
+
 // ParseDecimal reads a number such as "9.99" or "1E+3". It refuses one that 34 digits cannot hold.
 func ParseDecimal(text string) (Decimal, error) { return codec.ParseDecimal(text) }

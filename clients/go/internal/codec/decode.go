@@ -187,7 +187,7 @@ func (s *scanner) dynamic() any {
 		return append([]byte{}, s.tail(n)...)
 	case extKind:
 		var t time.Time
-		if raw := s.data[start:s.pos]; msgpack.Unmarshal(raw, &t) != nil {
+		if raw := s.data[start:s.pos]; s.tail(n)[0] != timestampType || msgpack.Unmarshal(raw, &t) != nil {
 			if value := typed(raw); value != nil {
 				return value
 			}
@@ -223,6 +223,8 @@ func (s *scanner) custom(v reflect.Value, how method) (err error) {
 	switch pointer := v.Addr().Interface(); {
 	case how == asRaw:
 		v.SetBytes(raw)
+	case how == asOrdered && k == mapKind:
+		*pointer.(*D) = (&scanner{data: raw}).ordered().(D)
 	case how == byMsgpack:
 		return msgpack.Unmarshal(raw, pointer)
 	case how == byText && k == stringKind:

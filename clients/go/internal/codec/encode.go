@@ -72,7 +72,9 @@ func (e *encoder) value(v reflect.Value, levels int) error {
 	info := infoOf(v.Type())
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct && e.mode == Filter && v.Type() == regexpType:
-		return e.regex(addressable(v).Addr().Interface().(*regexp.Regexp))
+		// Go has the options in the pattern, as the node may.
+		pattern := addressable(v).Addr().Interface().(*regexp.Regexp).String()
+		return e.out.Encode(Regex{Pattern: pattern})
 	case info.encode != byKind:
 		return e.custom(v, info.encode, levels)
 	case kind == reflect.Bool:
@@ -194,6 +196,8 @@ func (e *encoder) custom(v reflect.Value, how method, levels int) error {
 	switch how {
 	case asTime:
 		return e.out.EncodeTime(*pointer.(*time.Time))
+	case asOrdered:
+		return e.ordered(*pointer.(*D), levels)
 	case byText:
 		text, err := pointer.(encoding.TextMarshaler).MarshalText()
 		if err != nil {

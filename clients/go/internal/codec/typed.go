@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"math/big"
 	"regexp"
+	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/vmihailenco/msgpack/v5"
 )
 
 // The extension types of docs/reference/protocol.md, each as the bytes before its body.
@@ -18,6 +21,8 @@ const (
 	objectIDHead = "\xc7\x0c\x61"
 	decimalHead  = "\xc7\x14\x62d128"
 	regexType    = 99
+	// Package msgpack also takes type 13 for a timestamp, which the node does not.
+	timestampType = 0xff
 )
 
 const digitsMax, exponentMin, exponentMax = 34, -6176, 6111
@@ -217,10 +222,47 @@ func (d *Decimal) UnmarshalMsgpack(raw []byte) error {
 	return nil
 }
 
-// regex writes a regular expression without options: Go has them in the pattern, as the node may.
-func (e *encoder) regex(pattern *regexp.Regexp) error {
-	text := pattern.String() + "\x00"
-	_ = e.out.EncodeExtHeader(regexType, len(text))
-	_, err := e.buf.WriteString(text)
+// A Regex is a regular expression as the node stores it.
+type Regex struct {
+	Pattern string
+	Options string // any of the letters i, m, s and x
+}
+
+func (r Regex) body() string {
+	options := []byte(r.Options)
+	sort.Slice(options, func(i, j int) bool { return options[i] < options[j] })
+	return r.Pattern + "\x00" + string(options)
+}
+
+// parseRegex takes the type and body of an extension. It accepts only what it would write back.
+func parseRegex(ext []byte) (Regex, bool) {
+	end := bytes.LastIndexByte(ext, 0)
+	if ext[0] != regexType || end < 0 {
+		return Regex{}, false
+	}
+	r := Regex{string(ext[1:end]), string(ext[end+1:])}
+	return r, r.body() == string(ext[1:])
+}
+
+// EncodeMsgpack writes the extension.
+func (r Regex) EncodeMsgpack(out *msgpack.Encoder) error {
+	body := r.body()
+	if err := out.EncodeExtHeader(regexType, len(body)); err != nil {
+		return err
+	}
+	_, err := out.Writer().Write([]byte(body))
 	return err
+}
+
+// UnmarshalMsgpack accepts only the extension.
+func (r *Regex) UnmarshalMsgpack(raw []byte) error {
+	s := scanner{data: raw}
+	k, n := s.next()
+	if k == extKind {
+		if regex, ok := parseRegex(s.tail(n)); ok {
+			*r = regex
+			return nil
+		}
+	}
+	return fmt.Errorf("cannot decode %s into a Regex", kindNames[k])
 }

@@ -41,6 +41,7 @@ const (
 	byKind method = iota
 	asRaw
 	asTime
+	asOrdered
 	byMsgpack
 	byText
 	byBinary
@@ -94,6 +95,8 @@ func methodsOf(pointer any) (encode, decode method) {
 		return asRaw, asRaw
 	case *time.Time:
 		return asTime, asTime
+	case *D:
+		return asOrdered, asOrdered
 	case msgpack.CustomEncoder, msgpack.Marshaler:
 		encode = byMsgpack
 	case encoding.TextMarshaler:
