@@ -48,6 +48,8 @@ final class Call<R> extends CompletableFuture<R> {
     private final Request request;
     private final Sender<R> sender;
     private volatile Future<?> selection;
+    /** Set once the node has refused it for lack of a stream. */
+    private volatile StreamQueue.Place place;
     // The rest is guarded by this.
     private Exchange<R> exchange;
     private Position after;
@@ -213,6 +215,13 @@ final class Call<R> extends CompletableFuture<R> {
             complete(value);
             return;
         }
+        if (retries && StreamQueue.isRefusal(error)) {
+            if (place == null) {
+                place = attempt.connection.streamQueue.join(this, error);
+            }
+            place.await(() -> schedule(0));
+            return;
+        }
         session.topology.observe(attempt.connection, error);
         long pause = pauseAfter(attempt.connection, error);
         if (pause == Retry.NO) {
@@ -254,7 +263,7 @@ final class Call<R> extends CompletableFuture<R> {
     }
 
     private NexaException timeout(String reason) {
-        return new NexaTimeoutException(request.type + " timed out: " + reason);
+        return place != null ? place.refusal : new NexaTimeoutException(request.type + " timed out: " + reason);
     }
 
     private void finish(NexaException error) {

@@ -42,6 +42,7 @@ final class Connection {
     final CompletableFuture<NexaException> closed = new CompletableFuture<>();
     /** Completes when the reader has ended, so that no response is delivered any more. */
     final CompletableFuture<Void> drained = new CompletableFuture<>();
+    final StreamQueue streamQueue = new StreamQueue();
     /** The time since which a response is due and nothing has arrived; 0 if none is due. */
     volatile long silentSince;
     /** The time of the PING that tests the current silence; 0 if none was sent. */
@@ -149,6 +150,9 @@ final class Connection {
         if (exchange != null) {
             exchange.last = frame;
             exchange.accept(frame);
+        }
+        if (frame.type() == ResponseType.STREAM_END || exchange == null && frame.isError()) {
+            streamQueue.signal();
         }
     }
 
@@ -292,6 +296,7 @@ final class Connection {
         }
         ready.completeExceptionally(reason);
         closed.complete(reason);
+        streamQueue.signal();
         for (Exchange<?> exchange : unfinished) {
             exchange.fail(reason instanceof ProtocolException && exchange.isWritten
                     ? new ProtocolException(reason.getMessage(), reason)

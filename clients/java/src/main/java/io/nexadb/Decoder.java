@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.time.DateTimeException;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.msgpack.core.ExtensionTypeHeader;
@@ -79,12 +80,24 @@ final class Decoder {
             case EXTENSION:
                 ExtensionTypeHeader header = unpacker.unpackExtensionTypeHeader();
                 return header.isTimestampType()
-                        ? unpacker.unpackTimestamp(header)
+                        ? readTimestamp(header)
                         : TypedValues.decode(header.getType(), readBytes(header.getLength()));
             default:
                 unpacker.unpackNil();
                 return null;
         }
+    }
+
+    /** A timestamp beyond the range of {@code Instant} stays an extension. */
+    private Object readTimestamp(ExtensionTypeHeader header) throws IOException {
+        if (header.getLength() != 12) {
+            return unpacker.unpackTimestamp(header);
+        }
+        ByteBuffer body = ByteBuffer.wrap(readBytes(12));
+        long seconds = body.getLong(4);
+        return seconds < Instant.MIN.getEpochSecond() || seconds > Instant.MAX.getEpochSecond()
+                ? new Extension(header.getType(), body.array())
+                : Instant.ofEpochSecond(seconds, Integer.toUnsignedLong(body.getInt(0)));
     }
 
     private byte[] readBytes(int count) throws IOException {

@@ -10,7 +10,6 @@ import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
-import java.time.Instant;
 import java.util.Collection;
 import java.util.Map;
 import java.util.UUID;
@@ -85,8 +84,6 @@ final class Encoder {
             ByteBuffer bytes = ByteBuffer.allocate(vector.length * Float.BYTES).order(ByteOrder.LITTLE_ENDIAN);
             bytes.asFloatBuffer().put(vector);
             write(bytes.array(), depth);
-        } else if (value instanceof Instant time) {
-            packer.packTimestamp(time);
         } else if (value instanceof Enum<?> constant) {
             write(constant.name(), depth);
         } else if (value instanceof UUID id) {
@@ -99,6 +96,8 @@ final class Encoder {
             packer.writePayload(raw.bytes());
         } else if (value instanceof Extension extension) {
             packer.packExtensionTypeHeader(extension.type(), extension.data().length).writePayload(extension.data());
+        } else if (Times.isTime(value.getClass())) {
+            packer.packTimestamp(Times.toInstant(value));
         } else {
             writeContainer(value, depth + 1);
         }

@@ -3,7 +3,7 @@ package io.nexadb;
 import java.util.Arrays;
 
 /**
- * A MessagePack extension value other than a timestamp.
+ * A MessagePack extension value that no other type can hold.
  *
  * @param type the extension type
  * @param data its bytes, which are not copied

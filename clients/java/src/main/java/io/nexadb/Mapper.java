@@ -13,7 +13,6 @@ import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
-import java.time.DateTimeException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -25,6 +24,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /** Converts between records and decoded values. A conversion never changes a value; it fails. */
@@ -117,6 +117,7 @@ final class Mapper {
                 }
             }
         } else if (!(type instanceof Class<?> plain && (plain.isEnum() || plain.isPrimitive() && plain != char.class
+                || Times.isTime(plain) || plain == Pattern.class
                 || VALUE_CLASSES.stream().anyMatch(plain::isAssignableFrom)))) {
             throw new PathException("the type " + type.getTypeName() + " is not supported");
         }
@@ -235,8 +236,10 @@ final class Mapper {
         } else if (value instanceof String text && target.isEnum()) {
             return Stream.of(target.getEnumConstants())
                     .filter(constant -> ((Enum<?>) constant).name().equals(text)).findAny().orElse(null);
-        } else if (value instanceof String text && target == Instant.class) {
-            return parseTime(text);
+        } else if (Times.isTime(target)) {
+            return Times.convert(value, target);
+        } else if (value instanceof Extension extension && target == Pattern.class) {
+            return TypedValues.pattern(extension);
         } else if (value instanceof byte[] bytes && target == float[].class && bytes.length % Float.BYTES == 0) {
             float[] vector = new float[bytes.length / Float.BYTES];
             ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).asFloatBuffer().get(vector);
@@ -293,15 +296,6 @@ final class Mapper {
         return isFloat ? new BigDecimal(number.doubleValue()) : new BigDecimal(number.toString());
     }
 
-    /** Also accepts the node's own times, which are in UTC without a zone. */
-    private static Instant parseTime(String text) {
-        try {
-            return Instant.parse(text.matches(".*T.*[Z+-].*") ? text : text + "Z");
-        } catch (DateTimeException e) {
-            return null;
-        }
-    }
-
     private static Object construct(Map<?, ?> fields, Class<?> type) {
         Shape shape = SHAPES.get(type);
         Object[] arguments = new Object[shape.names().size()];
@@ -321,6 +315,8 @@ final class Mapper {
     private static String describe(Object value) {
         if (value == null) {
             return "a null or missing value";
+        } else if (value instanceof Instant) {
+            return "the time " + value;
         }
         return value instanceof Number ? "the number " + value : "a value of type " + value.getClass().getSimpleName();
     }

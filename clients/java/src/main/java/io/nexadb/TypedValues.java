@@ -1,6 +1,7 @@
 package io.nexadb;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.math.BigDecimal;
 import java.math.BigInteger;
@@ -11,6 +12,7 @@ import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.UUID;
 import java.util.regex.Pattern;
+import java.util.regex.PatternSyntaxException;
 
 /** Decimals, UUIDs, ObjectIds and regular expressions as MessagePack extensions. */
 final class TypedValues {
@@ -23,6 +25,20 @@ final class TypedValues {
     private static final int SCALE_MIN = -6111;
     private static final int SCALE_MAX = 6176;
     private static final int COEFFICIENT_BITS = 113;
+
+    /** A zero that is written back with its sign, which {@code BigDecimal} lacks. */
+    private static final class NegativeZero extends BigDecimal {
+        private static final long serialVersionUID = 1L;
+
+        NegativeZero(int scale) {
+            super(BigInteger.ZERO, scale);
+        }
+
+        /** Programs without this client can deserialize it. */
+        private Object writeReplace() {
+            return BigDecimal.valueOf(0, scale());
+        }
+    }
 
     private TypedValues() {
     }
@@ -48,6 +64,28 @@ final class TypedValues {
         return new Extension(REGEX_TYPE, Encoder.utf8(pattern.pattern() + "\0" + options));
     }
 
+    /** Returns null unless the extension is a regular expression that a Pattern would write back. */
+    static Pattern pattern(Extension extension) {
+        String text = new String(extension.data(), UTF_8);
+        int end = text.lastIndexOf(0);
+        int flags = 0;
+        for (char option : text.substring(end + 1).toCharArray()) {
+            flags |= switch (option) {
+                case 'i' -> Pattern.CASE_INSENSITIVE;
+                case 'm' -> Pattern.MULTILINE;
+                case 's' -> Pattern.DOTALL;
+                case 'x' -> Pattern.COMMENTS;
+                default -> 0;
+            };
+        }
+        try {
+            Pattern pattern = Pattern.compile(text.substring(0, Math.max(end, 0)), flags);
+            return of(pattern).equals(extension) ? pattern : null;
+        } catch (PatternSyntaxException e) {
+            return null;
+        }
+    }
+
     /** Trailing zeros may be added or dropped to bring the digits and the scale into their ranges. */
     static Extension of(BigDecimal number) {
         BigDecimal fitted = number.round(new MathContext(DIGITS_MAX));
@@ -58,7 +96,8 @@ final class TypedValues {
         if (fitted.scale() != scale || fitted.precision() > DIGITS_MAX || fitted.compareTo(number) != 0) {
             throw new PathException("a decimal has at most 34 digits, and lies between 1E-6176 and 1E+6145");
         }
-        BigInteger bits = BigInteger.valueOf((fitted.signum() < 0 ? 1 << 14 : 0) | SCALE_MAX - scale)
+        boolean isNegative = fitted.signum() < 0 || number instanceof NegativeZero;
+        BigInteger bits = BigInteger.valueOf((isNegative ? 1 << 14 : 0) | SCALE_MAX - scale)
                 .shiftLeft(COEFFICIENT_BITS).or(fitted.unscaledValue().abs());
         byte[] data = Arrays.copyOf(DECIMAL_MARKER, 20);
         for (int i = 0; i < 16; i++) {
@@ -81,7 +120,6 @@ final class TypedValues {
         return value == null ? new Extension(type, data) : value;
     }
 
-    /** A negative zero becomes zero. */
     private static BigDecimal decimal(byte[] data) {
         byte[] reversed = new byte[16];
         for (int i = 0; i < 16; i++) {
@@ -90,7 +128,8 @@ final class TypedValues {
         int exponent = (reversed[0] & 0x7F) << 7 | (reversed[1] & 0xFF) >> 1;
         reversed[1] &= 1;
         BigInteger coefficient = new BigInteger(data[19] < 0 ? -1 : 1, reversed, 1, 15);
-        BigDecimal number = new BigDecimal(coefficient, SCALE_MAX - exponent);
+        BigDecimal number = data[19] < 0 && coefficient.signum() == 0
+                ? new NegativeZero(SCALE_MAX - exponent) : new BigDecimal(coefficient, SCALE_MAX - exponent);
         return number.scale() >= SCALE_MIN && number.precision() <= DIGITS_MAX ? number : null;
     }
 }

@@ -15,6 +15,7 @@ import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.errors.MappingException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.OverloadedException;
 import io.nexadb.errors.ServerException;
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.errors.TransactionAbortedException;
@@ -186,6 +187,27 @@ public class ClientTest {
         Cursor<Document> closed = c.find(Filters.all(), small);
         closed.close();
         assertThrows(ClosedException.class, closed::hasNext);
+    }
+
+    @Test
+    public void aCursorBeyondTheLimitWaitsForAStreamUntilItsTimeout() {
+        c.insertMany(Support.numbered(10));
+        QueryOptions small = new QueryOptions().batchSize(1);
+        try (NexaClient own = NexaClient.create(TestNode.shared().uri())) {
+            NexaCollection<Document> items = own.database().collection(c.name());
+            List<Cursor<Document>> held = new ArrayList<>();
+            while (held.size() < 16) {
+                held.add(items.find(Filters.all(), small));
+            }
+            CompletableFuture<List<Document>> waiting =
+                    items.async().find(Filters.all(), small).thenCompose(AsyncCursor::toList);
+            Support.fails(OverloadedException.class, "max-streams", () -> own.database()
+                    .withTimeout(Duration.ofSeconds(1)).collection(c.name()).find(Filters.all(), small));
+            assertFalse(waiting.isDone());
+            held.get(0).close();
+            assertEquals(10, waiting.join().size());
+            assertEquals(10, held.get(1).toList().size());
+        }
     }
 
     @Test

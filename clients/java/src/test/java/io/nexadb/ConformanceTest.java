@@ -20,6 +20,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.AfterClass;
 import org.junit.BeforeClass;
@@ -92,6 +93,12 @@ public class ConformanceTest {
                 return db.listCollections();
             case "repeat":
                 IntStream.range(0, step.get("times", int.class)).forEach(i -> runSteps(db, step));
+                return null;
+            case "concurrently":
+                IntStream.range(0, step.get("times", int.class))
+                        .mapToObj(i -> CompletableFuture.runAsync(
+                                () -> runSteps(db, step), task -> new Thread(task).start()))
+                        .toList().forEach(CompletableFuture::join);
                 return null;
             case "transaction":
                 return step.containsKey("readOnly")

@@ -10,7 +10,13 @@ import io.nexadb.errors.ValidationException;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.time.Instant;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.LocalTime;
+import java.time.OffsetDateTime;
+import java.time.ZonedDateTime;
 import java.util.Arrays;
+import java.util.Date;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -73,6 +79,48 @@ public class MappingTest {
         assertArrayEquals(vector, Document.of("v", roundTrip(vector)).get("v", float[].class), 0);
         assertEquals(Instant.parse("2026-11-22T14:22:46.5Z"),
                 Document.of("t", "2026-11-22T14:22:46.500000").get("t", Instant.class));
+    }
+
+    @Test
+    public void timesAreTimestampsInUtc() {
+        record Moments(OffsetDateTime offset, ZonedDateTime zoned, LocalDateTime local, List<LocalDate> days,
+                LocalTime time, Date date) {
+        }
+        String text = "2026-03-29T01:30:00.123456789";
+        Moments moments = new Moments(OffsetDateTime.parse(text + "Z"), ZonedDateTime.parse(text + "Z"),
+                LocalDateTime.parse(text), List.of(LocalDate.of(1969, 12, 31)), LocalTime.of(0, 1), new Date(1500));
+        Instant instant = Instant.parse(text + "Z");
+        Document stored = (Document) roundTrip(moments);
+        assertEquals(List.of(instant, instant, instant, List.of(Instant.ofEpochSecond(-86_400)),
+                Instant.ofEpochSecond(60), Instant.ofEpochMilli(1500)), List.copyOf(stored.values()));
+        assertEquals(moments, stored.as(Mapper.checkDocumentType(Moments.class)));
+        assertEquals(instant.minusSeconds(3600), roundTrip(ZonedDateTime.parse(text + "+01:00[Europe/Paris]")));
+        for (Class<?> type : List.of(LocalDate.class, LocalTime.class, Date.class)) {
+            Support.fails(MappingException.class, "'local': the time " + text, () -> stored.get("local", type));
+        }
+        Support.fails(ValidationException.class, "java.sql.Date", () -> roundTrip(new java.sql.Date(0)));
+    }
+
+    @Test
+    public void valuesThatJavaLacksAreWrittenBackUnchanged() {
+        // The decimals -0.00 and NaN, a timestamp beyond Instant.MAX, and /a/u.
+        for (String hex : List.of("c7146264313238" + "00".repeat(14) + "3cb0",
+                "c7146264313238" + "00".repeat(15) + "7c", "c70cff000000017fffffffffffffff", "c70363610075")) {
+            byte[] bytes = HexFormat.of().parseHex(hex);
+            assertArrayEquals(hex, bytes, Encoder.encode(Decoder.decode(bytes, 0, bytes.length), 0));
+        }
+    }
+
+    @Test
+    public void aPatternIsReadOnlyIfItKeepsItsOptions() {
+        record Rule(Pattern rule) {
+        }
+        Document stored = Document.of("rule", new Extension((byte) 99, new byte[] {'a', 0, 'i', 's'}));
+        Pattern read = stored.as(Mapper.checkDocumentType(Rule.class)).rule();
+        assertEquals("a", read.pattern());
+        assertEquals(Pattern.CASE_INSENSITIVE | Pattern.DOTALL, read.flags());
+        stored.put("rule", new Extension((byte) 99, new byte[] {'a', 0, 'u'}));
+        Support.fails(MappingException.class, "'rule'", () -> stored.as(Rule.class));
     }
 
     @Test
