@@ -101,7 +101,7 @@ impl Attempt {
         let deadline = deadline.min(self.deadline);
         let envelope = Envelope { deadline, op_id: None, after: None, wants_position: false };
         let result = match check_statement(command, deadline).and_then(|()| self.executor.admit()) {
-            Ok(_permit) => self.executor.exchange(&self.route, command, envelope).await,
+            Ok(_permit) => self.executor.exchange(&self.route, command, envelope, &mut None).await,
             Err(error) => Err(Failure::NotSent(error)),
         };
         let result = result.map_err(|failure| self.fail(failure.into_error(), command.is_write()));
@@ -176,7 +176,7 @@ impl Attempt {
         let (op_id, sent_at) = (has_writes.then(|| self.executor.next_op_id()), SentAt::now());
         let envelope =
             Envelope { deadline: self.deadline, op_id, after: None, wants_position: true };
-        let result = self.executor.exchange(&self.route, &command, envelope).await;
+        let result = self.executor.exchange(&self.route, &command, envelope, &mut None).await;
         lock(&self.state).is_released = result.is_ok();
         let (error, is_unknown) =
             match result.and_then(|it| it.frames[0].body().map(drop).map_err(Failure::Lost)) {

@@ -13,6 +13,7 @@ use super::retry::{is_deposed, Context, Failure, Retry, SentAt};
 use super::session::Session;
 use crate::net::cluster::{Cluster, Route};
 use crate::net::socket::lost;
+use crate::net::stream_queue::{is_stream_limit, Place};
 use crate::net::time::Deadline;
 use crate::wire::frame::Frame;
 use crate::wire::table::Access;
@@ -111,6 +112,7 @@ impl Executor {
         let (_permit, options) = (self.admit()?, self.options());
         let preference = command.preference.unwrap_or(options.read_preference);
         let wants_position = retry.is_write || preference != ReadPreference::Primary;
+        let mut place: Option<Box<Place>> = None;
         loop {
             if retry.is_write {
                 self.pace(deadline).await;
@@ -129,10 +131,19 @@ impl Executor {
                 (command.kind.access() == Access::Read).then(|| self.after(&route)).flatten();
             let sent_at = retry.is_write.then(SentAt::now);
             let envelope = Envelope { deadline, op_id, after, wants_position };
-            let failure = match self.exchange(&route, command, envelope).await {
+            let failure = match self.exchange(&route, command, envelope, &mut place).await {
                 Ok(response) => return Ok(response),
+                Err(Failure::Refused(error)) if is_stream_limit(&error) => {
+                    let queue = &route.connection.stream_queue;
+                    let place = place.get_or_insert_with(|| Box::new(queue.join(error)));
+                    Box::pin(place.wait(deadline)).await?;
+                    continue;
+                }
                 Err(failure) => failure,
             };
+            if let Some(place) = place.take_if(|_| deadline.has_passed()) {
+                return Err(place.refusal.clone());
+            }
             let (is_clustered, is_deduplicated) = (route.is_clustered, window.is_some());
             let context = Context { options, is_clustered, is_deduplicated, sent_at };
             match retry.pause_after(&failure, &context) {
@@ -143,16 +154,18 @@ impl Executor {
     }
 
     /// Sends a command once, and records what the response says about the session and the node.
+    /// `place` is given up as soon as the node has opened a stream.
     pub async fn exchange(
         &self,
         route: &Route,
         command: &Command,
         envelope: Envelope,
+        place: &mut Option<Box<Place>>,
     ) -> Result<Response, Failure> {
         let submitted = command.submit(&route.connection, envelope).map_err(Failure::NotSent)?;
         let response = envelope
             .deadline
-            .limit(pin!(receive(submitted, &command.mode)))
+            .limit(pin!(receive(submitted, &command.mode, place)))
             .await
             .map_err(Failure::Lost)?;
         if envelope.wants_position {
@@ -185,7 +198,11 @@ impl Executor {
     }
 }
 
-async fn receive(submitted: Submitted, mode: &Mode) -> Result<Response> {
+async fn receive(
+    submitted: Submitted,
+    mode: &Mode,
+    place: &mut Option<Box<Place>>,
+) -> Result<Response> {
     let mut chunks = match submitted {
         Submitted::Frames(pending) => return Ok(Response { frames: pending.await?, chunks: None }),
         Submitted::Chunks(chunks) => chunks,
@@ -195,6 +212,9 @@ async fn receive(submitted: Submitted, mode: &Mode) -> Result<Response> {
         let frame = poll_fn(|cx| chunks.poll_next(cx)).await?;
         let is_last = frame.kind != response::STREAM_CHUNK;
         frames.push(frame);
+        if !is_last {
+            *place = None;
+        }
         if is_last || matches!(mode, Mode::Stream) {
             return Ok(Response { frames, chunks: (!is_last).then_some(chunks) });
         }

@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, oneshot, Notify};
 
 use super::outbox::{Outbox, Ticket};
 use super::socket::{fill, lost, Greeting, Socket};
+use super::stream_queue::StreamQueue;
 use crate::wire::fields::Fields;
 use crate::wire::frame::Frame;
 use crate::wire::types::response;
@@ -33,6 +34,7 @@ const PING_WHEN_IDLE: u32 = 240;
 
 pub struct Connection {
     pub greeting: Greeting,
+    pub stream_queue: Arc<StreamQueue>,
     state: Mutex<State>,
     has_output: Notify,
     closing: Notify,
@@ -83,7 +85,7 @@ impl State {
         }
     }
 
-    fn deliver(&mut self, frame: Frame) -> Result<()> {
+    fn deliver(&mut self, frame: Frame, stream_queue: &StreamQueue) -> Result<()> {
         let Some(id) = frame.id else {
             // A node reports why it closes a connection in an error without an id.
             return Err(frame
@@ -111,6 +113,9 @@ impl State {
                     return Err(lost(error));
                 }
                 *credit -= u32::from(continues);
+                if frame.kind == response::STREAM_END || !continues && sender.is_closed() {
+                    stream_queue.signal();
+                }
                 let _ = sender.send(Ok(frame));
                 !continues
             }
@@ -134,8 +139,8 @@ pub struct Requests<F> {
 
 impl Connection {
     pub fn spawn(Socket { io, input, greeting }: Socket) -> Arc<Self> {
-        let (state, has_output, closing) = Default::default();
-        let connection = Arc::new(Self { greeting, state, has_output, closing });
+        let (stream_queue, state, has_output, closing) = Default::default();
+        let connection = Arc::new(Self { greeting, stream_queue, state, has_output, closing });
         let task = CloseOnDrop(connection.clone());
         tokio::spawn(async move {
             let (reader, writer) = tokio::io::split(io);
@@ -253,6 +258,7 @@ impl Connection {
         state.slots.clear();
         state.outbox.take(&mut Vec::new());
         self.closing.notify_one();
+        self.stream_queue.signal();
     }
 
     fn error(&self) -> Error {
@@ -264,7 +270,7 @@ impl Connection {
             fill(&mut reader, &mut input).await?;
             let mut state = lock(&self.state);
             while let Some(frame) = self.greeting.framing.read(&mut input)? {
-                state.deliver(frame)?;
+                state.deliver(frame, &self.stream_queue)?;
             }
             (state.expects_input, state.quiet_ticks) = (!state.slots.is_empty(), 0);
         }

@@ -5,6 +5,7 @@ pub mod connection;
 pub mod identity;
 mod outbox;
 pub mod socket;
+pub mod stream_queue;
 pub mod time;
 #[cfg(feature = "tls")]
 mod tls;

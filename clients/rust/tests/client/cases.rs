@@ -234,6 +234,20 @@ fn run<'a>(
                     }
                     continue;
                 }
+                "concurrently" => {
+                    let tasks = tokio::task::LocalSet::new();
+                    let spawn = |_| {
+                        let (client, steps, mut saved) =
+                            (client.clone(), step["steps"].clone(), saved.clone());
+                        tasks.spawn_local(
+                            async move { run(&client, None, &steps, &mut saved).await },
+                        )
+                    };
+                    for task in Vec::from_iter((0..step["times"].as_u64().unwrap()).map(spawn)) {
+                        tasks.run_until(task).await.unwrap();
+                    }
+                    continue;
+                }
                 "transaction" => {
                     let (builder, saved) = (client.transaction(), &*saved);
                     let builder =

@@ -1,5 +1,7 @@
 //! Cursors and change streams.
 
+use std::time::Duration;
+
 use nexadb::model::ChangeType;
 use nexadb::{doc, Document, ErrorKind, OperationType, RequestType};
 
@@ -22,6 +24,22 @@ async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
         assert_eq!(unread.try_next().await.unwrap().unwrap()["n"], n.into());
     }
     assert_eq!(unread.try_next().await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_cursor_beyond_the_limit_waits_for_a_stream_until_its_timeout() {
+    let c = collection::<Document>();
+    c.insert_many((0..10).map(|n| doc! {"n": n})).await.unwrap();
+    let mut held = Vec::new();
+    while held.len() < 16 {
+        held.push(c.find(doc! {}).batch_size(1).await.unwrap());
+    }
+    let (waiting, ()) = tokio::join!(async { c.find(doc! {}).batch_size(1).await }, async {
+        let hasty = c.find(doc! {}).batch_size(1).timeout(Duration::from_secs(1));
+        fails(hasty.await, ErrorKind::Overloaded, "max-streams");
+        held.pop();
+    });
+    assert_eq!(waiting.unwrap().try_next().await.unwrap().unwrap()["n"], 0.into());
 }
 
 #[tokio::test]
