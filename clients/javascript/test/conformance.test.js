@@ -62,6 +62,10 @@ describe('cases', () => {
 
 async function run(db, steps, saved) {
   for (const step of steps) {
+    if (step.op === 'concurrently') {
+      await Promise.all(Array.from({ length: step.times }, () => run(db, step.steps, saved)));
+      continue;
+    }
     if (step.op === 'repeat') {
       for (let i = 0; i < step.times; i++) await run(db, step.steps, saved);
       continue;

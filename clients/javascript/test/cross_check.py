@@ -44,8 +44,7 @@ def value(source, depth):
             count, depth = source.choice([15, 16, 17, 255, 256]), 1
         if kind < 0.18:
             return [value(source, depth - 1) for _ in range(count)]
-        # JavaScript objects always list names that consist of digits first, so they are not used.
-        return {source.choice(["", "a", "name", "__proto__", "constructor", "toString", "_" + text(source, 40)]): value(source, depth - 1) for _ in range(count)}
+        return {source.choice(["", "a", "7", "10", "name", "__proto__", "constructor", "toString", "_" + text(source, 40)]): value(source, depth - 1) for _ in range(count)}
     if kind < 0.40:
         return source.choice([None, True, False])
     if kind < 0.60:

@@ -338,16 +338,11 @@ describe('the other implementations', () => {
   it('the corpus of the node, whose Swift codec reads and writes it alike', () => {
     const lines = readFileSync(path.join(root, 'Tests/Fixtures/msgpack-corpus.txt'), 'utf8').trim().split('\n');
     assert.equal(lines.length, 300);
-    let exact = 0;
     for (const line of lines) {
-      const [bytes] = line.split('\t');
-      const again = hex(from(bytes));
-      // A float64 with a small whole number is encoded as an integer, which is shorter and has the same value.
-      if (again === bytes) exact++;
-      else assert.ok(bytes.includes('cb'), bytes);
-      assert.equal(hex(from(again)), again);
+      // In an array, because only a container remembers that a number was a float.
+      const bytes = `91${line.split('\t')[0]}`;
+      assert.equal(hex(from(bytes)), bytes);
     }
-    assert.ok(exact > 250, `${exact} of 300`);
   });
 
   it(`${count} random values of Python come back byte for byte`, (context) => {

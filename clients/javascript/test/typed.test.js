@@ -10,6 +10,23 @@ const { Node } = require('./support/node');
 const OID = '57e193d7a9cc81b4027498b5';
 const UID = 'c8edabc3-f738-4ca3-b68d-ab92a91478a3';
 
+it('a decoded value is encoded with the same float types and field order', () => {
+  const whole = 'cb3ff0000000000000';
+  const single = 'ca3dcccccd';
+  // { b: 1.0, 7: [1, 1.0, 0.1f], 2: 0.1f, __proto__: 1.0 }
+  const proto = `a9${Buffer.from('__proto__').toString('hex')}${whole}`;
+  const stored = `84a162${whole}a1379301${whole}${single}a132${single}${proto}`;
+  const value = decode(Buffer.from(stored, 'hex'));
+  assert.deepEqual(value, { b: 1, 7: [1, 1, Math.fround(0.1)], 2: Math.fround(0.1), ['__proto__']: 1 });
+  assert.equal(encode(value).toString('hex'), stored);
+
+  value.b = 2;
+  value[7][2] = 'x';
+  value[0] = 1;
+  delete value[2];
+  assert.equal(encode(value).toString('hex'), `84a16202a1379301${whole}a178${proto}a13001`);
+});
+
 it('a decimal has the bits of decimal128, and keeps its text', () => {
   const cases = {
     '12.50': '303c00000000000000000000000004e2',

@@ -12,6 +12,7 @@ const { Timestamp, DEPTH_MAX } = require('./values');
 const { fromExtension } = require('./typed');
 const { ProtocolError } = require('../errors');
 const { KeyCache } = require('./keycache');
+const { StoredForm, losesFloatType } = require('./storedform');
 const { asciiText, ASCII_MAX } = require('./ascii');
 
 const f64 = new Float64Array(1);
@@ -211,14 +212,21 @@ class Decoder {
     if (depth >= DEPTH_MAX) this.fail(`nesting deeper than ${DEPTH_MAX}`);
     if (count > this.end - this.position) this.fail('the array is cut short');
     const values = new Array(count);
-    for (let i = 0; i < count; i++) values[i] = this.readValue(depth + 1);
-    return values;
+    let floats = null;
+    for (let i = 0; i < count; i++) {
+      const first = this.buffer[this.position];
+      const value = values[i] = this.readValue(depth + 1);
+      if (losesFloatType(first, value)) (floats ??= []).push(i, first, value);
+    }
+    return floats === null ? values : StoredForm.attach(values, floats, null);
   }
 
   readMap(count, depth) {
     if (depth >= DEPTH_MAX) this.fail(`nesting deeper than ${DEPTH_MAX}`);
     if (count > (this.end - this.position) / 2) this.fail('the map is cut short');
     const object = {};
+    let floats = null;
+    let names = null;
     for (let i = 0; i < count; i++) {
       const byte = this.position < this.end ? this.buffer[this.position] : 0xc1;
       let key;
@@ -232,10 +240,14 @@ class Decoder {
       } else {
         return this.readEntries(object, count - i, depth);
       }
-      if (key === '__proto__') setOwn(object, key, this.readValue(depth + 1));
-      else object[key] = this.readValue(depth + 1);
+      if (names !== null || startsWithDigit(key)) (names ??= Object.keys(object)).push(key);
+      const first = this.buffer[this.position];
+      const value = this.readValue(depth + 1);
+      if (losesFloatType(first, value)) (floats ??= []).push(key, first, value);
+      if (key === '__proto__') setOwn(object, key, value);
+      else object[key] = value;
     }
-    return object;
+    return floats === null && names === null ? object : StoredForm.attach(object, floats, names);
   }
 
   rareKey(at, length) {
@@ -286,6 +298,11 @@ class Decoder {
     }
     return new Timestamp(seconds, nanoseconds);
   }
+}
+
+function startsWithDigit(text) {
+  const unit = text.length === 0 ? 0 : text.charCodeAt(0);
+  return unit >= 0x30 && unit <= 0x39;
 }
 
 function setOwn(object, key, value) {

@@ -12,6 +12,7 @@
 const { types } = require('node:util');
 const { Extension, Timestamp, DEPTH_MAX } = require('./values');
 const { regexToExtension } = require('./typed');
+const { FLOAT32, StoredForm, orderedNames, unchangedFloats } = require('./storedform');
 const { ValidationError } = require('../errors');
 
 const f64 = new Float64Array(1);
@@ -144,6 +145,14 @@ class Encoder {
     this.position = at;
   }
 
+  /** Writes a number as the float type that `byte` names, even if it is whole. */
+  writeFloat(value, byte) {
+    this.reserve(9);
+    const at = this.position;
+    this.buffer[at] = byte;
+    this.position = byte === FLOAT32 ? this.buffer.writeFloatBE(value, at + 1) : this.buffer.writeDoubleBE(value, at + 1);
+  }
+
   writeBigInt(value) {
     if (value >= -0x8000_0000n && value < 0x1_0000_0000n) return this.writeNumber(Number(value));
     this.reserve(9);
@@ -224,12 +233,15 @@ class Encoder {
 
   writeArray(values, depth) {
     this.writeArrayHeader(values.length);
+    const form = StoredForm.of(values);
+    const floats = form && unchangedFloats(values, form);
     let i = 0;
     try {
       for (; i < values.length; i++) {
         const value = values[i];
         if (value === undefined && !(i in values)) throw refusal('A hole in an array cannot be stored');
-        this.writeValue(value, depth);
+        if (floats?.[i] === undefined) this.writeValue(value, depth);
+        else this.writeFloat(value, floats[i]);
       }
     } catch (error) {
       throw within(i, error);
@@ -269,7 +281,9 @@ class Encoder {
 
   /** Writes a map of the object's own properties in their order, without undefined ones. */
   writeMap(object, depth) {
-    const names = Object.keys(object);
+    const form = StoredForm.of(object);
+    const floats = form && unchangedFloats(object, form);
+    const names = form === null ? Object.keys(object) : orderedNames(object, form);
     let count = names.length;
     for (let i = 0; i < names.length; i++) if (object[names[i]] === undefined) count--;
     this.writeMapHeader(count);
@@ -280,7 +294,8 @@ class Encoder {
         const value = object[names[i]];
         if (value === undefined) continue;
         this.writeString(names[i]);
-        this.writeValue(value, depth);
+        if (floats?.[names[i]] === undefined) this.writeValue(value, depth);
+        else this.writeFloat(value, floats[names[i]]);
         written++;
       }
     } catch (error) {
