@@ -34,6 +34,14 @@ private final class CaseRunner {
                 for _ in 0..<(raw["times"]?.intValue ?? 0) { await run(raw["steps"]?.arrayValue ?? [], name) }
                 continue
             }
+            if raw["op"] == "concurrently" {
+                await withDiscardingTaskGroup { [client, names] group in
+                    for _ in 0..<(raw["times"]?.intValue ?? 0) {
+                        group.addTask { await CaseRunner(client: client, names: names).run(raw["steps"]?.arrayValue ?? [], name) }
+                    }
+                }
+                continue
+            }
             guard case .document(let step) = spelled(.document(raw), saved, names) else { continue }
             let place = "\(name), step \(index)"
             do throws(NexaError) {

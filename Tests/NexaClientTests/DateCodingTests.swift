@@ -33,6 +33,15 @@ struct DateCodingTests {
         }
     }
 
+    @Test func aStoredDateIsWrittenBackUnchanged() throws {
+        var generator = SeededGenerator(seed: testSeed())
+        for _ in 0..<1000 {
+            let date = Date(timeIntervalSinceReferenceDate: .random(in: 0...1e9, using: &generator))
+            let stored = try Document(encoding: Event(at: date))
+            #expect(try Document(encoding: stored.decode(Event.self)) == stored)
+        }
+    }
+
     @Test(arguments: [Double.nan, .infinity, -.infinity, 1e300])
     func whatIsNoPointInTimeIsAnError(seconds: Double) {
         #expect(throws: (any Error).self) { try Document(encoding: Event(at: Date(timeIntervalSince1970: seconds))) }

@@ -28,6 +28,7 @@ package final class Connection: Sendable {
     let isRetired = Atomic<Bool>(false)
     /// How long writes are delayed because the node asked for slower writes.
     let slowDown = SlowDown()
+    let streamQueue = StreamQueue()
 
     /// The limit of unsent bytes for a node that does not read.
     private static let unsentByteCountMax = 64 << 20

@@ -220,6 +220,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
             }
             strayFrameCount = 0
             table.release(id)
+            connection.streamQueue.signal()
             return 1
         case .waiter(.once(let continuation), let id):
             guard isLast else {
@@ -242,6 +243,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
             guard isLast, !(stream.isSubscription && reply.type == .success) else { return 0 }
             table.release(id)
             stream.finish(nil)
+            if case .streamEnd = reply.type { connection.streamQueue.signal() }
             return 1
         }
     }
@@ -369,7 +371,10 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
         phase = .closed
         // First remove the connection from the client's selection: callers that learn of the failure below may try again at
         // once.
-        if case .ready(let connection) = before { onClose(connection, error) }
+        if case .ready(let connection) = before {
+            onClose(connection, error)
+            connection.streamQueue.signal()
+        }
         input = nil
         timer?.task.cancel()
         timer = nil

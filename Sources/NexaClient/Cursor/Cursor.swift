@@ -93,6 +93,8 @@ final class ChunkSource: @unchecked Sendable {
     func next() async throws(NexaError) -> Reply? {
         try scope?.enter(isWrite: false)
         defer { scope?.leave() }
+        let began = NIODeadline.now().uptimeNanoseconds
+        var place: StreamQueue.Place?
         while true {
             if case .idle = phase {
                 try request.checkNames()
@@ -100,12 +102,13 @@ final class ChunkSource: @unchecked Sendable {
                 continue
             }
             guard case .streaming(let connection, let stream, let ticket, let id) = phase else { return nil }
-            switch await within(stream) {
+            switch await within(stream, until: place?.deadline ?? deadline) {
             case .end(let error):
                 // If the task was cancelled or the time limit has passed, the query still runs: cancel it. If the stream has
                 // ended, this does nothing on the node.
                 giveUp()
                 guard let error else { return nil }
+                if let place, error.kind == .timeout { throw place.refusal }
                 try await again(.unanswered(error, hadOperationID: false), on: connection)
             case .reply(let reply):
                 switch reply.type {
@@ -131,6 +134,12 @@ final class ChunkSource: @unchecked Sendable {
                             phase = .idle
                             continue
                         }
+                    }
+                    if refusal.isStreamLimit, scope == nil, !hasDelivered {
+                        place = place ?? StreamQueue.Place(on: connection, refusal: refusal, deadline: deadline(from: began))
+                        try await place?.wait()
+                        phase = .idle
+                        continue
                     }
                     try await again(.refused(refusal, hadOperationID: false), on: connection)
                 default:
@@ -161,8 +170,13 @@ final class ChunkSource: @unchecked Sendable {
         phase = .idle
     }
 
+    /// The end of the time limit for a step that begins at `began`.
+    private func deadline(from began: UInt64) -> UInt64 {
+        min(deadline, client.configuration.timeout.map { began &+ UInt64($0.nanoseconds) } ?? .max)
+    }
+
     /// The next frame, or a time-out if none comes within the time limit of an operation.
-    private func within(_ stream: AnswerStream) async -> AnswerStream.Element {
+    private func within(_ stream: AnswerStream, until deadline: UInt64) async -> AnswerStream.Element {
         guard let timeout = client.configuration.timeout else { return await stream.next() }
         guard case .streaming(let connection, _, _, _) = phase else { return .end(nil) }
         let limit = min(deadline, NIODeadline.now().uptimeNanoseconds &+ UInt64(timeout.nanoseconds))
@@ -179,8 +193,7 @@ final class ChunkSource: @unchecked Sendable {
     /// Finds a node and sends the query. `phase` stays `idle` if the connection ended before it accepted the query.
     private func open() async throws(NexaError) {
         let configuration = client.configuration
-        let began = NIODeadline.now().uptimeNanoseconds
-        let deadline = min(deadline, configuration.timeout.map { began &+ UInt64($0.nanoseconds) } ?? .max)
+        let deadline = deadline(from: NIODeadline.now().uptimeNanoseconds)
         var request: Request = if let scope { try scope.statement(request) } else { request }
         let connection =
             if let scope { try await scope.connect() } else { try await client.topology.acquire(need, deadline: deadline) }

@@ -1,3 +1,4 @@
+import Logging
 import NexaWire
 
 #if canImport(FoundationEssentials)
@@ -136,7 +137,8 @@ extension Date: DirectlyEncodable, DirectlyDecodable {
         let fraction = timeIntervalSince1970 - whole
         for (unit, nanoseconds) in [(1e3, UInt32(1_000_000)), (1e6, 1000)] {
             let count = (fraction * unit).rounded()
-            if count < unit, Date(timeIntervalSince1970: whole + count / unit) == self { return UInt32(count) * nanoseconds }
+            let rounded = Date(timeIntervalSince1970: whole + count / unit)
+            if count < unit, rounded.timeIntervalSince1970 == timeIntervalSince1970 { return UInt32(count) * nanoseconds }
         }
         return UInt32(min(999_999_999, (fraction * 1e9).rounded()))
     }
@@ -150,8 +152,17 @@ extension Date: DirectlyEncodable, DirectlyDecodable {
         }
         let (type, body) = try reader.readExt()
         guard type == -1, let timestamp = Timestamp(body) else { throw MessagePackError(.wrongType, at: start) }
-        return Date(timestamp)
+        let date = Date(timestamp)
+        let whole = date.timeIntervalSince1970.rounded(.down)
+        if Int64(exactly: whole) != timestamp.seconds || date.nanoseconds(from: whole) != timestamp.nanoseconds {
+            _ = roundingWarning
+        }
+        return date
     }
+
+    /// Logs once per process, because a static constant is initialized at its first use.
+    private static let roundingWarning: Void = Logger(label: "nexadb.client").warning(
+        "A timestamp was rounded to the precision of Date; a property of the type DocumentValue keeps it exactly")
 
     private init(_ timestamp: Timestamp) {
         self.init(timeIntervalSince1970: Double(timestamp.seconds) + Double(timestamp.nanoseconds) / 1e9)

@@ -70,7 +70,8 @@ public struct Document: Sendable, Hashable {
         }
         set {
             var list = entries
-            if let index = list.firstIndex(where: { $0.0 == name }) {
+            // By bytes, as the node does: `==` equates canonically equivalent names.
+            if let index = list.firstIndex(where: { $0.0.utf8.elementsEqual(name.utf8) }) {
                 if let newValue { list[index].1 = newValue } else { list.remove(at: index) }
             } else if let newValue {
                 list.append((name, newValue))
