@@ -7,6 +7,7 @@ const { checkMap, checkKey } = require('./names');
 const { checkOptions, checkRevision } = require('./request');
 const { checkFilter, checkUpdate } = require('./filter');
 const { ValidationError } = require('./errors');
+const { StoredForm } = require('./msgpack/storedform');
 
 /** The names that the node accepts for the key of an operation. */
 const KEY_NAMES = ['key', 'document_id', '_id', 'id'];
@@ -48,7 +49,8 @@ function withKey(document, key) {
     if (key === undefined) same.delete('_id');
     return same;
   }
-  return { ...(typeof document.toJSON === 'function' ? document.toJSON() : document), _id: key };
+  const fields = typeof document.toJSON === 'function' ? document.toJSON() : document;
+  return StoredForm.inherit({ ...fields, _id: key }, fields);
 }
 
 module.exports = { toOperation, withKey };
