@@ -135,6 +135,8 @@ group_clients() {
     [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
 }
 
+group_round_trips() { for group in python_client clients browser; do "group_$group"; done; }
+
 # The Debian package, and its checks.
 group_debian() {
     want debhelper command -v dh

@@ -76,11 +76,13 @@ REST = [
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
           ("build", "client-go-build", "client-java-build", "client-rust-build"), "clients", ("npm",)),
+    Stage("round-trips", ("Tests/roundtrip/run.sh",),
+          ("build", "client-go-build", "client-java-build", "client-rust-build"), "round_trips", ("node", "chromium")),
     Stage("client-javascript", ("clients/javascript/test.sh",), setup="javascript",
           programs=("npm", "tsc")),
     Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
     Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
-    Stage("client-swift", swift("--filter", CLIENT_TESTS)),
+    Stage("client-swift", swift("--filter", CLIENT_TESTS, "--skip", "RoundTripDriver")),
     Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive"), setup="e2e", slots=SLOTS),
 ]
 
@@ -99,7 +101,7 @@ def with_needs(stages: Iterable[Stage]) -> list[Stage]:
 
 def build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
     """The cheapest build that serves these stages."""
-    if any(stage.name == "client-swift" for stage in plan):
+    if any(stage.name in ("client-swift", "round-trips") for stage in plan):
         return ("env", "NEXA_BENCHMARKS=1", *BUILD_TESTS)
     if any(".xctest" in word for stage in plan for word in stage.command):
         return ("env", "NEXA_WITHOUT_CLIENT=1", *BUILD_TESTS)

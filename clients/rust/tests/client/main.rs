@@ -10,6 +10,7 @@ mod documents;
 mod faults;
 mod hostile;
 mod keys;
+mod round_trip;
 mod scripted;
 mod streams;
 mod support;

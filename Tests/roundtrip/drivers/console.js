@@ -1,0 +1,58 @@
+// The console's own modules, called as its dialogs call them. Tests/console operates the dialogs.
+async (database) => {
+  const { collectionPath, fetchExact, request, TYPED } = await import("./core/api.js");
+  const { parse, stringify } = await import("./core/json.js");
+  const { streamLines } = await import("./core/lines.js");
+  const { readDocument } = await import("./data/document.js");
+  const { runImport } = await import("./data/files/importer.js");
+  const { openSource } = await import("./data/files/source.js");
+  const { WRITERS } = await import("./data/files/writers.js");
+  const { idParameters } = await import("./data/values.js");
+  const { signal } = new AbortController();
+  const path = (collection, ...rest) => collectionPath({ database, collection }, ...rest);
+
+  /** Maps each name to the result of its step, or to the message of its error. */
+  const each = (step) => async (collection, texts) => Object.fromEntries(await Promise.all(
+    Object.entries(texts).map(async ([name, text]) => [name, await step(collection, text).catch((error) => error.message)]),
+  ));
+
+  async function exportFile(format, filter) {
+    const writer = WRITERS[format](), options = { body: { filter }, query: TYPED, signal };
+    for await (const lines of streamLines("POST", path("originals", "query"), options)) writer.add(lines);
+    return { file: new File(writer.finish(), `a.${format.toLowerCase()}`), losses: [...writer.losses?.keys() ?? []] };
+  }
+
+  async function importFile(collection, file) {
+    const progress = { position: 0, imported: 0, rejectedCount: 0, rejected: [] };
+    await runImport({ database, collection }, await openSource(file, signal), { keyField: "", signal, progress, onProgress() {} });
+    return progress.rejected.map(({ error }) => error).join(" ");
+  }
+
+  return {
+    async show() {
+      const found = await fetchExact("POST", path("originals", "query"), { body: { limit: 1000 } });
+      const read = (document) => readDocument({ database, collection: "originals" }, document.get("_id"));
+      return (await Promise.all(found.get("documents").map(read))).map(({ whole }) => stringify(whole, "  ")).join("\n");
+    },
+    count: each(async (collection, text) =>
+      Number((await fetchExact("POST", path(collection, "count"), { body: { filter: parse(text, true) } })).get("count"))
+    ),
+    insert: each(async (collection, text) => {
+      await fetchExact("POST", path(collection), { body: parse(text, true) });
+      return "";
+    }),
+    save: each(async (collection, text) => {
+      const body = parse(text, true);
+      const id = idParameters(body.get("_id"));
+      if (!id) throw new Error(`${stringify(body.get("_id"))} is no id`);
+      await request("PUT", "/document", { body, query: { database, collection, ...id, ...TYPED } });
+      return "";
+    }),
+    exportText: async (format) => (await exportFile(format, {})).file.text(),
+    importText: (collection, text) => importFile(collection, new File([text], "a.ndjson")),
+    async copy(collection, format, names) {
+      const { file, losses } = await exportFile(format, { name: { $in: names } });
+      return [...losses.map((loss) => `${loss}; NDJSON keeps it.`), await importFile(collection, file).catch(String)].join(" ").trim();
+    },
+  };
+}
