@@ -46,7 +46,7 @@ def browser():
 @pytest.fixture
 def console(browser, store):
     tab = Tab(browser, store.node)
-    tab.allow(400, 409, 422)
+    tab.allow(400, 404, 409, 422)
     yield Console(tab, store)
     tab.close()
 

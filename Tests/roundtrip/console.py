@@ -30,7 +30,7 @@ class Console:
         return self.call("insert", collection, {each.sample.name: each.document for each in texts})
 
     def upsert(self, collection: str, texts: Sequence[Text]) -> Messages:
-        return self.call("save", collection, {each.sample.name: each.document for each in texts})
+        return self.call("save", collection, {each.sample.name: [each.key, each.document] for each in texts})
 
     def import_texts(self, source: str, texts: Sequence[Text]) -> list[Cell]:
         lines = {each.sample.name: each.document for each in texts}

@@ -192,6 +192,9 @@ def spell(value: Any, has_constructors: bool = False) -> str:
             return json.dumps(value) if has_constructors else form("$double", json.dumps(value))
         case "binary":
             return form("$binary", base64.b64encode(value).decode())
+        case "timestamp" if abs(value.seconds) > 2**44:
+            # No year of six digits.
+            return form("$ext", {"type": -1, "data": base64.b64encode(value.to_bytes()).decode()})
         case "timestamp":
             return form("$date", iso_text(value), "ISODate")
         case "decimal":

@@ -71,7 +71,7 @@ def manual_texts(samples: Sequence[Sample], *sources: str) -> dict[str, list[Tex
 def isolate(samples: Sequence[Sample], attempt: Callable[[Sequence[Sample]], tuple[list[Cell], Messages]]) -> list[Cell]:
     """Attempts all samples at once, because a process is costly. Its message cannot be attributed
     to a sample, so those that are not exact are attempted again, until they are of one kind."""
-    cells, messages = attempt(samples)
+    cells, messages = attempt(samples) if samples else ([], "")
     if not messages or isinstance(messages, dict) or len({each.kind for each in samples}) == 1:
         return cells
     rest = [cell.sample for cell in cells if cell.verdict != "exact"]
@@ -96,7 +96,7 @@ def check_writes(store: Store, interface: str, step: str, samples: Sequence[Samp
         return [Cell(interface, step, each, judge_write(each, found[each.name], message), f"from {source}: stored {found[each.name]} {message}")
                 for each in some for message in [message_for(each, messages)]], messages
 
-    return isolate(samples, attempt) if samples else []
+    return isolate(samples, attempt)
 
 
 def check_conditions(interface: str, reader: Reader, operator: str, texts: dict[str, Text], source: str) -> list[Cell]:
@@ -106,7 +106,9 @@ def check_conditions(interface: str, reader: Reader, operator: str, texts: dict[
                      f"from {source}: {operator} {texts[each.name].operand} counts {counts.get(each.name)} {message}")
                 for each in some for message in [message_for(each, messages)]], messages
 
-    return isolate([each.sample for each in texts.values()], attempt) if texts else []
+    # `$ne` is known to refuse a regular expression, which would make all samples be attempted again.
+    apart = [each.sample for each in texts.values() if operator == "$ne" and each.sample.type == "regex"]
+    return isolate([each.sample for each in texts.values() if each.sample not in apart], attempt) + isolate(apart, attempt)
 
 
 def feed(store: Store, interface: str, reader: Reader, printed: dict[str, list[Text]]) -> Iterator[Cell]:

@@ -46,7 +46,7 @@ class Http:
                                 {"Content-Type": "application/json", **headers})
         response = self.connection.getresponse()
         text = response.read().decode()
-        return (text, response.getheader("Nexa-Warning", "")) if response.status < 300 else (None, json.loads(text)["detail"])
+        return (text, response.getheader("X-Nexa-Warning", "")) if response.status < 300 else (None, json.loads(text)["detail"])
 
     def print(self) -> str:
         return self.post("originals/query", "{}", Accept="application/x-ndjson")[0]

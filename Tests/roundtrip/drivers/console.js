@@ -3,7 +3,7 @@ async (database) => {
   const { collectionPath, fetchExact, request, TYPED } = await import("./core/api.js");
   const { parse, stringify } = await import("./core/json.js");
   const { streamLines } = await import("./core/lines.js");
-  const { readDocument } = await import("./data/document.js");
+  const { findId, readDocument } = await import("./data/document.js");
   const { runImport } = await import("./data/files/importer.js");
   const { openSource } = await import("./data/files/source.js");
   const { WRITERS } = await import("./data/files/writers.js");
@@ -41,11 +41,11 @@ async (database) => {
       await fetchExact("POST", path(collection), { body: parse(text, true) });
       return "";
     }),
-    save: each(async (collection, text) => {
-      const body = parse(text, true);
-      const id = idParameters(body.get("_id"));
-      if (!id) throw new Error(`${stringify(body.get("_id"))} is no id`);
-      await request("PUT", "/document", { body, query: { database, collection, ...id, ...TYPED } });
+    /** "Open by _id", then "Save" with the text as the whole document. */
+    save: each(async (collection, [key, text]) => {
+      const page = { database, collection }, id = await findId(page, key);
+      await readDocument(page, id);
+      await request("PUT", "/document", { body: parse(text, true), query: { ...page, ...idParameters(id), ...TYPED } });
       return "";
     }),
     exportText: async (format) => (await exportFile(format, {})).file.text(),
