@@ -72,6 +72,7 @@ def test_compact_and_the_sizes_of_collections_and_indexes(make_node):
         statistics = ask(link, wire.COLLECTION_STATS, database="shop", collection="orders", scan=False)
         (index,) = ask(link, wire.LIST_INDEXES, database="shop", collection="orders")["indexes"]
         assert is_about(statistics["disk_bytes"], DOCUMENTS) and "documents_count" not in statistics
+        assert (statistics["estimated_count"], statistics["count_is_exact"]) == (DOCUMENTS, True)
         assert 0 < index["disk_bytes"] == statistics["index_disk_bytes"] < 40 * DOCUMENTS
         assert ask(link, wire.GET_DATABASE_STATS, database="shop")["largest_collections"][0]["name"] == "orders"
         series = 'nexadb_collection_disk_bytes{database="default",collection="orders"}'

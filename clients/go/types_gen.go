@@ -292,6 +292,11 @@ type CollectionSize struct {
 	DiskBytes int64 `nexadb:"disk_bytes"`
 	// The size of the indexes in table files.
 	IndexDiskBytes int64 `nexadb:"index_disk_bytes"`
+	// With scan: false: the number of documents, including recent writes.
+	EstimatedCount int64 `nexadb:"estimated_count,omitempty"`
+	// Whether estimated_count is exact. With a TTL index it is not: expired documents count until
+	// they are deleted.
+	CountIsExact bool `nexadb:"count_is_exact,omitempty"`
 }
 
 // User is an account.

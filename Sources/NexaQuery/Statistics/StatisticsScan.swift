@@ -6,6 +6,8 @@ import NexaSystem
 /// How much a collection holds.
 package struct CollectionStatistics: Sendable, Equatable {
     package var documentCount = 0
+    /// Whether `documentCount` may be wrong, which it can only be if no document was read.
+    package var isEstimate = false
     /// Bytes of keys and documents as stored, before compression.
     package var byteCount = 0
     /// Bytes in table files: see `TableSizes`.
@@ -18,12 +20,12 @@ package struct CollectionStatistics: Sendable, Equatable {
 /// A running count of documents and bytes, one collection after the other, at one position. Confined to one thread at a time.
 package final class StatisticsScan {
     package let context: WorkContext
-    /// The position that the scan reads.
-    package var lsn: LSN { snapshot.lsn }
+    /// The position that the response waits for: the snapshot's, or that of a newer stored count.
+    package private(set) var lsn: LSN
     /// One entry for each collection of the request, complete once a step answered `done`.
     package private(set) var statistics: [CollectionStatistics]
     package let collections: [Collection]
-    /// False: only the bytes on disk are determined. To be set before the first step.
+    /// False: the counts are the engine's, and `byteCount` stays 0. Set it before the first step.
     package var readsDocuments: Bool = true
 
     private let engine: Engine
@@ -40,6 +42,7 @@ package final class StatisticsScan {
         self.collections = collections
         self.deadline = deadline
         snapshot = engine.makeSnapshot(atLeast: atLeast)
+        lsn = snapshot.lsn
         memory = MemoryReservation(context, for: "The statistics")
         statistics = collections.map { _ in CollectionStatistics() }
     }
@@ -64,6 +67,7 @@ package final class StatisticsScan {
             }
             scan = nil
             try DocumentError.mapping { () throws(StorageError) in
+                if !readsDocuments { try estimateCount() }
                 let sizes: TableSizes = engine.tableSizes
                 statistics[current].diskByteCount = try sizes.byteCount(under: collections[current].id)
                 statistics[current].indexDiskByteCount = try sizes.byteCount(ofIndexesOf: collections[current])
@@ -72,5 +76,20 @@ package final class StatisticsScan {
             if current < collections.count, try clock.look(context) { return .paused }
         }
         return .done
+    }
+
+    /// The engine's count includes expired documents until they are deleted. It is unknown while
+    /// the engine counts a store of an older version.
+    private func estimateCount() throws(StorageError) {
+        let collection = collections[current]
+        let stored = engine.entryCount(under: collection.id, at: snapshot.lsn)
+        statistics[current].isEstimate = stored == nil || collection.hasTTL
+        if let stored {
+            statistics[current].documentCount = stored.count
+            lsn = max(lsn, stored.lsn)
+        } else {
+            let keys = collection.keySpace
+            statistics[current].documentCount = try engine.estimatedEntryCount(from: keys.lower, below: keys.upper)
+        }
     }
 }

@@ -55,6 +55,7 @@ extension Executor {
         var largest: Largest<Int> = Largest(countMax: Self.largestCountMax)
         for (place, one) in scan.statistics.enumerated() {
             total.documentCount += one.documentCount
+            total.isEstimate = total.isEstimate || one.isEstimate
             total.byteCount += one.byteCount
             total.diskByteCount += one.diskByteCount
             total.indexDiskByteCount += one.indexDiskByteCount
@@ -69,10 +70,10 @@ extension Executor {
             entries.append(.init("documents_count", .int(Int64(total.documentCount))))
             entries.append(.init("storage_bytes", .int(Int64(total.byteCount))))
         }
-        entries += total.diskEntries
+        entries += total.sizeEntries(of: scan)
         if collection == nil {
             let listed: [MessagePackValue] = largest.sorted.map { place, _ in
-                .map([.init("name", .string(scan.collections[place].name))] + scan.statistics[place].diskEntries)
+                .map([.init("name", .string(scan.collections[place].name))] + scan.statistics[place].sizeEntries(of: scan))
             }
             entries.append(.init("largest_collections", .array(listed)))
         }
@@ -83,7 +84,12 @@ extension Executor {
 }
 
 extension CollectionStatistics {
-    fileprivate var diskEntries: [MessagePackValue.Entry] {
-        [.init("disk_bytes", .uint(diskByteCount)), .init("index_disk_bytes", .uint(indexDiskByteCount))]
+    /// The fields that the total and each listed collection have in common.
+    fileprivate func sizeEntries(of scan: StatisticsScan) -> [MessagePackValue.Entry] {
+        let disk: [MessagePackValue.Entry] = [
+            .init("disk_bytes", .uint(diskByteCount)), .init("index_disk_bytes", .uint(indexDiskByteCount)),
+        ]
+        if scan.readsDocuments { return disk }
+        return disk + [.init("estimated_count", .int(Int64(documentCount))), .init("count_is_exact", .bool(!isEstimate))]
     }
 }
