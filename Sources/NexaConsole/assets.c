@@ -21,6 +21,9 @@ static const unsigned char file_core_json_js[] = {
 static const unsigned char file_core_lines_js[] = {
 #embed "Assets/core/lines.js"
 };
+static const unsigned char file_core_literals_js[] = {
+#embed "Assets/core/literals.js"
+};
 static const unsigned char file_core_poll_js[] = {
 #embed "Assets/core/poll.js"
 };
@@ -78,6 +81,12 @@ static const unsigned char file_data_files_csv_js[] = {
 static const unsigned char file_data_files_export_js[] = {
 #embed "Assets/data/files/export.js"
 };
+static const unsigned char file_data_files_exported_js[] = {
+#embed "Assets/data/files/exported.js"
+};
+static const unsigned char file_data_files_formulas_js[] = {
+#embed "Assets/data/files/formulas.js"
+};
 static const unsigned char file_data_files_import_js[] = {
 #embed "Assets/data/files/import.js"
 };
@@ -110,6 +119,9 @@ static const unsigned char file_data_queries_js[] = {
 };
 static const unsigned char file_data_query_js[] = {
 #embed "Assets/data/query.js"
+};
+static const unsigned char file_data_rebuild_js[] = {
+#embed "Assets/data/rebuild.js"
 };
 static const unsigned char file_data_results_js[] = {
 #embed "Assets/data/results.js"
@@ -239,6 +251,7 @@ static const nexa_console_asset assets[] = {
     {"core/format.js", file_core_format_js, sizeof file_core_format_js},
     {"core/json.js", file_core_json_js, sizeof file_core_json_js},
     {"core/lines.js", file_core_lines_js, sizeof file_core_lines_js},
+    {"core/literals.js", file_core_literals_js, sizeof file_core_literals_js},
     {"core/poll.js", file_core_poll_js, sizeof file_core_poll_js},
     {"core/router.js", file_core_router_js, sizeof file_core_router_js},
     {"core/session.js", file_core_session_js, sizeof file_core_session_js},
@@ -258,6 +271,8 @@ static const nexa_console_asset assets[] = {
     {"data/files/columns.js", file_data_files_columns_js, sizeof file_data_files_columns_js},
     {"data/files/csv.js", file_data_files_csv_js, sizeof file_data_files_csv_js},
     {"data/files/export.js", file_data_files_export_js, sizeof file_data_files_export_js},
+    {"data/files/exported.js", file_data_files_exported_js, sizeof file_data_files_exported_js},
+    {"data/files/formulas.js", file_data_files_formulas_js, sizeof file_data_files_formulas_js},
     {"data/files/import.js", file_data_files_import_js, sizeof file_data_files_import_js},
     {"data/files/importer.js", file_data_files_importer_js, sizeof file_data_files_importer_js},
     {"data/files/records.js", file_data_files_records_js, sizeof file_data_files_records_js},
@@ -269,6 +284,7 @@ static const nexa_console_asset assets[] = {
     {"data/pipeline.js", file_data_pipeline_js, sizeof file_data_pipeline_js},
     {"data/queries.js", file_data_queries_js, sizeof file_data_queries_js},
     {"data/query.js", file_data_query_js, sizeof file_data_query_js},
+    {"data/rebuild.js", file_data_rebuild_js, sizeof file_data_rebuild_js},
     {"data/results.js", file_data_results_js, sizeof file_data_results_js},
     {"data/sample.js", file_data_sample_js, sizeof file_data_sample_js},
     {"data/search.js", file_data_search_js, sizeof file_data_search_js},

@@ -51,12 +51,12 @@ TYPED = ('"z":1,"price":{"$numberDecimal":"19.90"},"ref":{"$oid":"57e193d7a9cc81
 UUID = "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
 
 
-@pytest.mark.parametrize("key, label, old, new", [
-    ("7", "7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', UUID, '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
-def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, label, old, new):
+@pytest.mark.parametrize("key, old, new", [
+    ("7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
+def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, old, new):
     api("POST", f"/collections/{name}?keep_types=true", f'{{"_id":{key},{TYPED}}}')
-    editor = open_document(console, name, label)
-    for text in ("19.90", "57e193d7a9cc81b4027498b5"):
+    editor = open_document(console, name, key)
+    for text in ('{"$numberDecimal":"19.90"}', '{"$oid":"57e193d7a9cc81b4027498b5"}'):
         expect(console.page.get_by_role("cell", name=text, exact=True)).to_be_attached()
     replace(editor, old, new)
     save(console)
@@ -161,19 +161,42 @@ def test_no_page_scans_a_large_collection_unasked(console, api, name):
     console.button("Next page").click()
     expect(console.button("0000099")).to_be_visible()
     console.open("#/collections")
-    button = page.get_by_role("row", name=name).get_by_role("button").first
-    expect(button).to_have_text("Count")
+    row = page.get_by_role("row", name=name)
+    expect(row.get_by_role("cell").nth(1)).to_have_text(f"{count:,}")
     page.remove_listener("request", record)
     assert examined() <= 200
-    assert [url for url in requests if url.endswith("/count") or "/databases/default/stats" in url and "scan=false" not in url] == []
-    button.click()
-    expect(button).to_contain_text(f"{count:,} · ")
+    assert [url for url in requests if "/count?" in url or "/databases/default/stats" in url and "scan=false" not in url] == []
+    row.get_by_role("button", name="Measure").click()
+    expect(row.get_by_role("button").first).to_have_text(re.compile(r"[\d.]+ MiB"))
 
     # The counter does see a scan that is asked for.
     before = examined()
     console.open(f"#/d/default/c/{name}/query").button("Run").click()
     expect(page.get_by_text("No documents match")).to_be_visible()
     assert examined() >= before + count
+
+
+def test_counts_are_shown_unasked_and_an_estimate_is_marked(console, api):
+    """The statistics of a database list 100 collections."""
+    api("POST", "/databases", {"name": "counted"})
+    names = [f"c{n:03}" for n in range(101)]
+    api("POST", "/databases/counted/batch", {"operations": [
+        {"op": "create", "collection": each, "data": {"_id": key}} for each in names for key in "ab"]})
+    api("POST", "/databases/counted/collections/c000/indexes", {"keys": "_created_at", "expire_after": 3600})
+    listed = {each["name"] for each in api("GET", "/databases/counted/stats?scan=false")["largest_collections"]}
+    page = console.open("#/collections").page
+    expect(page.get_by_text("101 collections · about 202 documents")).to_be_visible()
+    for each in {"c000", "c001", *set(names) - listed}:
+        cell = page.locator("tr", has_text=each).locator("td").nth(1)
+        cell.scroll_into_view_if_needed()
+        expect(cell).to_have_text("about 2" if each == "c000" else "2")
+    console.open("#/d/counted/c/c000/documents").button("about 2 documents").click()
+    expect(console.button("2 documents")).to_be_visible()
+    console.open("#/d/counted/c/c001/documents").button("a").click()
+    console.button("Delete").click()
+    console.confirm("a")
+    expect(console.button("1 document")).to_be_visible()
+    api("DELETE", "/databases/counted")
 
 
 def test_live_changes_miss_nothing_during_a_pause(console, api, name):

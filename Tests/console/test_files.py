@@ -45,6 +45,7 @@ SAME_ROWS = {
 
 OTHER_ROWS = [
     ("a.csv", 'a,b\n"x\ny",12E3\n5" nail,7\n', ['{"a":"x\\ny","b":"12E3"}', '{"a":"5\\" nail","b":"7"}']),
+    ("a.csv", ",city\n0,Oslo\n", ['{"column1":0,"city":"Oslo"}']),
     ("a.csv", "a;b;c\n1.234;1,234;TRUE\n", ['{"a":"1.234","b":"1,234","c":true}']),
     ("a.csv", "_id,n,f\n7,18446744073709551616,0.12345678901234567891\n", ['{"_id":"7","n":"18446744073709551616","f":"0.12345678901234567891"}']),
     ("a.csv", 'a,b\n1,2\n3\n4,5\n"6,7\n8,9\n', ['{"a":1,"b":2}', "3: The row has 1 cells, but the header names 2 columns", '{"a":4,"b":5}',
@@ -53,7 +54,8 @@ OTHER_ROWS = [
                                                                 "4: The last row looks like a total. If it is data, quote its first cell"]),
     ("a.jsonl", '{"a":1}\n{"a":\n[1]\n{"a":2}', ['{"a":1}', "2: Invalid JSON: expected a value, but the text ends",
                                                  "3: The record is not a JSON object", '{"a":2}']),
-    ("a.json", '{"_id":{"$oid":"ab"},"n":{"$numberLong":"9007199254740993"},"d":{"$numberDouble":"2"}}', ['{"_id":"ab","n":9007199254740993,"d":2.0}']),
+    ("a.json", "{zero: 0, n: NaN}\n" '{"zero": -0}', ['{"zero":0,"n":{"$double":"NaN"}}', '{"zero":-0}']),
+    ("a.csv", '\ufeff"a","b"\n1.50,NA\n', ['{"a":1.50,"b":"NA"}']),
 ]
 
 REFUSED = [
@@ -126,14 +128,14 @@ def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console,
 
 def test_a_cancelled_import_reports_exactly_what_it_wrote(console, api, name):
     page, held = open_collection(console, api, name), []
-    page.route("**/bulk", lambda route: held.append(route))
+    page.route("**/bulk?*", lambda route: held.append(route))
     drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
     # Playwright runs its handlers only during a call.
     wait_until(lambda: page.evaluate("true") and held, "the first batch", 60)
     console.button("Cancel").click()
     held[0].continue_()
     expect(page.get_by_text("Cancelled before line 1,001. 1,000 documents imported.")).to_be_visible()
-    page.unroute("**/bulk")
+    page.unroute("**/bulk?*")
     assert api("POST", f"/collections/{name}/count", {})["count"] == 1000
 
 
@@ -157,8 +159,8 @@ def test_exports_are_exact_and_hold_no_formula(console, api, name):
     assert [json.loads(each) for each in read(console, "a.ndjson", lines)] == documents
     table = export(console, "CSV")
     assert [[row[0], *row[3:]] for row in csv.reader(io.StringIO(table.decode("utf-8-sig"), newline=""))] == [
-        ["_id", "n", "text", "'@late"], ["a", "18446744073709551615", "'=1+1", ""], ["b", "-5", 'x,"y"\n', '{"$oid":"mine"}']]
-    assert [json.loads(each) for each in read(console, "a.csv", table)] == [{"@late": None, **each} for each in documents]
+        ["_id", "n", "text", "'@late"], ["a", "18446744073709551615", "'=1+1", ""], ["b", "-5", 'x,"y"\n', r'{"\u0024oid":"mine"}']]
+    assert [json.loads(each) for each in read(console, "a.csv", table)] == documents
 
 
 @pytest.mark.parametrize("failure", ["error", "cut"])
@@ -170,7 +172,7 @@ def test_an_export_that_fails_in_mid_stream_saves_no_file(console, api, name, fa
     console.button("Run").click()
     expect(console.button("0000")).to_be_visible()
     if failure == "cut":
-        page.route("**/aggregate", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
+        page.route("**/aggregate?*", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
     console.button("Export").click()
     console.dialog.get_by_role("button", name="Export").click()
     cause = "cannot divide by 0" if failure == "error" else "ended in the middle"

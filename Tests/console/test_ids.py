@@ -66,5 +66,5 @@ def test_a_hit_and_a_change_lead_to_their_own_document(console, api, name):
     console.open(f"#/d/default/c/{name}/changes")
     expect(page.get_by_text("Live", exact=True)).to_be_visible()
     insert(api, name, [{"_id": IDS[OID]}])
-    console.button(OID).click()
+    console.button(f'{{"$oid":"{OID}"}}').click()
     expect(console.dialog).to_contain_text("objectId")

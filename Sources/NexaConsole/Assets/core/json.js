@@ -2,6 +2,8 @@
 // integer-like keys to the front. Here a number keeps its text and an object is a Map, so
 // stringify(parse(text)) differs from the text only in white space and string escapes.
 
+import { constructorJson, CONSTRUCTORS, LiteralError, numberJson, patternJson, stringValue, SYNTAX } from "./literals.js";
+
 /** @typedef {null | boolean | string | JsonNumber | JsonArray | JsonObject} Json */
 /** @typedef {Json[]} JsonArray */
 /** @typedef {Map<string, Json>} JsonObject */
@@ -17,6 +19,19 @@ export class JsonNumber {
   }
 }
 
+/**
+ * An object that is data although its first key names a type, such as `$oid`. The node reads and
+ * writes that key with an escaped dollar sign.
+ * @extends {Map<string, Json>}
+ */
+export class EscapedObject extends Map {}
+
+const TYPE_KEY = /^\$(binary|date|double|ext|number(Decimal|Double|Int|Long)|oid|regularExpression|symbol|type|undefined|uuid)$/;
+
+/** @param {Json | undefined} value Whether it is the Extended JSON of one value, such as a date. */
+export const isWrapper = (value) =>
+  value instanceof Map && !(value instanceof EscapedObject) && value.size <= 2 && TYPE_KEY.test([...value.keys()][0]);
+
 export class JsonError extends Error {
   /** @param {string} reason @param {string} text @param {number} offset */
   constructor(reason, text, offset) {
@@ -30,11 +45,10 @@ export class JsonError extends Error {
 const DEPTH_MAX = 200;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const LITERAL = /true|false|null/y;
-const BARE_KEY = /[\p{L}_$][\p{L}\p{N}_$.]*/uy;
 
 /**
  * @param {string} text
- * @param {boolean} [relaxed] Accepts keys without quotes and trailing commas, for typed queries.
+ * @param {boolean} [relaxed] Accepts the shell's syntax, and returns its values as Extended JSON.
  * @returns {Json}
  * @throws {JsonError}
  */
@@ -46,23 +60,40 @@ export function parse(text, relaxed = false) {
   };
   /** @type {(what: string) => never} */
   const expected = (what) =>
-    fail(`expected ${what}, but ${at < text.length ? `found ${text[at]}` : "the text ends"}`);
-  const peek = () => {
-    while (text[at] === " " || text[at] === "\n" || text[at] === "\t" || text[at] === "\r") at++;
-    return text[at];
-  };
+    fail(SYNTAX.typographicQuote.test(text[at]) ? `${text[at]} is a typographic quote: strings take " or '`
+      : `expected ${what}, but ${at < text.length ? `found ${text[at]}` : "the text ends"}`);
   /** @param {RegExp} pattern */
   const take = (pattern) => {
     pattern.lastIndex = at;
     return pattern.test(text) ? text.slice(at, at = pattern.lastIndex) : "";
   };
+  const peek = () => {
+    if (relaxed) take(SYNTAX.blank);
+    while (text[at] === " " || text[at] === "\n" || text[at] === "\t" || text[at] === "\r") at++;
+    return text[at];
+  };
+  const isAtString = () => peek() === '"' || relaxed && text[at] === "'";
+
+  /**
+   * Gives a LiteralError the position `start`.
+   * @template T
+   * @param {number} start @param {() => T} translate
+   */
+  function located(start, translate) {
+    try {
+      return translate();
+    } catch (error) {
+      throw error instanceof LiteralError ? new JsonError(error.message, text, start) : error;
+    }
+  }
 
   /** @returns {string} */
   function string() {
     const start = at++;
-    for (; text[at] !== '"'; at += text[at] === "\\" ? 2 : 1) {
-      if (at >= text.length || text[at] === "\n") fail("this string has no closing quote", start);
+    for (; text[at] !== text[start]; at += text[at] === "\\" ? 2 : 1) {
+      if (at >= text.length || text[at] === "\n" && !relaxed) fail("this string has no closing quote", start);
     }
+    if (relaxed) return located(start, () => stringValue(text.slice(start + 1, at++)));
     try {
       return JSON.parse(text.slice(start, ++at));
     } catch {
@@ -82,11 +113,34 @@ export function parse(text, relaxed = false) {
     at++;
   }
 
+  /**
+   * Returns the JSON for a number, a regular expression, a word or a call in the shell's syntax.
+   * @param {number} depth
+   */
+  function literal(depth) {
+    if (text[at] === "/") return patternJson(take(SYNTAX.pattern) || fail("a regular expression is written as /pattern/"));
+    const number = take(SYNTAX.number), word = number || take(SYNTAX.name) || expected("a value");
+    if (number || word === "NaN" || word === "Infinity") return numberJson(word);
+    if (/^(true|false|null)$/.test(word)) return word;
+    const name = word === "new" ? (peek(), take(SYNTAX.name)) : word;
+    if (!CONSTRUCTORS.has(name)) {
+      throw new LiteralError(word === "undefined" ? "the value is undefined: write a value, or null"
+        : word === "new" || peek() === "(" ? `expected one of ${[...CONSTRUCTORS.keys()].join(", ")}`
+        : `expected a value; a string needs quotes: "${word}"`);
+    }
+    if (peek() !== "(") expected(`( after ${name}`);
+    /** @type {Json[]} */
+    const values = [];
+    items(")", () => values.push(value(depth + 1)));
+    return constructorJson(name, values.map((each) => typeof each === "string" ? each
+      : each instanceof JsonNumber && /^-?\d+$/.test(each.text) ? BigInt(each.text) : null));
+  }
+
   /** @param {number} depth @returns {Json} */
   function value(depth) {
     if (depth > DEPTH_MAX) fail(`values are nested more than ${DEPTH_MAX} deep`);
-    const first = peek();
-    if (first === '"') return string();
+    if (isAtString()) return string();
+    const first = text[at];
     if (first === "[") {
       /** @type {JsonArray} */
       const array = [];
@@ -95,10 +149,11 @@ export function parse(text, relaxed = false) {
     }
     if (first === "{") {
       /** @type {JsonObject} */
-      const object = new Map();
+      let object = new Map();
       items("}", () => {
-        const isQuoted = peek() === '"', start = at;
-        const key = isQuoted ? string() : relaxed && take(BARE_KEY) || expected("a quoted key");
+        const isQuoted = isAtString(), start = at;
+        const key = isQuoted ? string() : relaxed ? take(SYNTAX.key) || expected("a key") : expected("a quoted key");
+        if (!object.size && text[start + 1] === "\\" && TYPE_KEY.test(key)) object = new EscapedObject();
         if (object.has(key)) fail(`the key "${key}" appears twice`, start);
         if (peek() !== ":") expected("a colon");
         at++;
@@ -106,6 +161,7 @@ export function parse(text, relaxed = false) {
       });
       return object;
     }
+    if (relaxed) return parse(located(at, () => literal(depth)));
     const number = take(NUMBER);
     return number ? new JsonNumber(number) : JSON.parse(take(LITERAL) || expected("a value"));
   }
@@ -124,6 +180,8 @@ export function parse(text, relaxed = false) {
  */
 export function stringify(value, indent = "", margin = "\n") {
   if (value instanceof JsonNumber) return value.text;
+  // The shell takes a raw U+FFFD for a sign of a wrong encoding.
+  if (typeof value === "string" && value.includes("\ufffd")) return JSON.stringify(value).replaceAll("\ufffd", "\\ufffd");
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
   const inner = margin + indent, isArray = Array.isArray(value);
   const parts = isArray
@@ -131,8 +189,9 @@ export function stringify(value, indent = "", margin = "\n") {
     : [...(value instanceof Map ? value : Object.entries(value))]
       .filter(([, item]) => item !== undefined)
       .map(([key, item]) =>
-        JSON.stringify(key) + (indent ? ": " : ":") + stringify(item, indent, inner)
+        stringify(key) + (indent ? ": " : ":") + stringify(item, indent, inner)
       );
+  if (value instanceof EscapedObject && parts.length) parts[0] = parts[0].replace(/^"\$/, '"\\u0024');
   const [open, close] = isArray ? "[]" : "{}";
   if (!indent) return open + parts.join(",") + close;
   // Vectors, short lists and wrappers such as {"$date": ...} stay on one line.

@@ -1,7 +1,8 @@
 // Compares versions of a document. An edit is sent as the paths that changed, because JSON cannot
 // carry everything that is stored: a float32, for one, would come back as a double.
 
-import { stringify } from "../core/json.js";
+import { EscapedObject, isWrapper, stringify } from "../core/json.js";
+import { mayHoldFloat32, rebuild } from "./rebuild.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
 /** @typedef {import("../core/json.js").JsonObject} JsonObject */
@@ -9,16 +10,17 @@ import { stringify } from "../core/json.js";
 /** @param {Json | undefined} a @param {Json | undefined} b */
 const isSame = (a, b) => a === b || stringify(a) === stringify(b);
 
+/** @param {Json | undefined} value */
+const isContainer = (value) => Array.isArray(value) || value instanceof Map && !isWrapper(value);
+
 /** @param {string} key */
 const isAddressable = (key) => /^[^$.\0][^.\0]*$/.test(key);
 
-/** @param {JsonObject} object */
-const isWrapper = (object) => object.size === 1 && [...object.keys()][0][0] === "$";
-
 /**
  * Returns the update operators that turn `before` into `after`; new fields go to the end of their
- * object. Returns null if only a replacement can do it: top-level fields were reordered, or no path
- * can name one that changed.
+ * object. Where they would replace an object or array that may hold a float32, it returns a
+ * pipeline. Returns null if the document is to be replaced: top-level fields were reordered, or no
+ * path can name one that changed.
  * @param {JsonObject} before @param {JsonObject} after
  */
 export function updateBetween(before, after) {
@@ -26,6 +28,7 @@ export function updateBetween(before, after) {
   const $set = new Map();
   /** @type {JsonObject} */
   const $unset = new Map();
+  let needsPipeline = false;
   /** @param {JsonObject} from @param {JsonObject} to @param {string} prefix */
   function compare(from, to, prefix) {
     const changed = [...new Set([...from.keys(), ...to.keys()])]
@@ -37,7 +40,10 @@ export function updateBetween(before, after) {
     for (const key of changed) {
       const old = from.get(key), value = to.get(key), path = prefix + key;
       if (value === undefined) $unset.set(path, "");
-      else if (!descend(old, value, `${path}.`)) $set.set(path, value);
+      else if (!descend(old, value, `${path}.`)) {
+        $set.set(path, value);
+        needsPipeline ||= isContainer(old) && isContainer(value) && mayHoldFloat32(old ?? null);
+      }
     }
     return true;
   }
@@ -51,7 +57,9 @@ export function updateBetween(before, after) {
     return Array.isArray(old) && Array.isArray(value) && old.length === value.length &&
       compare(indexed(old), indexed(value), prefix);
   }
-  if (!compare(before, after, "")) return null;
+  const hasPaths = compare(before, after, "");
+  if (hasPaths ? needsPipeline : mayHoldFloat32(before)) return [{ $replaceWith: rebuild(before, after, "$$ROOT") }];
+  if (!hasPaths) return null;
   return new Map(Object.entries({ $set, $unset }).filter(([, paths]) => paths.size));
 }
 
@@ -61,7 +69,7 @@ export function updateBetween(before, after) {
  * @param {string[]} overlaps
  */
 export function merge(base, mine, theirs, overlaps, prefix = "") {
-  const merged = new Map(theirs);
+  const merged = theirs instanceof EscapedObject ? new EscapedObject(theirs) : new Map(theirs);
   for (const key of new Set([...base.keys(), ...mine.keys()])) {
     const old = base.get(key), my = mine.get(key), their = theirs.get(key);
     if (isSame(old, my) || isSame(my, their)) continue;

@@ -1,4 +1,4 @@
-// The Collections page: databases and collections with their sizes. It reads no document.
+// The Collections page: databases and collections with their counts and sizes. It reads no document.
 
 import { collectionPath, fetchJson, request } from "../core/api.js";
 import { catalog, catalogEvents, refreshCatalog } from "../core/catalog.js";
@@ -12,11 +12,12 @@ import { icon } from "../ui/icons.js";
 import { card, emptyState, loadingState, pageHeader, table } from "../ui/layout.js";
 import { toast } from "../ui/toast.js";
 import { connectCard, openConnect } from "./connect.js";
+import { fetchSizes, formatEstimate } from "./count.js";
 import { loadSample, SAMPLE } from "./sample.js";
 import { taskRunner } from "./task.js";
 
 /** @typedef {import("../core/router.js").Page} Page */
-/** @typedef {{name?: string, disk_bytes: number, index_disk_bytes: number}} Sizes */
+/** @typedef {import("./count.js").Sizes} Sizes */
 
 const NAME_HINT = "A letter or _, then letters, digits, _ . or -";
 
@@ -36,7 +37,7 @@ export default async function (page) {
     const cards = [];
     for (const [database, names] of catalog) cards.push(await databaseCard(page, database, names, signal));
     return [cards, h("p.muted.small",
-      "File sizes omit recent writes, which are still in the log. Counting reads the whole collection.")];
+      "File sizes omit recent writes, which are still in the log. Measuring reads the whole collection.")];
   });
   await refreshCatalog();
   catalogEvents.addEventListener("change", render, { signal: page.signal });
@@ -61,20 +62,17 @@ function welcome() {
  */
 async function databaseCard(page, database, names, signal) {
   const path = `/databases/${encodeURIComponent(database)}`;
-  /** @type {Sizes & {largest_collections: Sizes[]}} Lists the 100 largest. */
+  /** @type {Sizes & {largest_collections: (Sizes & {name: string})[]}} Lists the 100 largest. */
   const total = await fetchJson("GET", `${path}/stats`, { query: { scan: false }, signal });
   const sizes = new Map(total.largest_collections.map((each) => [each.name, each]));
-  const rows = names.map((collection) => ({ database, collection, signal: page.signal }));
+  const rows = names.map((collection) => collectionRow({ database, collection }, sizes.get(collection), page.signal));
   /** @type {import("../ui/layout.js").Column<typeof rows[0]>[]} */
   const columns = [
     { title: "Collection", cell: (row) => h("a.collection-link", { href: collectionHref(row) }, icon("table"), row.collection) },
-    { title: "Documents", class: "number", cell: measureButton },
-    { title: "Data files", class: "number", cell: (row) => fileSize(sizes.get(row.collection)?.disk_bytes) },
-    {
-      title: "Index files",
-      class: "number wide-only",
-      cell: (row) => fileSize(sizes.get(row.collection)?.index_disk_bytes),
-    },
+    { title: "Documents", class: "number", cell: (row) => row.count },
+    { title: "Uncompressed", class: "number wide-only", cell: (row) => row.measure },
+    { title: "Data files", class: "number", cell: (row) => row.data },
+    { title: "Index files", class: "number wide-only", cell: (row) => row.indexes },
     {
       title: "Actions",
       class: "actions",
@@ -86,6 +84,7 @@ async function databaseCard(page, database, names, signal) {
     title: database,
     actions: [
       h("span.muted", plural(names.length, "collection"),
+        names.length > 0 && ` · ${formatEstimate(total, (count) => plural(count, "document"))}`,
         total.disk_bytes > 0 && ` · ${formatBytes(total.disk_bytes + total.index_disk_bytes)}`),
       isAdmin() && database !== "default" && dropButton("database", database, path, "all its collections"),
     ],
@@ -94,17 +93,37 @@ async function databaseCard(page, database, names, signal) {
   return element;
 }
 
-/** @param {number} [bytes] */
+/** @param {number} bytes */
 const fileSize = (bytes) => bytes ? formatBytes(bytes) : h("span.muted", "–");
 
-/** @param {{database: string, collection: string, signal: AbortSignal}} row */
-function measureButton({ database, collection, signal }) {
-  const element = button("Count", async () => {
-    const path = `/databases/${encodeURIComponent(database)}/stats`;
-    const stats = await fetchJson("GET", path, { query: { collection, scan: true }, signal });
-    fill(element, `${formatCount(stats.documents_count)} · ${formatBytes(stats.storage_bytes)}`);
+/**
+ * A collection that is not among the listed ones is asked for its sizes when it scrolls into view.
+ * @param {{database: string, collection: string}} target
+ * @param {Sizes | undefined} listed @param {AbortSignal} signal
+ */
+function collectionRow(target, listed, signal) {
+  const count = h("span", "…"), data = h("span"), indexes = h("span");
+  /** @param {Sizes} sizes */
+  function show(sizes) {
+    fill(count, formatEstimate(sizes));
+    fill(data, fileSize(sizes.disk_bytes));
+    fill(indexes, fileSize(sizes.index_disk_bytes));
+  }
+  const measure = button("Measure", async () => {
+    const path = `/databases/${encodeURIComponent(target.database)}/stats`;
+    const stats = await fetchJson("GET", path, { query: { collection: target.collection, scan: true }, signal });
+    fill(count, formatCount(stats.documents_count));
+    fill(measure, formatBytes(stats.storage_bytes));
   }, { kind: "ghost" });
-  return element;
+  if (listed) show(listed);
+  else {
+    new IntersectionObserver((entries, observer) => {
+      if (!entries.some((entry) => entry.isIntersecting)) return;
+      observer.disconnect();
+      fetchSizes(target, signal).then(show, () => fill(count, "–"));
+    }).observe(count);
+  }
+  return { ...target, count, measure, data, indexes };
 }
 
 /** @param {string} kind @param {string} name @param {string} path @param {string} content */

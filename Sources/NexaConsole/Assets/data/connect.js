@@ -34,11 +34,11 @@ let db = try NexaClient("${address}")
 defer { db.close() }
 try await db.create("cities", ["name": "Lisbon", "population": 545_000])
 print(try await db.query("cities", ["population": ["$gt": 500_000]]))`,
-    curl: `curl${login} ${api}collections/cities \\
+    curl: `curl${login} '${api}collections/cities?keep_types=true' \\
   -H 'Content-Type: application/json' -d '{"name": "Lisbon", "population": 545000}'
-curl${login} -G ${api}collections/cities \\
+curl${login} -G ${api}collections/cities -d keep_types=true \\
   --data-urlencode 'filter={"population": {"$gt": 500000}}'`,
-    Shell: `nexadb shell --host ${location.hostname} --port 6970${isSecure ? " --tls" : ""}${login} \\
+    Shell: `nexadb shell --keep-types --host ${location.hostname} --port 6970${isSecure ? " --tls" : ""}${login} \\
   -e 'db.cities.insert({name: "Lisbon", population: 545000})' \\
   -e 'db.cities.find({population: {$gt: 500000}})'`,
   };

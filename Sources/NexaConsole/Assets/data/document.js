@@ -35,14 +35,16 @@ export async function readDocument(page, id) {
 }
 
 /**
- * Returns the id that an input means: the string, unless no document has it and it spells another type.
+ * Returns the id that an input means: the string, unless no document has it and it spells an id.
  * @param {Page} page @param {string} text
  */
 export async function findId(page, text) {
   const typed = typedId(text);
   if (!typed) return text;
   const response = await fetchExact("POST", collectionPath(page, "count"), { body: { filter: { _id: text } } });
-  return Number(response.get("count")) ? text : typed;
+  if (Number(response.get("count"))) return text;
+  if (typed instanceof Error) throw typed;
+  return typed;
 }
 
 /** @param {Page} page @param {Id} id @param {() => unknown} onChange */
@@ -74,7 +76,7 @@ function showDocument(page, id, base, onChange) {
 
   async function save() {
     const fields = edited(), update = updateBetween(base.fields, fields);
-    if (update?.size === 0) return;
+    if (update instanceof Map && !update.size) return;
     const type = update ? "application/vnd.nexadb.update+json" : "application/json";
     try {
       await request(update ? "PATCH" : "PUT", "/document",
@@ -153,8 +155,8 @@ export function insertDocument(page, onChange) {
   openDialog({
     title: "Insert a document",
     wide: true,
-    body: [h("p.muted", "Without an _id, the node generates one. Write a date as ",
-      h("code", '{"$date": "2026-11-22T14:22:46Z"}'), "."), editor.element],
+    body: [h("p.muted", "Without an _id, the node generates one. Values are written as in the shell: ",
+      h("code", 'ISODate("2026-11-22")'), ", ", h("code", 'NumberDecimal("9.99")'), "."), editor.element],
     submit: "Insert",
     mayClose: () => editor.text() === blank || confirm("Discard this document?"),
     async onSubmit() {

@@ -1,4 +1,4 @@
-// The Documents tab: the collection in key order. It reads one page, and counts only when asked.
+// The Documents tab: the collection in key order. It reads one page.
 
 import { h } from "../core/dom.js";
 import { canWrite } from "../core/session.js";
@@ -15,11 +15,8 @@ import { resultsView } from "./results.js";
 /** @param {import("../core/router.js").Page} page */
 export default function (page) {
   const writable = canWrite(page.database);
-  const count = countButton(page, () => undefined);
-  function reload() {
-    count.reset();
-    return results.reload();
-  }
+  const count = countButton(page), source = querySource(page, {});
+  const reload = () => results.reload();
   const id = input({ placeholder: "Open by _id", "aria-label": "Open by _id", required: true });
   /** @param {Event} event */
   function onsubmit(event) {
@@ -40,5 +37,5 @@ export default function (page) {
   });
   page.root.append(results.element);
   if (writable) acceptDrops(page, (file) => openImport(page, reload, file));
-  return results.show(querySource(page, {}));
+  return results.show((cursor, signal) => (count.reset(), source(cursor, signal)));
 }

@@ -2,13 +2,14 @@
 
 import { h } from "../core/dom.js";
 import { clip, formatBytes, formatCount, plural } from "../core/format.js";
-import { JsonNumber, stringify } from "../core/json.js";
+import { isWrapper, JsonNumber, parse, stringify } from "../core/json.js";
+import { TOKENS } from "../core/literals.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
 
 const CELL_LENGTH = 120;
 const BLOCK_LENGTH = 4000;
-const TOKEN = /("(?:[^"\\\n]|\\.)*"?|[\p{L}_$][\p{L}\p{N}_$.]*)(\s*:)?|-?\d[\d.eE+-]*/gu;
+const COLON = /\s*:/y;
 
 /** Fields that the node sets. */
 export const TIME_FIELDS = ["_created_at", "_updated_at"];
@@ -20,10 +21,12 @@ export const TIME_FIELDS = ["_created_at", "_updated_at"];
 export function highlight(text) {
   const nodes = [];
   let end = 0;
-  for (const { 0: all, 1: word, 2: colon, index = 0 } of text.matchAll(TOKEN)) {
-    const token = word ?? all;
-    const kind = colon ? /^"?\$/.test(token) ? "operator" : "key"
-      : token[0] === '"' ? "string" : word ? "literal" : "number";
+  for (const { 0: token, index = 0 } of text.matchAll(TOKENS)) {
+    if (/^[[\]{}():,]$/.test(token)) continue;
+    COLON.lastIndex = index + token.length;
+    const kind = /^(#|\/\/)/.test(token) ? "comment"
+      : COLON.test(text) ? /^["']?\$/.test(token) ? "operator" : "key"
+      : /^["'/]/.test(token) ? "string" : /^[-+.\d]/.test(token) ? "number" : "literal";
     nodes.push(text.slice(end, index), h("span", { class: `json-${kind}` }, token));
     end = index + token.length;
   }
@@ -42,26 +45,16 @@ export function jsonBlock(value) {
  * @param {Json | undefined} value @param {string} key
  */
 export function unwrap(value, key) {
-  const content = value instanceof Map && value.size === 1 ? value.get(key) : undefined;
+  const content = value instanceof Map && value.size === 1 && isWrapper(value) ? value.get(key) : undefined;
   return typeof content === "string" ? content : undefined;
 }
-
-/** A stored object may have the key of a wrapper, with any content. */
-const TEXT_FORMS = Object.entries({
-  $date: /./,
-  $numberDecimal: /^-?(\d+(\.\d+)?(E[+-]\d+)?|NaN|Infinity)$/,
-  $uuid: /^[\da-f-]{36}$/,
-  $oid: /^[\da-f]{24}$/,
-});
 
 /**
  * Returns the text of a date, a decimal, a UUID or an ObjectId.
  * @param {Json | undefined} value
  */
-export function plainText(value) {
-  const form = TEXT_FORMS.find(([key, pattern]) => pattern.test(unwrap(value, key) ?? ""));
-  return form && unwrap(value, form[0]);
-}
+export const plainText = (value) =>
+  unwrap(value, "$date") ?? unwrap(value, "$numberDecimal") ?? unwrap(value, "$uuid") ?? unwrap(value, "$oid");
 
 /**
  * Returns an id as a URL spells it, or nothing for a value that is no id.
@@ -75,14 +68,21 @@ export function idParameters(id) {
 }
 
 /**
- * Returns the integer, UUID or ObjectId with this text, if there is one.
+ * Returns the id that the text spells: as a bare integer, UUID or ObjectId, or in the shell's syntax.
  * @param {string} text
+ * @returns {Json | Error | undefined} An error if it begins as a value does, and is malformed.
  */
 export function typedId(text) {
   if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text)) return new Map([["$uuid", text]]);
   if (/^[\da-f]{24}$/i.test(text)) return new Map([["$oid", text]]);
-  const isInteger = /^(0|-?[1-9]\d*)$/.test(text) && BigInt(text) >= -(2n ** 63n) && BigInt(text) < 2n ** 64n;
-  return isInteger ? new JsonNumber(text) : undefined;
+  try {
+    // The string 007 is not the integer 7.
+    const id = /^-?0\d|^-0$/.test(text) ? undefined : parse(text, true);
+    if (!(id instanceof JsonNumber)) return idParameters(id) && id;
+    return /^-?\d+$/.test(id.text) && BigInt(id.text) >= -(2n ** 63n) && BigInt(id.text) < 2n ** 64n ? id : undefined;
+  } catch (error) {
+    return /^\s*(["'{]|(new )?\w+\()/.test(text) ? /** @type {Error} */ (error) : undefined;
+  }
 }
 
 /** @param {Json | undefined} id */
@@ -100,7 +100,11 @@ export function cell(value) {
   if (value instanceof JsonNumber) return h("span.mono.json-number", clip(value.text, CELL_LENGTH));
   if (value === null || typeof value === "boolean") return h("span.mono.json-literal", `${value}`);
   const text = plainText(value), binary = unwrap(value, "$binary");
-  if (text) return h("span.mono", clip(text, CELL_LENGTH));
+  if (text) {
+    // The bare text would be read back as a string or a double.
+    const [key] = /** @type {Map<string, Json>} */ (value).keys();
+    return h("span.mono", h("span.muted", `{"${key}":"`), clip(text, CELL_LENGTH), h("span.muted", '"}'));
+  }
   if (binary) return h("span.muted", `binary, ${formatBytes(Math.floor(binary.replace(/=/g, "").length * 0.75))}`);
   if (Array.isArray(value) && value.length > 4 && isVector(value)) {
     return h("span.muted", plural(value.length, "number"));

@@ -6,6 +6,7 @@ import {
   clip, formatBytes, formatCount, formatDuration, formatPercent, formatTime, plural,
 } from "../core/format.js";
 import { canWrite } from "../core/session.js";
+import { fetchSizes } from "../data/count.js";
 import { button } from "../ui/controls.js";
 import { confirmByName } from "../ui/dialog.js";
 import { badge, card, emptyState, loadingState } from "../ui/layout.js";
@@ -13,7 +14,7 @@ import { toast } from "../ui/toast.js";
 import { openIndexForm } from "./index-form.js";
 import { keyedTable, live, update } from "./live.js";
 import { inlineJson, meter } from "./parts.js";
-import { countDocuments, formatKeys, listIndexes } from "./suggestion.js";
+import { formatKeys, listIndexes } from "./suggestion.js";
 
 /** @typedef {import("./suggestion.js").Index} Index */
 
@@ -42,7 +43,7 @@ export default function indexes({ root, signal, database, collection }) {
   const { problem, refresh } = live(signal, INTERVAL_MS, body, async (signal) => {
     const list = await listIndexes(target, signal);
     const isBuilding = list.some(({ state }) => state === "building");
-    const documentCount = isBuilding ? await countDocuments(target, signal) : undefined;
+    const documentCount = isBuilding ? (await fetchSizes(target, signal)).estimated_count : undefined;
     update(title, plural(list.length, "index", "indexes"));
     update(body, list.length
       ? [

@@ -2,6 +2,7 @@
 
 import { collectionPath, fetchJson } from "../core/api.js";
 import { toPlain } from "../core/json.js";
+import { fetchSizes } from "../data/count.js";
 import { fetchReport } from "./live.js";
 
 /** @typedef {{database: string, collection: string}} Target */
@@ -27,12 +28,6 @@ import { fetchReport } from "./live.js";
  * @property {number} [last_used]
  */
 
-/** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<number>} */
-export async function countDocuments({ database, collection }, signal) {
-  const path = `/databases/${encodeURIComponent(database)}/stats`;
-  return (await fetchJson("GET", path, { query: { collection }, signal })).documents_count;
-}
-
 /** @param {Target} target @param {AbortSignal} [signal] @returns {Promise<Index[]>} */
 export const listIndexes = async (target, signal) =>
   (await fetchReport("GET", collectionPath(target, "indexes"), { signal })).indexes;
@@ -54,6 +49,6 @@ export const formatKeys = (pairs) =>
  */
 export async function createSuggestedIndex(target, keys) {
   // Fails if the collection has been dropped since the suggestion; the index would recreate it.
-  await countDocuments(target);
+  await fetchSizes(target);
   return fetchJson("POST", collectionPath(target, "indexes"), { body: { keys, wait: false } });
 }

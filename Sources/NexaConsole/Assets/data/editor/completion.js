@@ -1,5 +1,6 @@
 // Decides what the editor suggests at the caret: field paths and operators.
 
+import { TOKENS } from "../../core/literals.js";
 import { querySource } from "../queries.js";
 
 /** @typedef {"filter" | "fields" | "pipeline"} Language */
@@ -30,20 +31,24 @@ export function suggest(text, caret, language, fields) {
   /** The open brackets, each with the key that it is the value of. */
   const stack = [];
   let key = "", previous = "", word = "", start = caret;
-  const tokens = /"(?:[^"\\\n]|\\.)*("?)|[\p{L}\p{N}_$.]+|\S/gu;
-  for (const { 0: token, 1: close, index = 0 } of text.slice(0, caret).matchAll(tokens)) {
-    if (index + token.length === caret && /^["\p{L}_$]/u.test(token)) {
-      if (close) return null;
+  for (const { 0: token, index = 0 } of text.slice(0, caret).matchAll(TOKENS)) {
+    const isLast = index + token.length === caret;
+    if (/^[#/]/.test(token)) {
+      if (isLast) return null;
+      if (/^(#|\/\/)/.test(token)) continue;
+    }
+    if (isLast && /^["'\p{L}_$]/u.test(token)) {
+      if (/^(["']).*\1$/.test(token)) return null;
       [word, start] = [token, index];
       break;
     }
-    if (token === ":") key = previous.replace(/"/g, "");
+    if (token === ":") key = previous.replace(/["']/g, "");
     if (token === "{" || token === "[") stack.push({ token, key: previous === ":" ? key : "" });
     if (token === "}" || token === "]") stack.pop();
     previous = token;
   }
   const isKey = stack[stack.length - 1]?.token === "{" && (previous === "{" || previous === ",");
-  const prefix = word.replace(/^"/, "").toLowerCase();
+  const prefix = word.replace(/^["']/, "").toLowerCase();
   const inFilter = language === "filter" || stack.some((level) => level.key === "$match");
   /** @type {string[]} */
   let names = [];
@@ -54,7 +59,7 @@ export function suggest(text, caret, language, fields) {
   else names = [...fields, ...inFilter ? FILTER : EXPRESSIONS];
   const matches = names.filter((name) => name.toLowerCase().replace(/^\$/, prefix[0] === "$" ? "$" : "")
     .startsWith(prefix));
-  const tail = word[0] === '"' ? /^[\p{L}\p{N}_$.]*"?/u : /^[\p{L}\p{N}_$.]*/u;
+  const tail = /^["']/.test(word) ? /^[\p{L}\p{N}_$.]*["']?/u : /^[\p{L}\p{N}_$.]*/u;
   const end = caret + (tail.exec(text.slice(caret))?.[0].length ?? 0);
   const suffix = isKey && !/^\s*:/.test(text.slice(end)) ? ": " : "";
   return { start, end, suffix, isTyped: word !== "", names: matches.slice(0, SHOWN_MAX) };

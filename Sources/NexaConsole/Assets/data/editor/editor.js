@@ -1,8 +1,9 @@
-// A JSON editor: a transparent text area over a highlighted copy of its text. The copy gives the
-// editor its height, and the positions of the caret and of an error.
+// An editor for values in the shell's syntax: a transparent text area over a highlighted copy of
+// its text. The copy gives the editor its height, and the positions of the caret and of an error.
 
 import { fill, h, uniqueId } from "../../core/dom.js";
 import { JsonError, parse } from "../../core/json.js";
+import { SYNTAX } from "../../core/literals.js";
 import { highlight } from "../values.js";
 import { suggest } from "./completion.js";
 
@@ -131,9 +132,9 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
 
   /** @param {string} open The bracket that the value must start with; no text is an empty value. */
   function read(open) {
-    const text = area.value, start = text.search(/\S/);
-    if (start < 0 && language) return open === "{" ? new Map() : [];
-    if (text[start] !== open) reject(new JsonError(`expected ${open}`, text, Math.max(0, start)));
+    const text = area.value, start = text.length - text.replace(new RegExp(SYNTAX.blank), "").length;
+    if (start === text.length && language) return open === "{" ? new Map() : [];
+    if (text[start] !== open) reject(new JsonError(`expected ${open}`, text, start));
     try {
       return parse(text, true);
     } catch (error) {

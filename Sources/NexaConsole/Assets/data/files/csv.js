@@ -82,6 +82,9 @@ export function detectDialect(sample, isWhole) {
   }
   if (header.error) throw refusal(`${header.error}.`);
   const names = header.cells.map((name) => name.trim());
+  // pandas and R write their index first, without a name.
+  const isIndexed = !names[0] && names.length > 1 && names.slice(1).every(Boolean) && body.some(({ cells }) => cells[0].trim());
+  if (isIndexed) names[0] = "column1";
   const used = Math.max(0, ...body.map(({ cells }) => cells.length));
   for (let index = 0; index < Math.min(used, Math.max(width, names.length)); index++) {
     if (!names[index] && body.some(({ cells }) => cells[index]?.trim())) {
@@ -94,5 +97,5 @@ export function detectDialect(sample, isWhole) {
   // A rule of dashes below the header is not data.
   const rule = body[0]?.cells.every((cell) => /^\s*[-=]{3,}\s*$/.test(cell)) ? body.shift() : header;
   const isPadded = names.length > 1 && header.cells.slice(1).every((name) => name[0] === " ");
-  return { delimiter, isPadded, names, rows: body, lastHeaderLine: rule?.line ?? 0 };
+  return { delimiter, isPadded, header, names, rows: body, lastHeaderLine: rule?.line ?? 0 };
 }

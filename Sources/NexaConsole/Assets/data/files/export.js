@@ -3,22 +3,23 @@
 
 import { collectionPath, isAbort, TYPED } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
-import { formatBytes, plural } from "../../core/format.js";
-import { stringify } from "../../core/json.js";
+import { clip, formatBytes, plural } from "../../core/format.js";
 import { streamLines } from "../../core/lines.js";
 import { button, segmented } from "../../ui/controls.js";
 import { openDialog } from "../../ui/dialog.js";
+import { notice } from "../../ui/layout.js";
 import { messageOf, toast } from "../../ui/toast.js";
 import { WRITERS } from "./writers.js";
 
 /** @typedef {import("../../core/router.js").Page} Page */
 
 const BYTES_MAX = 256 << 20;
-const TYPED_KEY = /\{"\$(oid|uuid|numberDecimal|regularExpression)":/;
+const TYPES_NOTE = "in Extended JSON. The console and “nexadb import --keep-types” read it back; a float32 becomes the equal double.";
 const NOTES = {
-  NDJSON: "One document per line, with all types.",
-  JSON: "One array of documents, with all types.",
-  CSV: "One column per top-level field. Text that a spreadsheet would run as a formula gets a leading apostrophe.",
+  NDJSON: `One document per line, ${TYPES_NOTE}`,
+  JSON: `One array of documents, ${TYPES_NOTE}`,
+  CSV: "One column per top-level field. Text that a spreadsheet would run as a formula gets a leading apostrophe. " +
+    "A float32 becomes the equal double.",
 };
 
 /** @param {Page} page @param {"query" | "aggregate"} route @param {() => object} body */
@@ -29,18 +30,14 @@ export const exportButton = (page, route, body) =>
 function openExport(page, route, body) {
   /** @type {keyof WRITERS} */
   let format = "NDJSON";
-  const note = h("p", NOTES[format]), status = h("p.stack", { role: "status" });
+  const note = h("p", NOTES[format]), status = h("div.stack", { role: "status" });
   const formats = /** @type {(keyof WRITERS)[]} */ (Object.keys(WRITERS));
 
-  // Any import reads back the $ext of an untyped response, but the node would convert such a filter.
-  const namesTypes = TYPED_KEY.test(stringify(body));
-
   async function onSubmit() {
-    const query = namesTypes || format === "CSV" ? TYPED : {};
-    const writer = WRITERS[format](namesTypes), name = `${page.collection}.${format.toLowerCase()}`;
+    const writer = WRITERS[format](), name = `${page.collection}.${format.toLowerCase()}`;
     let count = 0;
     try {
-      for await (const lines of streamLines("POST", collectionPath(page, route), { body, query, signal })) {
+      for await (const lines of streamLines("POST", collectionPath(page, route), { body, query: TYPED, signal })) {
         writer.add(lines);
         count += lines.length;
         if (writer.size() > BYTES_MAX) {
@@ -58,14 +55,18 @@ function openExport(page, route, body) {
     // The browser reads the blob after the click has returned.
     setTimeout(() => URL.revokeObjectURL(href), 60000);
     toast(`Exported ${plural(count, "document")}`);
+    if (!writer.losses?.size) return;
+    fill(status, notice("warn", h("p", `${name} is saved. CSV does not keep everything that NDJSON does:`),
+      [...writer.losses].map(([loss, fields]) => h("p", `${loss}: `, h("strong", clip([...fields].join(", "), 300))))));
+    fill(cancelButton, "Close");
+    return false;
   }
 
-  const { signal } = openDialog({
+  const { signal, cancelButton } = openDialog({
     title: Object.keys(body).length ? "Export all results" : `Export ${page.collection}`,
     body: [
       h("div", segmented("Format", formats, format, (choice) => fill(note, NOTES[format = choice]))),
       note,
-      namesTypes && h("p", "JSON has decimals, UUIDs and ObjectIds as Extended JSON. Read it with ", h("code", "nexadb import --keep-types"), "."),
       h("p.muted", `The console exports up to ${formatBytes(BYTES_MAX)}. For more, use `, h("code", "nexadb export"), "."),
       status,
     ],

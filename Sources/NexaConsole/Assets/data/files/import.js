@@ -7,8 +7,8 @@ import { openDialog } from "../../ui/dialog.js";
 import { icon } from "../../ui/icons.js";
 import { errorNotice, notice, table } from "../../ui/layout.js";
 import { taskRunner } from "../task.js";
-import { cell } from "../values.js";
-import { TYPES } from "./columns.js";
+import { cell, TIME_FIELDS } from "../values.js";
+import { EXPORTED, TYPES } from "./columns.js";
 import { REJECTED_MAX, runImport } from "./importer.js";
 import { firstEntries, openSource } from "./source.js";
 
@@ -95,11 +95,13 @@ export function openImport(page, onChange, dropped) {
     const failure = await runImport(page, source, { keyField: key.value, signal, progress, onProgress })
       .then(() => null, errorNotice);
     isRunning = false;
-    const { rejected, rejectedCount, nextLine } = progress;
+    const { rejected, rejectedCount, nextLine, convertedLine } = progress;
     fill(body, caption, failure,
       notice(failure || nextLine || rejectedCount ? "warn" : "ok",
         failure && "The import stopped. ", nextLine && `Cancelled before line ${formatCount(nextLine)}. `, summary(),
         rejectedCount > REJECTED_MAX && ` The first ${formatCount(REJECTED_MAX)} are listed.`),
+      convertedLine && notice("warn", `Some values have a type that NexaDB lacks, first on line ${formatCount(convertedLine)}. `,
+        "A $symbol became a string, $undefined became null, and binary data lost its subtype."),
       rejectedCount > 0 && h("div.card.rejected", table("Rejected records", [
         { title: "Line", class: "number", cell: ({ line }) => line },
         { title: "Cause", cell: ({ error }) => error },
@@ -135,7 +137,7 @@ async function preview(source) {
     fill(warnings, texts.length > 0 && notice("warn", texts.map((text) => h("p", text))));
   }
   const types = columns.filter(({ name }) => names.includes(name)).map((column) => {
-    const choice = select(Object.keys(TYPES), { value: column.type, onchange });
+    const choice = select(Object.keys(TYPES).filter((type) => type !== EXPORTED || column.isExported), { value: column.type, onchange });
     async function onchange() {
       column.type = choice.value;
       column.warning = undefined;
@@ -150,7 +152,9 @@ async function preview(source) {
     types.length > 0 && h("div.stack.tight", h("h3", "Column types"), h("div.types", types)),
     columns.some(({ name }) => /\w\.\w/.test(name)) &&
     notice(undefined, "A column name with a dot is stored as one field. “nexadb import” nests such columns."),
-    field("Take _id from", key, "A record whose _id already exists is rejected; nothing is overwritten."),
+    names.some((name) => TIME_FIELDS.includes(name)) && notice(undefined, "The node sets _created_at and _updated_at anew."),
+    field("Take _id from", key,
+      "The id keeps the field's type. A record whose _id already exists is rejected; nothing is overwritten."),
   ];
   return { element, key };
 }

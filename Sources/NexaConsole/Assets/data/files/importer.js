@@ -1,11 +1,13 @@
 // Sends the documents of a file in batches, one at a time, so memory does not grow with the file.
 
-import { ApiError, collectionPath, fetchJson } from "../../core/api.js";
-import { JsonNumber, stringify } from "../../core/json.js";
+import { ApiError, collectionPath, fetchJson, TYPED } from "../../core/api.js";
+import { stringify } from "../../core/json.js";
 
 /** A response lists at most 1,000 errors. */
 const BATCH_SIZE = 1000;
 export const REJECTED_MAX = 1000;
+/** The types of Extended JSON that the node reads as another type. */
+const CONVERTED = /\{"\$(symbol|undefined)":|"(subType|\$type)":"(?!0?[04]")[\da-f]{1,2}"/i;
 
 /**
  * @typedef {object} Progress
@@ -13,6 +15,7 @@ export const REJECTED_MAX = 1000;
  * @property {number} imported
  * @property {number} rejectedCount
  * @property {{line: number, error: string}[]} rejected The first REJECTED_MAX.
+ * @property {number} [convertedLine] The first line with a CONVERTED value.
  * @property {number} [nextLine] The first line that was not sent, if the import stopped early.
  */
 
@@ -32,13 +35,14 @@ export async function runImport(page, source, { keyField, signal, progress, onPr
       if (signal.aborted) return void (progress.nextLine = entries[start].line);
       const lines = [], texts = [];
       for (const { line, document, error } of entries.slice(start, start + BATCH_SIZE)) {
-        const key = keyField ? document?.get(keyField) : undefined;
+        const key = document?.get(keyField) ?? null;
         if (!document) reject(line, String(error));
-        else if (keyField && typeof key !== "string" && !(key instanceof JsonNumber)) {
-          reject(line, `The key field ${keyField} is missing, or not a string or number`);
-        } else {
+        else if (keyField && key === null) reject(line, `The key field ${keyField} is missing or null`);
+        else {
+          const text = stringify(keyField ? document.set("_id", key) : document);
+          if (CONVERTED.test(text)) progress.convertedLine ??= line;
           lines.push(line);
-          texts.push(stringify(keyField ? document.set("_id", String(key)) : document));
+          texts.push(text);
         }
       }
       if (!lines.length) continue;
@@ -60,7 +64,7 @@ export async function runImport(page, source, { keyField, signal, progress, onPr
  * @returns {Promise<{count: number, errors?: {index: number, code: string, error: string}[]}>}
  */
 async function send(page, texts, lines) {
-  const options = { body: texts.join("\n"), headers: { "Content-Type": "application/x-ndjson" } };
+  const options = { body: texts.join("\n"), query: TYPED, headers: { "Content-Type": "application/x-ndjson" } };
   try {
     return await fetchJson("POST", collectionPath(page, "bulk"), options);
   } catch (error) {

@@ -1,10 +1,8 @@
 // Splits JSON text into records: lines, the elements of one array, or consecutive objects.
 
-import { JsonError, JsonNumber, parse } from "../../core/json.js";
-import { unwrap } from "../values.js";
+import { JsonError, parse } from "../../core/json.js";
 import { RECORD_LENGTH_MAX, refusal } from "./text.js";
 
-/** @typedef {import("../../core/json.js").Json} Json */
 /** @typedef {{line: number, text: string}} Piece */
 
 /**
@@ -65,33 +63,25 @@ export function recordSplitter(layout) {
   };
 }
 
-/** Keys of MongoDB's Extended JSON. An export escapes their dollar sign where they are data. */
-export const EXTENDED_KEY = /\{\s*"\$(oid|uuid|number(?:Int|Long|Double|Decimal))"/g;
-
-/** @param {Piece} piece */
+/**
+ * Extended JSON stays as it is: the node reads it.
+ * @param {Piece} piece
+ */
 export function pieceToDocument({ text }) {
   try {
-    const value = parse(text.replace(/,\s*$/, ""), true);
+    const value = parseRecord(text.replace(/,\s*$/, ""));
     if (!(value instanceof Map)) throw new Error("The record is not a JSON object");
-    return /** @type {typeof value} */ (text.search(EXTENDED_KEY) < 0 ? value : convert(value));
+    return value;
   } catch (error) {
     throw error instanceof JsonError ? new Error(`Invalid JSON: ${error.reason}`) : error;
   }
 }
 
-/**
- * Converts Extended JSON as `nexadb import` does.
- * @param {Json} value @returns {Json}
- */
-function convert(value) {
-  if (Array.isArray(value)) return value.map(convert);
-  if (!(value instanceof Map)) return value;
-  const integer = unwrap(value, "$numberLong") ?? unwrap(value, "$numberInt");
-  const double = unwrap(value, "$numberDouble");
-  if (value.has("$numberDecimal")) throw refusal("The console does not convert $numberDecimal.");
-  if (double && /^(NaN|-?Infinity)$/.test(double)) return new Map([["$double", double]]);
-  const digits = integer ?? double?.replace(/^-?\d+$/, "$&.0");
-  if (digits && parse(digits) instanceof JsonNumber) return new JsonNumber(digits);
-  return unwrap(value, "$oid") ?? unwrap(value, "$uuid") ??
-    new Map([...value].map(([key, item]) => [key, convert(item)]));
+/** @param {string} text The strict parser goes first: it is faster, and keeps the sign of -0. */
+function parseRecord(text) {
+  try {
+    return parse(text);
+  } catch {
+    return parse(text, true);
+  }
 }

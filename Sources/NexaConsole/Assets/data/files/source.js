@@ -1,6 +1,6 @@
 // Opens a file for import: detects its format by its content and reads it as documents.
 
-import { inferColumns, rowToDocument } from "./columns.js";
+import { exportedColumns, inferColumns, rowToDocument } from "./columns.js";
 import { DELIMITERS, detectDialect, rowSplitter } from "./csv.js";
 import { pieceToDocument, recordSplitter } from "./records.js";
 import { detectEncoding, refusal, textChunks } from "./text.js";
@@ -13,6 +13,9 @@ import { detectEncoding, refusal, textChunks } from "./text.js";
  * @property {import("./columns.js").Column[]} columns Empty for JSON. Their types may be changed.
  * @property {() => AsyncGenerator<{entries: Entry[], position: number}>} read
  */
+
+/** The byte order mark with which the console's CSV files begin. */
+const UTF8_MARK = String([0xef, 0xbb, 0xbf]);
 
 /**
  * @param {File} file @param {AbortSignal} signal
@@ -44,7 +47,9 @@ export async function openSource(file, signal) {
   }
 
   if (!/^(\{|\[\s*[[{\]])/.test(start) && !/\.(nd)?jsonl?$/i.test(file.name)) {
-    const dialect = detectDialect(text, isLast), columns = inferColumns(dialect);
+    const dialect = detectDialect(text, isLast);
+    const hasMark = String(new Uint8Array(await file.slice(0, 3).arrayBuffer())) === UTF8_MARK;
+    const columns = hasMark && dialect.delimiter === "," && exportedColumns(dialect) || inferColumns(dialect);
     return {
       description: `separated by ${DELIMITERS.get(dialect.delimiter) ?? dialect.delimiter}${suffix}`,
       columns,

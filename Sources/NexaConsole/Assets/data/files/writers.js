@@ -1,18 +1,20 @@
-// Turns lines of NDJSON into the content of an exported file.
+// Turns lines of Extended JSON into the content of an exported file.
 
-import { parse, stringify } from "../../core/json.js";
-import { plainText, unwrap } from "../values.js";
-import { escapeFormula } from "./columns.js";
-import { EXTENDED_KEY } from "./records.js";
+import { parse } from "../../core/json.js";
+import { lossOf, quote, writeCell } from "./exported.js";
 
 /**
- * @typedef {{add: (lines: string[]) => void, size: () => number, finish: () => BlobPart[]}} Writer
+ * @typedef {object} Writer
+ * @property {(lines: string[]) => void} add
+ * @property {() => number} size
+ * @property {() => BlobPart[]} finish
+ * @property {Map<string, Set<string>>} [losses] What an import may change, and in which fields.
  */
 
 const COLUMNS_MAX = 2000;
 
-/** @param {boolean} isArray @param {boolean} isTyped The lines are Extended JSON. @returns {Writer} */
-function jsonWriter(isArray, isTyped) {
+/** @param {boolean} isArray @returns {Writer} */
+function jsonWriter(isArray) {
   /**
    * Blobs, which a browser may keep on disk.
    * @type {Blob[]}
@@ -22,8 +24,7 @@ function jsonWriter(isArray, isTyped) {
   let size = 0;
   return {
     add(lines) {
-      const joined = lines.join(separator), text = isTyped ? joined : joined.replace(EXTENDED_KEY, '{"\\u0024$1"');
-      const part = new Blob([parts.length ? separator : "", text]);
+      const part = new Blob([parts.length ? separator : "", lines.join(separator)]);
       parts.push(part);
       size += part.size;
     },
@@ -42,24 +43,20 @@ function csvWriter() {
   /** @type {{text: string, width: number}[]} */
   const rows = [];
   let size = 0;
-  /** @param {string} text */
-  const quote = (text) => `"${escapeFormula(text).replace(/"/g, '""')}"`;
-  /** @param {import("../../core/json.js").Json | undefined} value */
-  function format(value) {
-    if (value === undefined || value === null) return "";
-    if (typeof value === "string") return quote(value);
-    const isNested = value instanceof Map || Array.isArray(value);
-    const text = plainText(value);
-    if (text && unwrap(value, "$numberDecimal")) return text;
-    return isNested ? quote(text ?? stringify(value)) : String(value);
-  }
+  /** @type {Map<string, Set<string>>} */
+  const losses = new Map();
   return {
+    losses,
     add(lines) {
       for (const line of lines) {
         const document = /** @type {import("../../core/json.js").JsonObject} */ (parse(line));
-        for (const name of document.keys()) names.add(name);
+        for (const [name, value] of document) {
+          names.add(name);
+          const loss = lossOf(value);
+          if (loss) losses.set(loss, (losses.get(loss) ?? new Set()).add(name));
+        }
         if (names.size > COLUMNS_MAX) throw new Error(`The documents have more than ${COLUMNS_MAX} fields. Export JSON.`);
-        const text = [...names].map((name) => format(document.get(name))).join(",");
+        const text = [...names].map((name) => writeCell(document.get(name))).join(",");
         rows.push({ text, width: Math.max(1, names.size) });
         size += text.length - names.size;
       }
@@ -71,9 +68,9 @@ function csvWriter() {
   };
 }
 
-/** @type {Record<"NDJSON" | "JSON" | "CSV", (isTyped: boolean) => Writer>} */
+/** @type {Record<"NDJSON" | "JSON" | "CSV", () => Writer>} */
 export const WRITERS = {
-  NDJSON: (isTyped) => jsonWriter(false, isTyped),
-  JSON: (isTyped) => jsonWriter(true, isTyped),
+  NDJSON: () => jsonWriter(false),
+  JSON: () => jsonWriter(true),
   CSV: csvWriter,
 };
