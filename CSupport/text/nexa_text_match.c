@@ -57,10 +57,10 @@ static inline uint32_t covering(const nexa_text_matcher *m, const nexa_text_toke
     return set;
 }
 
-/* One step of Shift-And. A bigram is a second token at its position, so it does not shift. A bit
- * that is carried from the end of a phrase lands on the start of the next, which is set anyway. */
+/* One step of Shift-And. The second token at a position does not shift. A bit that is carried from
+ * the end of a phrase lands on the start of the next, which is set anyway. */
 static inline void advance(nexa_text_match *s, const nexa_text_token *token, const nexa_text_entry *entry) {
-    if (token->kind != NEXA_TEXT_BIGRAM) {
+    if (!nexa_text_shares_position(token->kind)) {
         uint64_t carry = 0;
         for (size_t i = 0; i < 4; i++) {
             s->candidates.words[i] = s->state.words[i] << 1 | carry | s->matcher->phrase_starts.words[i];
@@ -133,8 +133,8 @@ static bool span_token(void *context, const nexa_text_token *token) {
     if (m->has_phrases) {
         s->starts[token->position % NEXA_TEXT_PHRASE_WORDS_MAX] = token->start;
         advance(&s->match, token, entry);
-        /* The last word of a phrase is never a bigram. */
-        if (token->kind != NEXA_TEXT_BIGRAM && visit_phrases(s, token)) return true;
+        /* The last word of a phrase is never a bigram or a compound. */
+        if (!nexa_text_shares_position(token->kind) && visit_phrases(s, token)) return true;
     }
     if (token->kind == NEXA_TEXT_STOP_WORD) return false;
     if (entry != NULL && entry->is_word) return s->visit(s->context, token->start, token->end, (uint32_t)(entry - m->entries));

@@ -21,6 +21,7 @@ typedef struct {
     const uint8_t *classes;
     text_thread *thread;
     uint32_t language;
+    bool splits_at_dots;
     size_t position;
     void *context;
     nexa_text_visit visit;
@@ -71,8 +72,9 @@ static inline bool is_hebrew_quote(const scanner *s, const uint8_t *p) {
     return *p == '"' && p - s->text >= 2 && s->end - p >= 3 && p[-2] == 0xD7 && p[1] == 0xD7;
 }
 
-/* The end of the word that begins at p. *has_content is false for connectors alone. */
-static inline const uint8_t *word_end(const scanner *s, const uint8_t *p, bool *has_content) {
+/* The end of the word that begins at p. *has_content is false for connectors alone. With `rest`, it
+ * ends at a full stop between letters, and *rest is then set to the letter behind that. */
+static inline const uint8_t *word_end(const scanner *s, const uint8_t *p, bool *has_content, const uint8_t **rest) {
     text_class last = CLASS_CONNECTOR;
     *has_content = false;
     for (;;) {
@@ -87,6 +89,10 @@ static inline const uint8_t *word_end(const scanner *s, const uint8_t *p, bool *
         if (c.len == 0 || !(joins(s, c.class, last) || is_hebrew_quote(s, p))) return p;
         const uint8_t *next = p + c.len;
         if (skip_extenders(s, &next).class != last) return p;
+        if (rest != NULL && c.class == CLASS_MID_BOTH && last == CLASS_LETTER) {
+            *rest = next;
+            return p;
+        }
         p = next;
     }
 }
@@ -122,26 +128,45 @@ static bool scan_grams(scanner *s, const uint8_t **p) {
     return false;
 }
 
+static bool emit_compound(const scanner *s, const uint8_t *start) {
+    bool has_content, is_stop_word;
+    const uint8_t *end = word_end(s, start, &has_content, NULL);
+    uint8_t term[NEXA_TEXT_TERM_MAX];
+    const size_t len = nexa_text_term_of(s->thread, s->language, start, (size_t)(end - start), s->end, term, &is_stop_word);
+    return len > 0 && emit(s, term, len, NEXA_TEXT_COMPOUND, start, end);
+}
+
+/* Visits the word at *p, or the words of the compound there, and moves *p behind them. */
+static inline bool scan_words(scanner *s, const uint8_t **p) {
+    const size_t first_position = s->position;
+    for (const uint8_t *start = *p, *rest; start != NULL; start = rest) {
+        bool has_content, is_stop_word;
+        rest = NULL;
+        *p = word_end(s, start, &has_content, s->splits_at_dots ? &rest : NULL);
+        if (!has_content) continue;
+        uint8_t term[NEXA_TEXT_TERM_MAX];
+        const size_t len = nexa_text_term_of(s->thread, s->language, start, (size_t)(*p - start), s->end, term, &is_stop_word);
+        if (len == 0) continue;
+        if (emit(s, term, len, is_stop_word ? NEXA_TEXT_STOP_WORD : NEXA_TEXT_WORD, start, *p)) return true;
+        if (rest != NULL && s->position == first_position && emit_compound(s, start)) return true;
+        s->position++;
+    }
+    return false;
+}
+
 bool nexa_text_tokenize(uint32_t language, const void *text, size_t len, bool is_plain, void *context, nexa_text_visit visit) {
     if (len == 0) return false;
     pthread_once(&classes_once, fill_classes);
     scanner s = {
         .text = text, .end = (const uint8_t *)text + len, .classes = is_plain ? no_byte_classes : byte_classes,
-        .thread = is_plain ? NULL : nexa_text_thread(), .language = language, .context = context, .visit = visit};
+        .thread = is_plain ? NULL : nexa_text_thread(), .language = language & ~NEXA_TEXT_SPLITS_AT_DOTS,
+        .splits_at_dots = language & NEXA_TEXT_SPLITS_AT_DOTS, .context = context, .visit = visit};
     for (const uint8_t *p = s.text; p < s.end;) {
         const character c = character_at(&s, p);
         if (c.class == CLASS_GRAM) {
             if (scan_grams(&s, &p)) return true;
         } else if (is_word_part(c.class)) {
-            const uint8_t *start = p;
-            bool has_content, is_stop_word;
-            p = word_end(&s, p, &has_content);
-            if (!has_content) continue;
-            uint8_t term[NEXA_TEXT_TERM_MAX];
-            const size_t term_len = nexa_text_term_of(s.thread, language, start, (size_t)(p - start), s.end, term, &is_stop_word);
-            if (term_len == 0) continue;
-            if (emit(&s, term, term_len, is_stop_word ? NEXA_TEXT_STOP_WORD : NEXA_TEXT_WORD, start, p)) return true;
-            s.position++;
+            if (scan_words(&s, &p)) return true;
         } else {
             p += c.len;
         }

@@ -56,6 +56,7 @@ package final class ReplicationState: Sendable {
     /// Why reads are refused; see the bits below.
     private let readRefusals: Atomic<UInt8>
     private let hasOlder = Atomic<Bool>(false)
+    private let needsOlder = Atomic<Bool>(false)
     private let isClustered: Bool
     /// Unbounded on a standalone node.
     package let clock = ClusterClock()
@@ -150,6 +151,8 @@ package final class ReplicationState: Sendable {
     /// Whether there is an `olderNode`.
     @inline(__always)
     package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
+    /// `ReplicaNode.needsOlderFormats`.
+    package var needsOlderFormats: Bool { needsOlder.load(ordering: .relaxed) }
     /// `ReplicaNode.olderNode`.
     var olderNode: OlderNode? { lock.withLock { older } }
 
@@ -307,7 +310,8 @@ package final class ReplicationState: Sendable {
         return wasSet
     }
 
-    func publish(olderNode node: OlderNode?) {
+    func publish(olderNode node: OlderNode?, needsOlderFormats: Bool) {
+        needsOlder.store(needsOlderFormats, ordering: .relaxed)
         guard node != nil || hasOlderNode else { return }
         lock.withLock { older = node }
         hasOlder.store(node != nil, ordering: .relaxed)

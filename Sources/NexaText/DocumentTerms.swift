@@ -23,7 +23,7 @@ package final class DocumentTerms {
     /// Replaces the contents by the terms of the MessagePack map `document`. After an error the
     /// contents are empty.
     package func collect(_ document: UnsafeRawBufferPointer, schema: TextSchema) throws(TextError) {
-        nexa_text_terms_reset(terms, schema.analyzer.number, UInt32(Self.termCountMax))
+        nexa_text_terms_reset(terms, schema.analyzer.tokenizer, UInt32(Self.termCountMax))
         for index in schema.fields.indices {
             terms.pointee.weight = UInt32(schema.fields[index].weight)
             schema.forEachValue(ofField: index, in: document, terms) { context, value, count in
@@ -38,8 +38,8 @@ package final class DocumentTerms {
 
     package var count: Int { Int(terms.pointee.count) }
 
-    /// BM25's document length: the sum over the fields of weight times the number of words and
-    /// unigrams. Stop words and bigrams do not count. It saturates, and no frequency exceeds it.
+    /// BM25's document length: the sum over the fields of weight times the number of words,
+    /// compounds and unigrams, without stop words. It saturates, and no frequency exceeds it.
     package var length: UInt32 { terms.pointee.length }
 
     /// Valid until the next `collect`.

@@ -19,8 +19,12 @@ extension TextAnalyzer {
             }
         }
         var stems: Set<[UInt8]> = []
+        // The prefix of a compound must not cover the compound's words.
+        let whole = TextAnalyzer(language, version: .joinsAtDots)
         text.withUnsafeBytes { text in
-            forEachToken(in: text) { if $0.kind == .word, !$0.term.starts(with: folded) { stems.insert([UInt8]($0.term)) } }
+            whole.forEachToken(in: text) {
+                if $0.kind == .word, !$0.term.starts(with: folded) { stems.insert([UInt8]($0.term)) }
+            }
         }
         return stems.sorted { $0.lexicographicallyPrecedes($1) }
     }

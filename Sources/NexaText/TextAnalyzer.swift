@@ -13,6 +13,9 @@ package struct TextToken {
         /// Two adjacent characters of such a script. It follows the unigram of the first and has
         /// the same position.
         case bigram
+        /// Words that full stops join, such as `invoice.pdf`. It follows the first of them and has
+        /// the same position.
+        case compound
     }
 
     /// UTF-8 without control characters, 1 to `TextAnalyzer.termByteCountMax` bytes. Borrowed:
@@ -32,6 +35,7 @@ package struct TextToken {
             case NEXA_TEXT_STOP_WORD: .stopWord
             case NEXA_TEXT_UNIGRAM: .unigram
             case NEXA_TEXT_BIGRAM: .bigram
+            case NEXA_TEXT_COMPOUND: .compound
             default: .word
             }
     }
@@ -39,16 +43,29 @@ package struct TextToken {
 
 /// The analyzer of one language. Any thread may use it: stemmers and caches are thread-local.
 package struct TextAnalyzer: Sendable, Equatable {
-    /// Stored with an index. Increment it when a change to this module changes any term.
-    package static let version = 1
+    /// An index keeps the version that created it. A change to any term needs a new one.
+    package enum Version: Int, Sendable {
+        /// `invoice.pdf` is one word.
+        case joinsAtDots = 1
+        /// `invoice.pdf` is two words and a compound.
+        case splitsAtDots = 2
+
+        package static var latest: Version { .splitsAtDots }
+    }
+
     package static let termByteCountMax = Int(NEXA_TEXT_TERM_MAX)
 
     package let language: TextLanguage
+    package let version: Version
     /// The language's number in the C library. It is not stored.
     let number: UInt32
 
-    package init(_ language: TextLanguage) {
+    /// `number` with the flags of the version, for the functions that tokenize.
+    var tokenizer: UInt32 { version == .joinsAtDots ? number : number | NEXA_TEXT_SPLITS_AT_DOTS }
+
+    package init(_ language: TextLanguage, version: Version = .latest) {
         self.language = language
+        self.version = version
         number = nexa_text_language(language.rawValue)
         precondition(number != UInt32.max, "the C library lacks a language")
     }
@@ -59,7 +76,7 @@ package struct TextAnalyzer: Sendable, Equatable {
         withoutActuallyEscaping(body) { body in
             var body = body
             _ = withUnsafeMutablePointer(to: &body) { context in
-                nexa_text_tokenize(number, text.baseAddress, text.count, isPlain, context) { context, token in
+                nexa_text_tokenize(tokenizer, text.baseAddress, text.count, isPlain, context) { context, token in
                     context!.assumingMemoryBound(to: ((TextToken) -> Void).self).pointee(TextToken(token!.pointee))
                     return false
                 }

@@ -3,13 +3,13 @@
 // The Unicode data is identified by its version. libstemmer has no version at run time, so the
 // fingerprint hashes what it does to a fixed sample: roots in each script, joined to the endings of
 // the language's stop words and to common suffixes. A change to a rule that the sample does not
-// reach goes unnoticed, so increment `version` when the packages move to a new release of Snowball.
+// reach goes unnoticed, so extend the sample when the packages move to a new release of Snowball.
 
 import CText
 import Synchronization
 
 extension TextAnalyzer {
-    /// Stored with an index beside `version`. If either differs, the index must be rebuilt. It is
+    /// Stored with an index. If it differs from the stored one, the index must be rebuilt. It is
     /// equal on all platforms. The first call for a language takes a few milliseconds.
     package var fingerprint: UInt64 {
         if let known = Self.fingerprints.withLock({ $0[language] }) { return known }

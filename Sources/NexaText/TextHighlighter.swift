@@ -83,7 +83,7 @@ struct TextHighlighter {
     private func spans(in text: UnsafeRawBufferPointer) -> [Span] {
         var spans: [Span] = []
         withUnsafeMutablePointer(to: &spans) { spans in
-            nexa_text_match_spans(query.matcher.compiled, query.schema.analyzer.number, text.baseAddress, text.count, spans) {
+            nexa_text_match_spans(query.matcher.compiled, query.schema.analyzer.tokenizer, text.baseAddress, text.count, spans) {
                 context, start, end, clause in
                 let spans = context!.assumingMemoryBound(to: [Span].self)
                 spans.pointee.append(Span(range: start..<end, clause: clause))

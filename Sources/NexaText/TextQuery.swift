@@ -91,7 +91,7 @@ package final class TextQuery: Sendable {
         guard !matchesNothing else { return false }
         var state = nexa_text_match()
         state.matcher = UnsafePointer(matcher.compiled)
-        state.language = schema.analyzer.number
+        state.language = schema.analyzer.tokenizer
         return withUnsafeMutablePointer(to: &state) { state in
             for index in schema.fields.indices where !state.pointee.is_decided {
                 schema.forEachValue(ofField: index, in: document, state) { context, value, count in

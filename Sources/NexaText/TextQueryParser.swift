@@ -6,7 +6,7 @@
 // A chunk runs to the next white space or quote and may hold several words. A hyphen negates only
 // at the start of a clause, so `e-mail` is two words, and `-e-mail` excludes them as a phrase. A
 // phrase without its closing quote runs to the end. A star counts only directly after a chunk's
-// last word.
+// last word. A compound such as `invoice.pdf` is searched as a whole.
 
 /// The clauses of a query as terms.
 struct ParsedTextQuery {
@@ -33,6 +33,8 @@ struct TextQueryParser {
         var term: [UInt8]
         var range: Range<Int>
         var kind: TextToken.Kind
+        /// A later word of a compound: it only takes its position in a phrase.
+        var isInCompound: Bool
     }
 
     private let analyzer: TextAnalyzer
@@ -84,19 +86,24 @@ struct TextQueryParser {
     }
 
     /// One token for each position. A run of n-grams gives its bigrams and then its last unigram.
+    /// A compound takes the place of its first word.
     private func tokens(of text: UnsafeRawBufferPointer) -> [Token] {
         var tokens: [Token] = []
+        var compoundEnd = 0
         analyzer.forEachToken(in: text) {
-            if $0.kind == .bigram { tokens.removeLast() }
-            tokens.append(Token(term: [UInt8]($0.term), range: $0.range, kind: $0.kind))
+            if $0.kind == .bigram || $0.kind == .compound { tokens.removeLast() }
+            tokens.append(
+                Token(term: [UInt8]($0.term), range: $0.range, kind: $0.kind, isInCompound: $0.range.lowerBound < compoundEnd))
+            if $0.kind == .compound { compoundEnd = $0.range.upperBound }
         }
         return tokens
     }
 
-    /// The terms to look up: no stop words, and no unigram that a bigram already covers.
+    /// The terms to look up: no stop words, and nothing that a bigram or a compound already covers.
     private func indexedTerms(of tokens: [Token]) -> [[UInt8]] {
         tokens.indices.filter {
-            tokens[$0].kind != .stopWord && ($0 == 0 || tokens[$0].kind == .bigram || tokens[$0 - 1].kind != .bigram)
+            tokens[$0].kind != .stopWord && !tokens[$0].isInCompound
+                && ($0 == 0 || tokens[$0].kind == .bigram || tokens[$0 - 1].kind != .bigram)
         }
         .map { tokens[$0].term }
     }
@@ -104,12 +111,14 @@ struct TextQueryParser {
     private mutating func addChunk(_ text: UnsafeRawBufferPointer, isExcluded: Bool) throws(TextError) {
         var tokens = tokens(of: text)
         // N-grams already match inside words, so a star adds nothing to them.
-        if let last = tokens.last, last.kind != .unigram, text[last.range.upperBound...].first == UInt8(ascii: "*") {
-            guard !isExcluded || tokens.count == 1 else {
+        if let last = tokens.lastIndex(where: { !$0.isInCompound }), tokens[last].kind != .unigram,
+            text[tokens[last].range.upperBound...].first == UInt8(ascii: "*")
+        {
+            guard !isExcluded || last == 0 else {
                 throw TextError("An excluded prefix must be a single word, as in -data*")
             }
-            addPrefix(UnsafeRawBufferPointer(rebasing: text[last.range]), isExcluded: isExcluded)
-            tokens.removeLast()
+            addPrefix(UnsafeRawBufferPointer(rebasing: text[tokens[last].range]), isExcluded: isExcluded)
+            tokens.removeSubrange(last...)
             try checkLimits()
         }
         if isExcluded {
@@ -125,7 +134,7 @@ struct TextQueryParser {
 
     private mutating func addPhrase(_ tokens: [Token], isExcluded: Bool) {
         let terms = indexedTerms(of: tokens)
-        let isOneTerm = terms.count == 1 && !tokens.contains { $0.kind == .stopWord }
+        let isOneTerm = terms.count == 1 && !tokens.contains { $0.kind == .stopWord && !$0.isInCompound }
         if isExcluded {
             if isOneTerm { query.excludedTerms.insert(terms[0]) }
         } else {

@@ -17,7 +17,7 @@ package struct TextSchema: Sendable, Equatable {
         }
     }
 
-    package let analyzer: TextAnalyzer
+    package private(set) var analyzer: TextAnalyzer
     package let fields: [Field]
     private let paths: [Path]
 
@@ -49,6 +49,12 @@ package struct TextSchema: Sendable, Equatable {
         analyzer = TextAnalyzer(language)
         self.fields = fields
         self.paths = paths
+    }
+
+    package func with(_ version: TextAnalyzer.Version) -> TextSchema {
+        var schema = self
+        schema.analyzer = TextAnalyzer(language, version: version)
+        return schema
     }
 
     /// For checking a query when there is no index, because the collection does not exist.

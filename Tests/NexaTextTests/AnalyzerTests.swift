@@ -6,11 +6,12 @@ import Testing
     @Test(arguments: [
         // The example of UAX #29, figure 1.
         ("The quick (“brown”) fox can’t jump 32.3 feet, right?", "the quick brown fox can't jump 32.3 feet right"),
-        ("e-mail a:b example.com end. Next", "e mail a b example.com end next"),
+        ("e-mail a:b example.com end. Next", "e mail a b example example.com com end next"),
         ("1,000.5 1,a a,b a.1 3a a3 1..2 'x'", "1,000.5 1 a a b a 1 3a a3 1 2 x"),
         ("snake_case _x ___ a_.b", "snake_case _x a_ b"),
-        ("soft\u{AD}ware zero\u{200B}width a.\u{301}b", "software zero width a.b"),
+        ("soft\u{AD}ware zero\u{200B}width a.\u{301}b", "software zero width a a.b b"),
         ("צה\"ל צה״ל a\"b", "צה\"ל צה\"ל a b"),
+        ("sales.team@example.com v1.2.tar．gz.", "sales sales.team team example example.com com v1.2 tar tar.gz gz"),
         ("H₂O Acme™ 🙂 $5", "h2o acme 5"),
     ])
     func segmentsWords(text: String, expected: String) { #expect(terms(text) == expected) }
@@ -85,6 +86,23 @@ import Testing
             tokens(bytes("The 東京Towers。都"), .english)
                 == expected.map { Token(term: bytes($0), range: $1, position: $2, kind: $3) })
         #expect(terms("น้ำดี 한국") == "น้ น้\u{E4D}า \u{E4D}า \u{E4D}าดี ดี 한 한국 국")
+    }
+
+    @Test func givesACompoundAtThePositionOfItsFirstWord() {
+        let expected: [(String, Range<Int>, Int, TextToken.Kind)] = [
+            ("the", 0..<3, 0, .stopWord), ("the.cats.x", 0..<10, 0, .compound), ("cat", 4..<8, 1, .word), ("x", 9..<10, 2, .word),
+            ("y", 11..<12, 3, .word),
+        ]
+        #expect(
+            tokens(bytes("The.cats.x y"), .english) == expected.map { Token(term: bytes($0), range: $1, position: $2, kind: $3) })
+    }
+
+    @Test func theFirstVersionKeepsACompoundAsOneWord() {
+        var found: [String] = []
+        bytes("see invoice.pdf").withUnsafeBytes { text in
+            TextAnalyzer(.none, version: .joinsAtDots).forEachToken(in: text) { found.append(string($0.term)) }
+        }
+        #expect(found == ["see", "invoice.pdf"])
     }
 
     @Test func invalidUTF8SeparatesWords() {

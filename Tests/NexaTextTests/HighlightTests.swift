@@ -26,6 +26,8 @@ import Testing
     @Test(arguments: [
         ("run -dog", "<b>Running</b> dogs", "<b>[Running]</b> dogs"),
         (#""state of the art" data*"#, "art: state of the art databases", "art: [state of the art] [databases]"),
+        ("invoice", "see invoice.pdf", "see [invoice].pdf"), ("invoice.pdf pdf", "invoice.pdf a.pdf", "[invoice.pdf] a.[pdf]"),
+        (#""of line""#, "end of line.Next", "end [of line].Next"), (#""see a.pdf""#, "see a.pdf now", "[see a.pdf] now"),
         ("東京都", "在東京都内", "在[東京都]内"), (#""東京都""#, "東京と東京都", "東京と[東京都]"),
     ])
     func marksWordsPrefixesAndWholePhrases(text: String, body: String, expected: String) throws {
@@ -47,7 +49,7 @@ import Testing
 
     @Test func fragmentsAreBoundedSubstringsWithOrderedMatches() throws {
         var generator = SeededGenerator(seed: 11)
-        let pieces = ["cat ", "dog ", "京", "東", "🙂", " ", "é", String(repeating: "cat", count: 9)]
+        let pieces = ["cat ", "dog ", "京", "東", "🙂", " ", ".", "é", String(repeating: "cat", count: 9)]
         for _ in 0..<200 {
             let body = (0..<40).map { _ in pieces.randomElement(using: &generator)! }.joined()
             let found = try highlights(#"cat* 東京 京東 "dog cat dog""#, ["body": .string(body + " cat")], length: 20)

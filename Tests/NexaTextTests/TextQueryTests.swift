@@ -37,6 +37,13 @@ import Testing
         ("runni*", "running", "rung"), ("databas*", "databases", "data"), ("database*", "database", "datab"),
         ("happy*", "happy", "hap"), ("organizat*", "organization", "orange"), ("carpe*", "carpets", "car"),
         ("the*", "theory", "the"), ("cat -dog*", "cat", "cat dogma"), ("CAFÉ*", "cafeteria", "cave"),
+        ("invoices", "see invoice.pdf", "voice.pdf"), ("invoice.pdf", "see Invoice.PDF.", "invoice and report.pdf"),
+        ("3.14", "pi is 3.14", "3 or 14"), ("to.do", "a to.do list", "to do"), ("pdf -invoice", "a.pdf", "invoice.pdf"),
+        ("pdf -invoice.pdf", "invoice pdf", "invoice.pdf"), ("pdf -invoice.p*", "invoice pdf", "invoice.pdf"),
+        ("invoice.p*", "invoice.png", "invoice paid"), ("pd*", "invoice.pdf", "invoice.png"),
+        (#""end of line""#, "end of line.Next one", "end of next.line"), (#""next one""#, "line.Next one", "next.line one"),
+        (#""see invoice.pdf now""#, "see invoice.pdf now", "see invoice pdf now"),
+        (#""a.team@example.com""#, "to a.team@example.com", "a.team@example.org example.com"),
         ("京", "東京都", "東都"), ("東京", "在東京都", "京東"), (#""東京都""#, "在東京都", "東京 京都"),
         ("東 -東京都", "東京", "東京都"), (#""ภาษา""#, "พูดภาษาไทย", "ษาภา"),
     ])

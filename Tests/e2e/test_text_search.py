@@ -6,7 +6,7 @@ import sys
 import pytest
 from test_http import Http
 
-from rig import wire
+from rig import proxy, wire
 from rig.node import ROOT, Node, environment, tool
 from rig.text_model import INDEX, Corpus
 
@@ -130,6 +130,45 @@ def test_oversized_queries_and_documents_are_refused(link, name):
     refusal = link.ask(wire.CREATE, {"collection": name, "data": {"body": " ".join(f"w{n}" for n in range(250_001))}}).value
     assert refusal["code"] == "TOO_LARGE" and "250000" in refusal["error"].replace(",", ""), refusal
     assert ask(link, wire.COUNT, name)["count"] == 0
+
+
+def test_words_around_full_stops(link, name):
+    texts = ["see invoice.pdf", "report.pdf is no invoice", "sales.team@example.com", "end of line.Next sentence", "3.14", "3 to 14"]
+    ask(link, wire.BATCH_WRITE, name, documents=[{"_id": number, "text": text} for number, text in enumerate(texts)])
+    ask(link, wire.CREATE_INDEX, name, keys="text", text={})
+    for query, expected in {
+        "invoices": [0, 1], "invoice.pdf": [0], "invoice.p*": [0], "pdf -invoice.pdf": [1], '"see invoice.pdf"': [0], "team": [2],
+        "exam*": [2], '"sales.team@example.com"': [2], '"end of line"': [3], '"line next sentence"': [3], "3.14": [4], "14": [5],
+    }.items():
+        assert sorted(ids(ask(link, wire.TEXT_SEARCH, name, text=query))) == expected, query
+        scan = {"$or": [{"$text": {"$search": query}}, {"absent": 1}]}
+        assert ids(ask(link, wire.QUERY, name, filters=scan)) == expected, query
+
+
+def test_an_index_keeps_the_analyzer_that_all_members_had(proxied, monkeypatch):
+    add = proxy.Line.add
+    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
+    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
+        line, data.replace(b"text-analyzer-2", b"text-analyzer-0").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
+    nodes = proxied(2)
+
+    def found():
+        with connect(nodes[0]) as leader, connect(nodes[1]) as follower:
+            ask(leader, wire.CREATE_INDEX, "c", keys="text", text={})
+            nodes.wait_caught_up(nodes[1])
+            return [[len(ask(link, wire.TEXT_SEARCH, "c", text=text)) for text in ("invoice", "invoice.pdf")] for link in (leader, follower)]
+
+    with connect(nodes[0]) as leader:
+        ask(leader, wire.CREATE, "c", data={"_id": 7, "text": "invoice.pdf"})
+        assert found() == [[0, 1]] * 2
+        nodes[1].stop()
+        monkeypatch.undo()
+        nodes[1].start()
+        nodes.wait_followers(nodes[1])
+        assert found() == [[0, 1]] * 2
+        assert "does not split words at full stops" in nodes[0].output()
+        ask(leader, wire.DROP_INDEX, "c", name="text_text")
+        assert found() == [[1, 1]] * 2
 
 
 def test_text_in_filters(link):

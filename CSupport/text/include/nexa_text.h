@@ -1,8 +1,10 @@
 /* The analyzer: UTF-8 in, terms out. Its output is stored in indexes, so any change to it needs a
- * new TextAnalyzer.version.
+ * new TextAnalyzer.Version.
  *
  *   1. Words are found by the rules of UAX #29, tailored as nexa_text_class.c lists. A word has a
- *      letter or a digit. A byte that is not valid UTF-8 separates words.
+ *      letter or a digit. A byte that is not valid UTF-8 separates words. With
+ *      NEXA_TEXT_SPLITS_AT_DOTS, a full stop between letters separates words too, and the words
+ *      that such stops join also give one compound token.
  *   2. Han, kana, Hangul, Thai, Lao, Khmer and Myanmar give a unigram for each character (with its
  *      marks) and a bigram for each two adjacent ones. These are normalized but not stemmed.
  *   3. A word is put in NFKC, case folded, and loses default ignorable code points.
@@ -24,13 +26,18 @@
 
 #define NEXA_TEXT_WORD_MAX 512
 #define NEXA_TEXT_TERM_MAX 128
+/* May be added to the `language` of nexa_text_tokenize and of the functions that call it. */
+#define NEXA_TEXT_SPLITS_AT_DOTS 0x100u
 
 typedef enum {
     NEXA_TEXT_WORD = 0,
     NEXA_TEXT_STOP_WORD,
     NEXA_TEXT_UNIGRAM,
-    NEXA_TEXT_BIGRAM /* follows the unigram of its first character, at the same position */
+    NEXA_TEXT_BIGRAM,  /* follows the unigram of its first character, at the same position */
+    NEXA_TEXT_COMPOUND /* follows its first word, at the same position */
 } nexa_text_kind;
+
+static inline bool nexa_text_shares_position(nexa_text_kind kind) { return kind >= NEXA_TEXT_BIGRAM; }
 
 typedef struct {
     const uint8_t *term; /* valid during the visit */

@@ -44,7 +44,9 @@ final class StatusPublisher {
     }
 
     /// Must run before a follower gets records, and so before any effect of a handshake.
-    func publishOlderNode() { replicationState.publish(olderNode: replica.node.olderNode) }
+    func publishOlderNode() {
+        replicationState.publish(olderNode: replica.node.olderNode, needsOlderFormats: replica.node.needsOlderFormats)
+    }
 
     /// Publishes what any event may have changed.
     func publishProgress() {

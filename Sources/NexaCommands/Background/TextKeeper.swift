@@ -5,6 +5,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaText
 import NexaTextIndex
 
 /// One thread for the background work on text indexes: builds, folds and merges on a standalone
@@ -142,6 +143,7 @@ final class TextKeeper: Sendable {
                     continue
                 }
                 let job: Job = jobs[index.id].flatMap { $0.collection === collection ? $0 : nil } ?? Job(store, collection, index)
+                if jobs[index.id] == nil { noteOlderAnalyzer(of: index, collection) }
                 kept[index.id] = job
                 rest = min(rest, work(job))
             }
@@ -149,6 +151,15 @@ final class TextKeeper: Sendable {
             condition.withLock { figures = kept.mapValues { ($0.upkeep.documentCount, $0.upkeep.segmentCount) } }
             tellWaiters()
         }
+    }
+
+    private func noteOlderAnalyzer(of index: TextIndex, _ collection: Collection) {
+        guard index.definition.schema.analyzer.version != .latest else { return }
+        logger.notice(
+            "a text index does not split words at full stops; recreate it once all nodes are upgraded",
+            metadata: [
+                "database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.definition.name)",
+            ])
     }
 
     /// One turn of an index. Returns how long the thread may rest.

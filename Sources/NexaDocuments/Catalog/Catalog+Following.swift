@@ -151,7 +151,12 @@ private struct FollowedChange {
         guard let index = CatalogRecord.textIndex(id: key, value: value, analyzerRevision: catalog.analyzerRevision),
             let collection = table.byID[index.collectionID]
         else { return }
-        if let known = collection.textIndex, known.id == id { known.take(index) } else { collection.setTextIndex(index) }
+        // The definition changes if an older leader rebuilds the index with its own analyzer.
+        if let known = collection.textIndex, known.id == id, known.definition == index.definition {
+            known.take(index)
+        } else {
+            collection.setTextIndex(index)
+        }
         table.put(collection)
     }
 

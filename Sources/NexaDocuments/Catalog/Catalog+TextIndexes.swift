@@ -20,7 +20,7 @@ extension Catalog {
             throw Self.noSuchCollection(name, database: database)
         }
         if let known: TextIndex = collection.textIndex, known.isKept {
-            if known.definition == definition { return (known, false, view.lsn) }
+            if known.definition.with(.latest) == definition.with(.latest) { return (known, false, view.lsn) }
             throw DocumentError(
                 .conflict, "A collection has at most one text index: drop '\(known.definition.name)' first",
                 details: [.init("index", .string(known.definition.name))])
@@ -121,6 +121,7 @@ extension Catalog {
         var entries: [MessagePackValue.Entry] = [
             .init("collection", .int(Int64(index.collectionID))), .init("created_at", .int(index.createdAt)),
             .init("state", .string(state.name)), .init("analyzer", .int(Int64(bitPattern: index.fingerprint))),
+            .init("analyzer_version", .int(Int64(index.definition.schema.analyzer.version.rawValue))),
         ]
         if case .failed(let reason) = state { entries.append(.init("error", .string(reason))) }
         let value: [UInt8] = MessagePackValue.map(entries + index.definition.entries).encoded()
@@ -138,8 +139,11 @@ extension CatalogRecord {
             let name: String = map["name"]?.stringValue,
             let definition = try? TextIndexDefinition(keys: map["keys"] ?? .null, text: map["text"] ?? .null, name: name)
         else { return nil }
+        // The fingerprint of an unknown version differs from this node's, which causes a rebuild.
+        let version = TextAnalyzer.Version(rawValue: Int(map["analyzer_version"]?.intValue ?? 1)) ?? .latest
         let index = TextIndex(
-            id: id, collectionID: collection, definition: definition, createdAt: createdAt, analyzerRevision: analyzerRevision)
+            id: id, collectionID: collection, definition: definition.with(version), createdAt: createdAt,
+            analyzerRevision: analyzerRevision)
         index.setState(state, storedFingerprint: UInt64(bitPattern: analyzer))
         return index
     }

@@ -16,7 +16,7 @@ package final class TextIndex: Sendable {
     package let definition: TextIndexDefinition
     /// Microseconds since 1970.
     package let createdAt: Int64
-    /// Identifies the analyzer of this process.
+    /// Identifies the index's version of the analyzer with the libraries of this process.
     package let fingerprint: UInt64
 
     private struct Guarded {
@@ -38,7 +38,8 @@ package final class TextIndex: Sendable {
         self.collectionID = collectionID
         self.definition = definition
         self.createdAt = createdAt
-        fingerprint = definition.schema.analyzer.fingerprint &+ UInt64(TextAnalyzer.version) << 32 &+ analyzerRevision
+        let analyzer = definition.schema.analyzer
+        fingerprint = analyzer.fingerprint &+ UInt64(analyzer.version.rawValue) << 32 &+ analyzerRevision
         guarded = Guarded(state: .building, storedFingerprint: fingerprint)
     }
 

@@ -5,7 +5,7 @@ import NexaWire
 /// The immutable definition of a text index.
 package struct TextIndexDefinition: Sendable, Equatable {
     package let name: String
-    package let schema: TextSchema
+    package private(set) var schema: TextSchema
 
     /// The default name is MongoDB's: `title_text_body_text`.
     package init(schema: TextSchema, name: String? = nil) throws(DocumentError) {
@@ -40,6 +40,12 @@ package struct TextIndexDefinition: Sendable, Equatable {
             throw Self.refusal("text", error.message)
         }
         try self.init(schema: schema, name: name)
+    }
+
+    package func with(_ version: TextAnalyzer.Version) -> TextIndexDefinition {
+        var definition = self
+        definition.schema = schema.with(version)
+        return definition
     }
 
     /// `name`, `keys` and `text`, as the catalog stores them and CREATE_INDEX accepts them.

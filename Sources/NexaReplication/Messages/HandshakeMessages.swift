@@ -23,9 +23,14 @@ package enum ReplicationFeature {
     package static let typedValues = "typed-values"
     /// The sender decodes the keys of ids that are not strings.
     package static let typedIDs = "typed-ids"
-    /// The features without which a follower would misread some records. A leader refuses to write those.
+    /// The sender searches text indexes of analyzer version 2.
+    package static let textAnalyzer2 = "text-analyzer-2"
+    /// The features without which a follower would misread some records. A leader does not write those.
     /// New ones are appended: `NodeReport` counts them.
-    package static let formats: [String] = [collections, typedValues, typedIDs]
+    package static let formats: [String] = [collections, typedValues, typedIDs, textAnalyzer2]
+    /// How many of `formats` a node needs for the leader to refuse no request. For the others the
+    /// leader falls back to an older format.
+    package static let requiredFormatCount = 3
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

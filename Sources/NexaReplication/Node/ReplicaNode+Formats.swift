@@ -17,10 +17,15 @@ package struct OlderNode: Equatable, Sendable {
 
 extension ReplicaNode {
     /// On a leader: a member, or a read replica that is connected.
-    package var olderNode: OlderNode? {
+    package var olderNode: OlderNode? { node(withFewerFormatsThan: ReplicationFeature.requiredFormatCount) }
+
+    /// On a leader: whether such a node is known to lack any format, required or not.
+    package var needsOlderFormats: Bool { node(withFewerFormatsThan: ReplicationFeature.formats.count)?.cause == .olderVersion }
+
+    private func node(withFewerFormatsThan count: Int) -> OlderNode? {
         guard case .leader(let leading) = state else { return nil }
         let older = directory.entries.first { entry in
-            entry.report.formatCount < ReplicationFeature.formats.count
+            entry.report.formatCount < count
                 && (configuration.member(entry.id) != nil || durable(on: entry.id) != nil
                     || downstreams.contains { $0.node == entry.id })
         }

@@ -95,13 +95,19 @@ def fill(store: Probed) -> Iterator[None]:
 
 
 def fingerprints(binary: str, folder: Path) -> list[str]:
-    """The analyzer fingerprints of a binary on this machine, which only its log shows."""
+    """The analyzer fingerprints of a binary on this machine, which only its log shows.
+
+    They are given as for version 1, because an index keeps its version: the upper half of a
+    fingerprint grows with that.
+    """
     data = Path(tempfile.mkdtemp(dir=folder), "data")
     with nodes.Node(binary, data) as running, wire.Wire(running.port, client="released") as link:
         for collection, language in LANGUAGES.items():
             link.ask(wire.CREATE_INDEX,
                      {"collection": collection, "keys": ["text"], "text": {"language": language}})
     with min(data.glob("wal/*.wal")).open("rb") as log:
-        found = re.findall(rb"\xa8analyzer[\xcf\xd3](.{8})", log.read(1 << 16), re.DOTALL)
+        records = log.read(1 << 16)
+    found = re.findall(rb"\xa8analyzer[\xcf\xd3](.{8})", records, re.DOTALL)
+    version = max(re.findall(rb"\xb0analyzer_version(.)", records, re.DOTALL), default=b"\1")[0]
     assert len({*found}) == len(LANGUAGES), f"fingerprints in the log: {found}"
-    return sorted({one.hex() for one in found})
+    return sorted({f"{(int.from_bytes(one) - (version - 1 << 32)) % 2**64:016x}" for one in found})

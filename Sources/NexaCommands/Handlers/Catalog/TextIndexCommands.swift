@@ -1,10 +1,12 @@
 /// CREATE_INDEX of a text index, and its entry in LIST_INDEXES.
 
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
 import NexaSettings
 import NexaStorage
+import NexaText
 import NexaWire
 
 extension Executor {
@@ -43,6 +45,7 @@ extension Executor {
         }
         let name: String? = try fields.text(.name).map { String(decoding: $0, as: UTF8.self) }
         return try TextIndexDefinition(keys: keys, text: options ?? Bytes(start: nil, count: 0), name: name)
+            .with(replicationState.needsOlderFormats ? .joinsAtDots : .latest)
     }
 
     /// The description of a text index for clients.
