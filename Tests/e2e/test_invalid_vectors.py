@@ -5,9 +5,11 @@ import struct
 import pytest
 
 from rig import wire
+from rig.typed import decimal
 from rig.waiting import wait_until
 
-INVALID = [[1, 0], [1, 0, 0, 0], struct.pack("<2f", 1, 0), [math.nan, 0, 0], [1e39, 0, 0], struct.pack("<3f", math.inf, 0, 0)]
+INVALID = [[1, 0], [1, 0, 0, 0], struct.pack("<2f", 1, 0), [math.nan, 0, 0], [1e39, 0, 0], struct.pack("<3f", math.inf, 0, 0),
+           b"\x27\0" + struct.pack("<3f", 1, 0, 0), [1, None, 0], ["1", "0", "0"], [[1, 0, 0]], [decimal("0.5"), 1, 0]]
 
 
 class Collection:
@@ -82,6 +84,7 @@ def test_the_first_vector_cannot_contradict_the_index(texts):
     texts.rejects(wire.CREATE_COLLECTION, "vector", dimensions=2)
     texts.rejects(wire.VECTOR_SEARCH, "vector", vector=[1, 0])
     texts.call(wire.CREATE, data={"vector": [1, 0, 0]})
+    texts.rejects(wire.CREATE, "vector", data={"vector": [1, None, 0]})
 
 
 def test_a_field_accepts_the_dimensions_of_each_of_its_indexes(texts):
@@ -101,12 +104,23 @@ def test_older_documents_stay_usable_and_are_counted(node, texts):
     assert texts.call(wire.UPDATE_BY_FILTER, filters={}, updates={"$set": {"seen": True}}, many=True)["modified"] == len(documents)
     texts.call(wire.BATCH_WRITE, operations=[{"op": "put", "key": "k0", "data": {"embedding": INVALID[0], "title": "new"}}])
     texts.rejects(wire.UPDATE, key="k0", updates={"embedding": [2, 0]})
-    assert [hit["id"] for hit in texts.call(wire.VECTOR_SEARCH, field="embedding", vector=[1, 0, 0])] == ["k6"]
+    assert [hit["id"] for hit in texts.call(wire.VECTOR_SEARCH, field="embedding", vector=[1, 0, 0])] == [f"k{len(INVALID)}"]
     texts.call(wire.UPDATE, key="k0", updates={"embedding": [0, 1, 0]})
     texts.call(wire.DELETE, key="k1")
     wait_until(lambda: texts.invalid_count() == len(INVALID) - 2, "new count")
     texts.call(wire.DROP_INDEX, name="embedding_vector")
     texts.call(wire.CREATE, data={"embedding": [1, 0]})
+
+
+def test_a_search_without_an_index_counts_what_it_skips(node, texts):
+    values = [*INVALID, [1, 0, 0], None, "pending", [], b""]
+    texts.call(wire.BATCH_WRITE, documents=[{"_id": f"k{number}", "embedding": value} for number, value in enumerate(values)] + [{}])
+    search = {"field": "embedding", "vector": [1, 0, 0]}
+    assert texts.call(wire.EXPLAIN, **search)["invalid_vectors"] == len(INVALID)
+    for _ in range(3):
+        assert len(texts.call(wire.VECTOR_SEARCH, **search)) == 1
+    (line,) = [line for line in node.output().splitlines() if "skips documents" in line and texts.name in line]
+    assert f"documents={len(INVALID)}" in line and "first_id=k0" in line
 
 
 def test_a_search_with_another_metric_is_reported(node, texts):

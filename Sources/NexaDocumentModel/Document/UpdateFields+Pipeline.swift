@@ -164,7 +164,7 @@ extension UpdateFields {
         }
         let buffer: VectorBuffer = VectorBuffer()
         let verdict: VectorField.Verdict = VectorField.judge(new, buffer)
-        if verdict == .notAVector || verdict == VectorField.judge(old, buffer) { return }
+        if verdict == .notAVector || verdict == .malformed || verdict == VectorField.judge(old, buffer) { return }
         throw DocumentError(
             .badUpdate, "A pipeline cannot create a vector, change its dimensions or make it infinite: use the operator $set",
             details: [.init("path", "vector")])

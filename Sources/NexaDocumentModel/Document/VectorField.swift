@@ -7,8 +7,11 @@ package enum VectorField {
     package static var dimensionsMax: Int { 65_535 }
 
     package enum Verdict: Equatable {
-        /// A value of another kind: text, nil, a map, an empty list, a list of other things.
+        /// A value of another kind: text, nil, a map, an empty array or binary value.
         case notAVector
+        /// An array with an element that is neither an integer nor a float, or a binary value whose
+        /// length is not a multiple of 4.
+        case malformed
         case vector(dimensions: Int)
         /// Numbers, but one of them is infinite, not a number or beyond float32.
         case notFinite
@@ -18,12 +21,22 @@ package enum VectorField {
     /// Judges a MessagePack value, and leaves its numbers in `floats` if it is a vector.
     package static func judge(_ value: UnsafeRawBufferPointer, _ floats: VectorBuffer) -> Verdict {
         let claimed = nexa_vector_dimensions(value.baseAddress, value.count)
-        guard claimed > 0 else { return .notAVector }
+        guard claimed > 0 else { return isAttempt(value) ? .malformed : .notAVector }
         guard claimed <= VectorField.dimensionsMax else { return .tooLong(dimensions: claimed) }
         switch floats.gather(value, dimensions: claimed) {
         case NEXA_VECTOR_OK: return .vector(dimensions: claimed)
         case NEXA_VECTOR_NOT_FINITE: return .notFinite
-        default: return .notAVector
+        default: return .malformed
+        }
+    }
+
+    /// Whether a value has the outer form of a vector: an array or a binary value that is not empty.
+    package static func isAttempt(_ value: UnsafeRawBufferPointer) -> Bool {
+        var reader = MessagePackReader(value)
+        switch reader.nextKind {
+        case .array: return ((try? reader.readArrayHeader()) ?? 0) > 0
+        case .binary: return (try? reader.readBinBytes())?.isEmpty == false
+        default: return false
         }
     }
 

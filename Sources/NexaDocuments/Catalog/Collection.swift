@@ -37,6 +37,8 @@ package final class Collection: Sendable {
     package let id: UInt32
     /// Microseconds since 1970.
     package let createdAt: Int64
+    /// For searches that skip invalid vectors in a field without an index.
+    package let invalidVectorWarnings = WarningLimit()
     /// Holds until `isRenamed`, and is read without a lock.
     private let firstNaming: Naming
     private let isRenamed = Atomic<Bool>(false)

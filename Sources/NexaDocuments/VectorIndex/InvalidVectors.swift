@@ -3,9 +3,9 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// A vector is *invalid* for an index if it has other dimensions, or a number that is not a finite
-/// float32. A value that is not a vector at all, such as null or a string, is valid and not
-/// indexed.
+/// A vector is *invalid* for an index if it has other dimensions, is malformed, or has a number that
+/// is not a finite float32. A value that is not a vector at all, such as null or a string, is valid
+/// and not indexed.
 ///
 /// Writes and searches reject invalid vectors. Documents that had one before the index was created
 /// keep it: they can be read, deleted and updated in other fields, and the index omits them.
@@ -19,6 +19,9 @@ extension VectorIndexDefinition {
                 "Vector dimension mismatch in '\(field)': index '\(name)' expects \(dimensions) dimensions, got \(count)"
             case .notFinite, .notAVector:
                 "Invalid vector in '\(field)': index '\(name)' expects \(dimensions) finite float32 numbers"
+            case .malformed:
+                "Invalid vector in '\(field)': index '\(name)' expects \(dimensions) integers or floats, or a binary value "
+                    + "of \(4 * dimensions) bytes"
             }
         return DocumentError(
             .badRequest, problem, details: [.init("path", .string(field)), .init("dimensions", .int(Int64(dimensions)))])

@@ -22,12 +22,13 @@ final class VectorChanges {
     ) throws(DocumentError) {
         guard collection.hasVectorIndexes else { return }
         for index: VectorIndex in collection.vectorIndexes {
-            // The collection's declared dimensions take precedence, and are checked already.
-            if index.definition.isOnDefaultField, collection.vectorDimensions != nil { continue }
             let path: FieldPath = index.definition.path
             guard let value: UnsafeRawBufferPointer = path.find(in: document) else { continue }
             if let replaced, let before: UnsafeRawBufferPointer = path.find(in: replaced), areEqual(before, value) { continue }
-            try collection.checkIndexed(VectorField.judge(value, buffer), at: path)
+            let verdict = VectorField.judge(value, buffer)
+            // The collection's declared dimensions take precedence, and are checked already.
+            if index.definition.isOnDefaultField, collection.vectorDimensions != nil, verdict != .malformed { continue }
+            try collection.checkIndexed(verdict, at: path)
         }
     }
 

@@ -5,7 +5,7 @@ import NexaWire
 /// The catalog entry of a vector index. The stored field `clusters` is the number of partitions.
 ///
 ///     MessagePack map {collection, created_at, name, field, dimensions, metric, precision,
-///                      invalid?, current?: {id, clusters, vectors, crowded?},
+///                      invalid?, counts_malformed?, current?: {id, clusters, vectors, crowded?},
 ///                      next?: {id, staging, clusters, vectors}}
 extension CatalogRecord {
     static func vectorIndexValue(_ index: VectorIndex, _ state: VectorIndexState) -> [UInt8] {
@@ -13,7 +13,9 @@ extension CatalogRecord {
             .init("collection", .int(Int64(index.collectionID))), .init("created_at", .int(index.createdAt)),
         ]
         entries += index.definition.entries
-        if let count: Int = state.invalidCount { entries.append(.init("invalid", .int(Int64(count)))) }
+        if let count: Int = state.invalidCount {
+            entries += [.init("invalid", .int(Int64(count))), .init("counts_malformed", true)]
+        }
         if let current = state.current { entries.append(.init("current", .map(current.entries))) }
         if let next = state.next { entries.append(.init("next", .map(next.entries))) }
         return MessagePackValue.map(entries).encoded()
@@ -25,7 +27,9 @@ extension CatalogRecord {
             let collection = map["collection"]?.intValue.flatMap(UInt32.init(exactly:)),
             let createdAt = map["created_at"]?.intValue, let definition = VectorIndexDefinition(stored: map)
         else { return nil }
-        var state = VectorIndexState(invalidCount: map["invalid"]?.intValue.flatMap(Int.init(exactly:)))
+        // A count that leaves out malformed vectors is made again.
+        let invalidCount = map["counts_malformed"] == nil ? nil : map["invalid"]?.intValue
+        var state = VectorIndexState(invalidCount: invalidCount.flatMap(Int.init(exactly:)))
         if let current = map["current"] {
             guard let partitions = IVFPartitions(stored: current, usableFrom: lsn) else { return nil }
             state.current = partitions

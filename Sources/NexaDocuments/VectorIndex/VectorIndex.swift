@@ -27,8 +27,8 @@ package final class VectorIndex: Sendable {
     private let nextCount = Atomic<Int>(0)
     private let useCount = Atomic<Int>(0)
     private let lastUse = Atomic<Int64>(0)
-    private let nextWarning: Atomic<UInt64> = Atomic(0)
-    private static let warningIntervalNanoseconds: UInt64 = 60_000_000_000
+    /// For searches that cannot use the index.
+    package let unusableWarnings = WarningLimit()
 
     init(
         id: UInt32, collectionID: UInt32, definition: VectorIndexDefinition, createdAt: Int64,
@@ -83,15 +83,6 @@ package final class VectorIndex: Sendable {
     package func noteUse(at microseconds: Int64) {
         useCount.add(1, ordering: .relaxed)
         lastUse.store(microseconds, ordering: .relaxed)
-    }
-
-    /// Rate-limits the warning about searches that cannot use the index: returns true at most once
-    /// a minute. `now` is in `MonotonicClock`.
-    package func admitsWarning(at now: UInt64) -> Bool {
-        let next: UInt64 = nextWarning.load(ordering: .relaxed)
-        guard now >= next else { return false }
-        return nextWarning.compareExchange(expected: next, desired: now + Self.warningIntervalNanoseconds, ordering: .relaxed)
-            .exchanged
     }
 
     /// The searches that used the index since this node started, and the time of the last one in

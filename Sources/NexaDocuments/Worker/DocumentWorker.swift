@@ -313,7 +313,7 @@ package final class DocumentWorker {
     ) throws(DocumentError) -> Int? {
         guard value.count > 0 else { return nil }
         switch VectorField.judge(value, vectorBuffer) {
-        case .notAVector:
+        case .notAVector, .malformed:
             return nil
         case .notFinite:
             throw VectorField.notFinite()

@@ -10,6 +10,9 @@ final class ExactVectorSearch {
     private var matches: MatchScan
     private let reader: VectorReader
     private let targets: [VectorTarget]
+    /// The matches that were skipped for an invalid vector, and the id of the first.
+    private(set) var invalidCount = 0
+    private(set) var firstInvalidID: String?
 
     init(_ engine: Engine, _ matches: MatchScan, _ reader: VectorReader, _ targets: [VectorTarget]) {
         self.engine = engine
@@ -26,7 +29,13 @@ final class ExactVectorSearch {
     func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
         matches.reconsider(engine)
         let outcome = try matches.each(&clock, context) { (document) throws(DocumentError) in
-            guard let vector = reader.vector(of: document) else { return nil }
+            guard let vector = reader.vector(of: document) else {
+                if reader.hasInvalidVector(document) {
+                    invalidCount += 1
+                    if firstInvalidID == nil { firstInvalidID = document.key.idText }
+                }
+                return nil
+            }
             for target in targets { try target.offer(document, vector) }
             // `clock` counts a document once, however many targets score and copy it.
             if targets.count > 16 { try context.check() }

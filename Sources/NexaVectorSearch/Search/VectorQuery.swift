@@ -31,7 +31,7 @@ final class VectorQuery {
         case .vector(let count): dimensions = count
         case .notFinite: throw VectorField.notFinite()
         case .tooLong(let count): throw VectorField.tooLong(count)
-        case .notAVector:
+        case .notAVector, .malformed:
             throw DocumentError(
                 .badRequest, "'vector' must be a non-empty array of numbers or bin of little-endian float32",
                 details: [.init("field", "vector")])

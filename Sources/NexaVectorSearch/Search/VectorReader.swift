@@ -28,6 +28,11 @@ final class VectorReader {
         else { return nil }
         return UnsafePointer(gathered.floats)
     }
+
+    /// For a document without a `vector(of:)`: whether it has an invalid vector rather than none.
+    func hasInvalidVector(_ document: DocumentView) -> Bool {
+        (!isDefaultField || document.flags.contains(.vector)) && path.find(in: document.bytes).map(VectorField.isAttempt) == true
+    }
 }
 
 /// The field that a search compares.

@@ -9,7 +9,8 @@ import NexaWire
 ///
 /// `VectorSearchChoice` selects an exact search or an IVF search. Either way the scores are exact,
 /// computed from the documents at one snapshot, and the filter applies before the limit. Ties are
-/// in key order. Documents without a vector of the right dimensions at the path are ignored.
+/// in key order. Documents without a vector of the right dimensions at the path are skipped;
+/// an exact search counts those with an invalid one.
 ///
 /// Memory: the queries, the candidates of some partitions, and the result documents, bounded by
 /// `resultByteCountMax`. Confined to one thread at a time.
@@ -22,6 +23,13 @@ package final class VectorSearch {
     package let hasVectorList: Bool
     /// An index on the field that the search cannot use because of its metric or dimensions.
     package var unusableIndex: VectorIndex? { plan.unusable }
+    /// Whether the field has any vector index, which then counts the invalid vectors.
+    package var isFieldIndexed: Bool {
+        source.collection.vectorIndexes.contains { $0.definition.path == source.vectorReader.path }
+    }
+    /// Called at the end of an exact search that has skipped invalid vectors, with their number and
+    /// the first id.
+    package var didSkipInvalid: ((Int, String) -> Void)?
 
     private static let shortCodeByteCountMax = 3 << 20
     private static let shortDocumentCountMax = 400
@@ -145,7 +153,10 @@ package final class VectorSearch {
 
     private func step(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {
         switch way {
-        case .exact(let search): return try search.step(&clock, context)
+        case .exact(let search):
+            let outcome = try search.step(&clock, context)
+            if outcome == .done, let id = search.firstInvalidID { didSkipInvalid?(search.invalidCount, id) }
+            return outcome
         case .index(let search, _):
             switch try search.step(&clock, context) {
             case .done: return .done
@@ -204,6 +215,8 @@ package final class VectorSearch {
         /// Documents that were read, and those of them that match the filter.
         package var documentsRead = 0
         package var documentsMatched = 0
+        /// Matches that an exact search has skipped for an invalid vector.
+        package var invalidVectors = 0
         /// The filter's index entries came from an `IndexSummary`.
         package var isFilterCached = false
     }
@@ -216,6 +229,7 @@ package final class VectorSearch {
             report.entriesRead = search.entryCount
             report.documentsRead = search.scannedCount
             report.documentsMatched = search.matchedCount
+            report.invalidVectors = search.invalidCount
         case .index(let search, let name):
             report = Report(access: .vectorIndex(name: name), reason: reason)
             (report.partitionsRead, report.partitionsTotal) = (search.partitionCount, search.partitionsTotal)

@@ -88,7 +88,7 @@ struct SearchBuilder {
 
     private func makeVector(_ collection: Collection, _ spec: VectorSearchSpec) throws(DocumentError) -> VectorSearch {
         let search: VectorSearch = try executor.worker.makeVectorSearch(collection, spec)
-        executor.warnOfUnusableIndex(search, spec.metric, in: collection)
+        executor.logWarnings(of: search, spec.metric, in: collection)
         return search
     }
 

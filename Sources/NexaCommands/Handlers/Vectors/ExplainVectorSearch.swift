@@ -67,6 +67,7 @@ extension VectorSearch {
             .init("documents_returned", .int(Int64((0..<targetCount).reduce(0) { $0 + resultCount(of: $1) }))),
         ]
         if report.entriesRead > 0 { entries.append(.init("keys_examined", .int(Int64(report.entriesRead)))) }
+        if report.invalidVectors > 0 { entries.append(.init("invalid_vectors", .int(Int64(report.invalidVectors)))) }
         if report.isFilterCached { entries.append(.init("filter_cached", true)) }
         return entries
     }

@@ -25,7 +25,7 @@ extension Executor {
         }
         if !mayBlock, collection.vectorIndexes.isEmpty || spec.isExact { throw .wouldBlock }
         let search = try worker.makeVectorSearch(collection, spec)
-        warnOfUnusableIndex(search, spec.metric, in: collection)
+        logWarnings(of: search, spec.metric, in: collection)
         if mayBlock { return .work(LongWork(.search(search, collection: collection))) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .wouldBlock
@@ -34,8 +34,21 @@ extension Executor {
         return .responded(hold: search.lsn, commitCount: 0)
     }
 
-    func warnOfUnusableIndex(_ search: VectorSearch, _ metric: VectorMetric, in collection: Collection) {
-        guard let index: VectorIndex = search.unusableIndex, index.admitsWarning(at: MonotonicClock.nanoseconds()) else { return }
+    /// Logs that a search cannot use the index, and later that it has skipped vectors which no index counts.
+    func logWarnings(of search: VectorSearch, _ metric: VectorMetric, in collection: Collection) {
+        if !search.isFieldIndexed {
+            search.didSkipInvalid = { [logger = node.logger] count, id in
+                guard collection.invalidVectorWarnings.admits(at: MonotonicClock.nanoseconds()) else { return }
+                logger.warning(
+                    "a vector search skips documents with invalid vectors",
+                    metadata: [
+                        "database": "\(collection.database)", "collection": "\(collection.name)", "documents": "\(count)",
+                        "first_id": "\(id)",
+                    ])
+            }
+        }
+        guard let index: VectorIndex = search.unusableIndex, index.unusableWarnings.admits(at: MonotonicClock.nanoseconds())
+        else { return }
         node.logger.warning(
             "a vector search cannot use the index and scans the documents",
             metadata: [
