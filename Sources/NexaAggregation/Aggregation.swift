@@ -22,7 +22,9 @@ package final class Aggregation {
     let work: WorkClock
     /// Of a last stage that is `$out` or `$merge`, which is not in the chain.
     let destination: Destination?
-    private let computed: ComputedFields
+    let computed: ComputedFields
+    /// The collections whose documents enter the pipeline as rows; only with a `destination`.
+    let origins: [Collection]
     private var buffer: OutputBytes?
     private let source: PipelineSource
     /// The first stage that depends on the order of the rows. Helpers run those before it.
@@ -57,6 +59,7 @@ package final class Aggregation {
         compiler.indexes = collection?.indexes
         try compiler.compile(spec.pipeline)
         (computed, destination) = (compiler.fields.computed, compiler.destination)
+        origins = destination == nil ? [] : ([collection] + compiler.unions.map(\.collection)).compactMap { $0 }
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
         self.source = source

@@ -119,7 +119,6 @@ struct PipelineCompiler {
                     throw refuse(name, "must be the last stage, outside $facet, $lookup and $unionWith")
                 }
                 destination = try name == "$out" ? out(value) : merge(value)
-                stages += try computedFieldRemoval()
                 continue
             } else if name == "$sort" {
                 stages.append(try sort(value, capacity: Self.needed(parts[(index + 1)...])))

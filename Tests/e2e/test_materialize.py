@@ -5,7 +5,7 @@ import pytest
 from test_http import Http
 
 from rig import wire
-from rig.node import tool
+from rig.node import Node, tool
 from rig.transaction_link import Link
 from rig.waiting import wait_until
 
@@ -39,6 +39,21 @@ def link(node):
     with Link(node) as one:
         fill(one)
         yield one
+
+
+@pytest.fixture(scope="module")
+def shared_node(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("materialize") / "node") as one:
+        yield one
+
+
+@pytest.fixture
+def shared(shared_node):
+    """A link to a node without collections."""
+    with Link(shared_node) as one:
+        yield one
+        for name in collections(one):
+            one.ok(wire.DROP_COLLECTION, collection=name)
 
 
 def test_out_keeps_indexes_and_the_validator_and_changes_nothing_if_it_fails(link):
@@ -88,6 +103,42 @@ def test_computed_fields_can_be_read_but_are_not_stored(link):
         link.ok(wire.UPDATE, collection="target", key="00000", updates={"$inc": {"n": 1}})
         assert link.ok(wire.COUNT, collection="target", filters={"key": "00000", "seen": {"$gt": 0}, "$expr": {"$gt": ["$_rev", "$seen"]}})["count"] == 1
         assert link.ok(wire.AGGREGATE, collection="target", pipeline=[])[0].keys() == {"_id", "n", "key", "seen", "_created_at", "_updated_at"}
+
+
+@pytest.mark.parametrize("pipeline", [
+    [{"$sort": {"id": 1, "_rev": 1}}, {"$out": "source"}],
+    [{"$project": {"id": 1, "_rev": 1}}, {"$out": "source"}],
+    [{"$sort": {"id": 1, "_rev": 1}}, {"$out": "target"}],
+    [{"$sort": {"id": 1, "_rev": 1}}, {"$merge": "target"}],
+    [{"$merge": {"into": "target", "whenMatched": "replace"}}],
+    [{"$match": {"n": -1}}, {"$unionWith": "source"}, {"$sort": {"id": 1, "_rev": 1}}, {"$out": "target"}],
+    [{"$merge": {"into": "source", "whenMatched": [{"$set": {"id": "$id", "_rev": "$_rev"}}]}}],
+], ids=str)
+def test_a_rewrite_or_copy_keeps_stored_fields_and_creation_times(shared, pipeline):
+    documents = [{"_id": 7, "id": 7}, {"_id": 8}, {"_id": "ann", "id": "ANN"}, {"_id": "bob", "_rev": 5}]
+    shared.ok(wire.BATCH_WRITE, collection="source", documents=documents)
+    times = values(shared, "source", "_created_at")
+    assert materialize(shared, *pipeline, collation={"locale": "en", "strength": 2}).type == wire.SUCCESS
+    written = "target" if "target" in str(pipeline[-1]) else "source"
+    assert shared.ok(wire.AGGREGATE, collection=written, pipeline=[{"$unset": "_updated_at"}]) == [
+        one | {"_created_at": time} for one, time in zip(documents, times, strict=True)]
+
+
+def test_an_id_that_becomes_the_key_stays_stored(shared):
+    shared.ok(wire.CREATE, collection="source", data={"_id": "old", "id": "new"})
+    materialize(shared, {"$set": {"_id": "$id"}}, {"$out": "source"})
+    assert shared.ok(wire.AGGREGATE, collection="source", pipeline=[{"$unset": ["_created_at", "_updated_at"]}]) == [{"_id": "new", "id": "new"}]
+
+
+@pytest.mark.parametrize("stage", ["$out", "$merge"])
+def test_a_copy_is_new_where_documents_expire_by_their_creation_time(shared, stage):
+    shared.ok(wire.BATCH_WRITE, collection="source", operations=[{"op": "create", "data": {}, "created_at": "2001-01-01T00:00:00.000000"}])
+    shared.ok(wire.CREATE_INDEX, collection="target", keys="_created_at", expire_after=3600)
+    materialize(shared, {stage: "target"})
+    times = values(shared, "target", "_created_at")
+    assert times[0] > "2020"
+    shared.ok(wire.MATERIALIZE, collection="target", pipeline=[{"$out": "target"}])
+    assert values(shared, "target", "_created_at") == times
 
 
 def test_merge_loses_no_concurrent_write(node, link):

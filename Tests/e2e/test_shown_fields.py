@@ -11,6 +11,8 @@ import pytest
 
 from rig import wire
 from rig.plain import PlainClient, Refused
+from rig.transaction_link import Link
+from rig.typed import object_id, uuid
 
 COPIES = {"id": "copy_id", "_rev": "copy_rev", "_created_at": "copy_at"}
 INDEXES = [
@@ -160,6 +162,7 @@ def test_a_revision_that_is_written_back_is_not_stored(db, name):
     db.create(name, {"_id": "a", "n": 0})
     writes = [
         lambda one: db.update(name, "a", one),
+        lambda one: db.update(name, "a", {"$set": one}),
         lambda one: db.batch(name, operations=[{"op": "put", "data": one}]),
         lambda one: db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"_rev": one["_rev"]}, "data": one}),
     ]
@@ -174,6 +177,58 @@ def test_a_revision_that_is_written_back_is_not_stored(db, name):
     revision = db.get(name, "a", rev=True)["_rev"]
     db.update(name, "a", {"_rev": revision})
     assert db.get(name, "a")["_rev"] == revision
+
+
+def stored_fields(db, name):
+    """A pipeline that does not name `id` returns documents as they are stored."""
+    rows = db.call(wire.AGGREGATE, {"collection": name, "pipeline": [{"$unset": ["_created_at", "_updated_at"]}]})
+    return [list(row.items()) for row in rows]
+
+
+@pytest.mark.parametrize("key", ["k", 7, uuid("ab" * 16), object_id("cd" * 12)], ids=["string", "integer", "uuid", "objectId"])
+@pytest.mark.parametrize("own", ["none", "key", "other", "null"])
+def test_writing_back_what_was_read_changes_nothing(node, db, name, key, own):
+    db.create(name, {"_id": key, "n": 1} | ({"id": key} if own == "key" else {}))
+    if own in ("other", "null"):
+        db.update(name, key, {"id": "x" if own == "other" else None})
+    expected = [[("_id", key), ("n", 1), *{"none": [], "key": [("id", key)], "other": [("id", "x")], "null": [("id", None)]}[own]]]
+
+    def put(one, count=1):
+        db.batch(name, operations=[{"op": "put", "key": key, "data": one}] * count)
+
+    def replace(one):
+        db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"_id": key}, "data": one, "upsert": True})
+
+    def put_in_transaction(one):
+        with Link(node) as link:
+            transaction = link.begin()
+            transaction.ok(wire.BATCH_WRITE, collection=name, operations=[{"op": "put", "data": one}])
+            transaction.committed()
+
+    def put_sorted(one):
+        put({field: one[field] for field in ("_created_at", "_id", "n", "id")})
+
+    updates = [lambda one: db.update(name, key, one), lambda one: db.update(name, key, {"$set": one})]
+    for write in [put, lambda one: put(one, 2), put_sorted, replace, put_in_transaction, *updates]:
+        write(db.get(name, key))
+        assert stored_fields(db, name) == expected, write
+    for write in [put, replace, lambda one: db.create(name, one), lambda one: db.batch(name, documents=[one])]:
+        read = db.get(name, key)
+        db.delete(name, key)
+        write(read)
+        assert stored_fields(db, name) == expected, write
+
+
+def test_a_large_copy_adds_no_id(db, name):
+    db.batch(name, documents=[{"_id": n} | ({"id": n} if n % 2 else {}) for n in range(300)])
+    db.batch(f"{name}_copy", documents=db.query(name, limit=300))
+    assert stored_fields(db, f"{name}_copy") == [[("_id", n), *[("id", n)] * (n % 2)] for n in range(300)]
+
+
+def test_an_id_of_the_programs_own_is_stored(db, name):
+    db.batch(name, documents=[{"id": "a"}, {"id": "b", "_id": "b"}, {"_id": "c"}, {"_id": "d"}])
+    db.batch(name, operations=[{"op": "put", "data": {"id": "c"}}, {"op": "put", "data": db.get(name, "d") | {"id": "x"}}])
+    assert [dict(one)["id"] for one in stored_fields(db, name)] == ["a", "b", "c", "x"]
 
 
 def test_projections_and_restored_documents(db, name):

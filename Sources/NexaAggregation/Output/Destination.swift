@@ -37,9 +37,11 @@ final class MergeUpdate {
     private let row: Int
     private let computed: ComputedFields
     private var buffer: OutputBytes?
+    private let stripped: RowBuffer
 
     init(_ stages: [Stage], computing computed: ComputedFields, _ bindings: Bindings, row: Int, _ work: WorkClock) {
         self.computed = computed
+        stripped = RowBuffer(work.context)
         (self.bindings, self.row, result) = (bindings, row, ResultStage(work))
         chain = StageChain(stages + [result])
     }
@@ -50,7 +52,7 @@ final class MergeUpdate {
         try bindings.evaluate(on: new)
         let document: ValueBytes = computed.added(to: stored, in: &buffer)
         if try chain.first.take(document) != .more { while try chain.run(isInputOver: false) != .open {} }
-        return result.row.bytes
+        return try stripped.copy(result.row.bytes, without: computed.missing(from: stored), key: stored.key)
     }
 }
 
@@ -126,22 +128,7 @@ extension PipelineCompiler {
         let outer: PipelineFields = fields
         defer { fields = outer }
         fields = PipelineFields(source.shape)
-        let stages: [Stage] = try compile(pipeline, in: .facet).stages + computedFieldRemoval()
+        let stages: [Stage] = try compile(pipeline, in: .facet).stages
         return MergeUpdate(stages, computing: fields.computed, bindings, row: row, work)
-    }
-
-    /// A stored `_rev` would hide the real one, so the fields that were computed for the stages are
-    /// removed before a row is written.
-    mutating func computedFieldRemoval() throws(DocumentError) -> [Stage] {
-        var removed: [MessagePackValue.Entry] = []
-        if fields.computed.contains(.revision) {
-            removed.append(.init("_rev", ["$cond": [["$isNumber": "$_rev"], "$$REMOVE", "$_rev"]]))
-        }
-        if fields.computed.contains(.id) {
-            removed.append(.init("id", ["$cond": [["$eq": ["$id", "$_id"]], "$$REMOVE", "$id"]]))
-        }
-        guard !removed.isEmpty else { return [] }
-        let bytes: [UInt8] = MessagePackValue.map(removed).encoded()
-        return [try bytes.span.withUnsafeBytes { bytes throws(DocumentError) in try addFields("$set", bytes) }]
     }
 }

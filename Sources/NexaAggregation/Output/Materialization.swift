@@ -25,6 +25,8 @@ package final class Materialization {
     private let database: String
     private let options: WriteOptions
     private let merge: MergeOperations?
+    private let origins: RowOrigins?
+    private let keepsCreationTime: Bool
     private var staging: StagingCollection?
     /// What the batches are written to.
     private var collection: Collection?
@@ -56,6 +58,14 @@ package final class Materialization {
         let existing: Collection? = worker.store.catalog.view.collection(database: database, name: destination.collection)
         if destination.merge == nil { try StagingCollection.check(existing, destination) } else { self.collection = existing }
         merge = destination.merge == nil ? nil : try MergeOperations(destination, existing, worker.store, rows.work)
+        let isInPlace = destination.merge == nil && existing != nil && existing?.id == collection?.id
+        origins = RowOrigins(rows, rewriting: isInPlace ? collection : nil, worker.store.engine)
+        // A copy of an old document must not expire as soon as it is written.
+        keepsCreationTime =
+            isInPlace
+            || !(existing?.indexes ?? []).map(\.currentDefinition).contains {
+                $0.expireAfter != nil && $0.keys[0].path.text.elementsEqual("_created_at".utf8)
+            }
         batch = RowBuffer(worker.context, for: "The batch")
         pageMemory = MemoryReservation(worker.context, for: "The batch")
     }
@@ -125,7 +135,7 @@ package final class Materialization {
                     items: isReplacing ? .documents(batch.bytes) : .operations(batch.bytes), database: database,
                     collection: collection)
                 (request.isAtomic, request.options) = (false, options)
-                request.options.usesIDField = false
+                (request.options.usesIDField, request.options.keepsCreationTime) = (false, keepsCreationTime)
                 return try worker.batch(request)
             }
             (count, lsn) = (count + result.count, max(lsn, result.lsn))
@@ -145,6 +155,7 @@ package final class Materialization {
     private func prepareBatch(_ collection: Collection) throws(DocumentError) -> (places: [Int], end: Int) {
         var (places, end): ([Int], Int) = ([], pending.startIndex)
         batch.release()
+        let reader = origins?.makeReader()
         let header: Int = batch.output.writeOpenArrayHeader()
         for row in pending.prefix(batchRowCountMax) where batch.byteCount < 2 * Self.pageByteCountMax {
             do throws(DocumentError) {
@@ -152,6 +163,7 @@ package final class Materialization {
                 if findValue("_id", in: row)?.kind == .null {
                     throw destination.refuse("needs an id as '_id', not null: set one, or remove the field with $unset")
                 }
+                let row = try origins?.document(of: row, reader!) ?? row
                 if merge == nil { try batch.append(row) }
                 if try merge?.append(row, in: collection, at: lsn, to: batch) ?? true { places.append(end) }
             } catch {

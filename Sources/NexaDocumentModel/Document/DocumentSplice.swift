@@ -40,23 +40,28 @@ package struct DocumentSplice {
         }
     }
 
-    /// Removes the `_rev` that a response added to `document`, which the runs replace.
+    /// Removes the first entry that `matches`, and returns whether there was one. The runs must
+    /// consist of whole entries.
     @inline(never)
-    package mutating func dropRevision(of document: DocumentView) {
-        for (index, run) in runs.enumerated() {
+    mutating func removeEntry(where matches: (UnsafeRawBufferPointer) -> Bool) -> Bool {
+        for index in runs.indices {
+            let run = runs[index]
             var reader = MessagePackReader(run)
             var start = 0
-            while (try? reader.skipValue()) != nil, (try? reader.skipValue()) != nil {
+            while reader.position < run.count, (try? reader.skipValue()) != nil, (try? reader.skipValue()) != nil {
                 defer { start = reader.position }
-                let entry = UnsafeRawBufferPointer(rebasing: run[start..<reader.position])
-                guard ComputedFields.isRevision(entry, of: document) else { continue }
-                let rest = [run[..<start], run[reader.position...]].filter { !$0.isEmpty }
-                runs.replaceSubrange(index...index, with: rest.map(UnsafeRawBufferPointer.init(rebasing:)))
-                runByteCount -= entry.count
+                guard matches(UnsafeRawBufferPointer(rebasing: run[start..<reader.position])) else { continue }
+                runs.remove(at: index)
+                if reader.position < run.count {
+                    runs.insert(UnsafeRawBufferPointer(rebasing: run[reader.position...]), at: index)
+                }
+                if start > 0 { runs.insert(UnsafeRawBufferPointer(rebasing: run[..<start]), at: index) }
+                runByteCount -= reader.position - start
                 fieldCount -= 1
-                return
+                return true
             }
         }
+        return false
     }
 
     /// Whether the runs are the user's fields of `document` as they are stored.

@@ -17,8 +17,9 @@ package struct IncomingDocument {
     /// map.
     private var dropped = InlineArray<4, Range<Int>>(repeating: 0..<0)
     private var droppedCount = 0
-    /// There is a field `_rev`, which a replacement may have to drop (`DocumentSplice.dropRevision`).
-    package private(set) var hasRevision = false
+    package private(set) var echoed: EchoedFields = []
+    /// Value of `_created_at`.
+    package private(set) var creationTimeValue = UnsafeRawBufferPointer.none
     /// The document is a marker, which only asks for its collection to be created.
     package private(set) var isMarker = false
     package private(set) var markerDimensions: Int?
@@ -41,7 +42,9 @@ package struct IncomingDocument {
             switch walk.name.first {
             case UInt8(ascii: "_"): visitReserved(walk)
             case UInt8(ascii: "i") where walk.isNamed("id"):
-                if usesIDField && walk.value[0] == 0xC0 { drop(walk) } else { ownIDValue = walk.value }
+                // A response shows `id: nil` only if it is stored, and then behind the server's fields.
+                let isAbsent = usesIDField && walk.value[0] == 0xC0 && (idValue.isEmpty || creationTimeValue.textBytes == nil)
+                if isAbsent { drop(walk) } else { ownIDValue = walk.value }
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
             default: break
             }
@@ -50,6 +53,14 @@ package struct IncomingDocument {
             throw DocumentError(.badPayload, "The document is not well-formed MessagePack")
         }
         if !isAlone { bytes = UnsafeRawBufferPointer(rebasing: document[..<walk.position]) }
+        if !ownIDValue.isEmpty, droppedCount > 0 { echoed.insert(beginsAsResponse ? [.id, .leadingID] : .id) }
+    }
+
+    /// Whether the first fields are those of a response with a computed `id`, in their order.
+    private var beginsAsResponse: Bool {
+        guard droppedCount == 3, areEqual(ownIDValue, idValue), var walk = FieldWalk(bytes) else { return false }
+        return walk.next() && walk.isNamed("id") && walk.next() && walk.isNamed("_id") && walk.next()
+            && walk.isNamed("_created_at") && walk.value.textBytes != nil && walk.next() && walk.isNamed("_updated_at")
     }
 
     @inline(never)
@@ -57,10 +68,13 @@ package struct IncomingDocument {
         if walk.isNamed("_id") {
             drop(walk)
             if walk.value[0] != 0xC0 { idValue = walk.value }
-        } else if walk.isNamed("_created_at") || walk.isNamed("_updated_at") {
+        } else if walk.isNamed("_created_at") {
+            drop(walk)
+            creationTimeValue = walk.value
+        } else if walk.isNamed("_updated_at") {
             drop(walk)
         } else if walk.isNamed("_rev") {
-            hasRevision = true
+            echoed.insert(.revision)
         } else if walk.isNamed("_nexadb_collection_marker") || walk.isNamed("_collection_init") {
             if walk.value[0] == 0xC3 { isMarker = true }
         } else if walk.isNamed("_vector_dimensions") {
@@ -111,12 +125,14 @@ package struct IncomingDocument {
         }
     }
 
-    /// Lists the runs of bytes that are kept: what lies between the dropped entries.
+    /// Lists the runs of bytes that are kept: what lies between the dropped entries, without the
+    /// `echoed` fields that were computed. Returns the flags of the document.
     @inline(__always)
-    package func collectRuns(into splice: inout DocumentSplice) {
+    package func collectRuns(replacing old: DocumentView?, showsID: Bool, into splice: inout DocumentSplice) -> DocumentFlags {
         splice.begin()
         forEachRun { splice.append($0, fieldCount: 0) }
         splice.append(.none, fieldCount: keptFieldCount)
+        return echoed.removeComputed(from: &splice, flags: flags, replacing: old, showsID: showsID)
     }
 
     @inline(__always)

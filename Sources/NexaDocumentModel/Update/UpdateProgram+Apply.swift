@@ -30,6 +30,7 @@ extension UpdateProgram {
         }
         self.microseconds = microseconds
         isInsert = isNew
+        revision = isNew ? nil : stored?.lsn
         steps = 0
         patternWork = 0
         flags = stored?.flags ?? []
@@ -108,7 +109,7 @@ extension UpdateProgram {
         while child >= 0 {
             let index = Int(child)
             child = nodes[index].nextSibling
-            if nodes[index].visit == visit || !creates(index) { continue }
+            if nodes[index].visit == visit || !creates(index) || (node == 0 && echoesRevision(index)) { continue }
             if isPattern(index) { throw missingArray(anyLeaf(of: index), map) }
             let mark = output.byteCount
             output.writeString(bytes: nodes[index].name)
@@ -124,6 +125,15 @@ extension UpdateProgram {
             count += 1
         }
         return count
+    }
+
+    /// Whether a top-level field that the document lacks is its computed `_rev`, written back.
+    private func echoesRevision(_ node: Int) -> Bool {
+        guard nodes[node].operation == .set, let revision, ComputedFields(path: nodes[node].name) == .revision else {
+            return false
+        }
+        var reader = MessagePackReader(nodes[node].operand)
+        return (try? reader.readUInt64()) == revision
     }
 
     /// Notes a change of a top-level field: in the document's flags, and for readers of the log.
@@ -157,7 +167,7 @@ extension UpdateProgram {
         guard areEqual(nodes[node].name, Self.vectorName), !setsWhole(node) else { return }
         let buffer = VectorBuffer()
         let new = VectorField.judge(UnsafeRawBufferPointer(rebasing: output.bytes[start...]), buffer)
-        if new == .notAVector || new == VectorField.judge(old, buffer) { return }
+        if new == .notAVector || new == .malformed || new == VectorField.judge(old, buffer) { return }
         let leaf = anyLeaf(of: node)
         throw (nodes[leaf].operation ?? .set).refusal(
             nodes[leaf].path, "only $set can create a vector or change its dimensions")

@@ -92,6 +92,8 @@ struct UpdateProgram {
     var microseconds: Int64 = 0
     /// The document is new.
     var isInsert = false
+    /// The `_rev` that a response has shown for the document; nil for a new one.
+    var revision: UInt64?
     var flags: DocumentFlags = []
     /// Top-level fields that were removed.
     var removedNames: ContiguousArray<UnsafeRawBufferPointer> = []

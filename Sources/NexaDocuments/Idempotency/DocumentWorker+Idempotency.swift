@@ -123,8 +123,8 @@ extension DocumentWorker {
         let incoming = try IncomingDocument(document, usesIDField: options.usesIDField)
         stamp(remembered.microseconds)
         changes.removeAll()
-        incoming.collectRuns(into: &changes.splice)
-        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now, validates: false)
+        let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
+        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: false)
         return WriteResult(
             lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
     }

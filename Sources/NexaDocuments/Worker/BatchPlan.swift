@@ -20,7 +20,7 @@ struct BatchItem {
     var index: Int
     /// Place in `BatchPlan.collections`.
     var collection: Int
-    /// The updates; for a create, its `created_at` if it has one.
+    /// The updates; for a document, the `_created_at` to store if it is new.
     var body = UnsafeRawBufferPointer.none
     /// The parts of the document that are stored.
     var kept = BatchPlan.KeptFields()
@@ -42,8 +42,8 @@ struct BatchPlan: ~Copyable {
     struct KeptFields {
         fileprivate var runs = 0..<0
         fileprivate var fieldCount = 0
-        fileprivate(set) var flags: DocumentFlags = []
-        fileprivate(set) var hasRevision = false
+        fileprivate var flags: DocumentFlags = []
+        fileprivate var echoed: EchoedFields = []
     }
 
     private(set) var items: ContiguousArray<BatchItem> = []
@@ -158,7 +158,6 @@ struct BatchPlan: ~Copyable {
 
     mutating func setCreationTimeOfLastItem(_ text: UnsafeRawBufferPointer) {
         items[items.count - 1].body = text
-        hasPlainDocumentsOnly = false
     }
 
     /// Notes the parts of a document that are stored.
@@ -168,15 +167,17 @@ struct BatchPlan: ~Copyable {
         incoming.forEachRun { if $0.count > 0 { runs.append($0) } }
         return KeptFields(
             runs: start..<runs.count, fieldCount: incoming.keptFieldCount, flags: incoming.flags,
-            hasRevision: incoming.hasRevision)
+            echoed: incoming.echoed)
     }
 
-    /// Lists the runs of what `keep` noted.
+    /// Lists the runs of what `keep` noted, and returns the flags of the document.
     @inline(__always)
-    func collectRuns(_ kept: KeptFields, into splice: inout DocumentSplice) {
+    func collectRuns(of item: BatchItem, replacing old: DocumentView?, into splice: inout DocumentSplice) -> DocumentFlags {
+        let kept = item.kept
         splice.begin()
         for index in kept.runs { splice.append(runs[index], fieldCount: 0) }
         splice.append(.none, fieldCount: kept.fieldCount)
+        return kept.echoed.removeComputed(from: &splice, flags: kept.flags, replacing: old, showsID: item.options.usesIDField)
     }
 
     /// Dimensions of the first vector that the batch stores in a collection.

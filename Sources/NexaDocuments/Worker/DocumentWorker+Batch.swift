@@ -175,6 +175,9 @@ extension DocumentWorker {
         }
         var item = BatchItem(operation: operation, index: index, collection: plan.place(of: collection), options: options)
         item.kept = plan.keep(incoming)
+        if options.keepsCreationTime, let time = incoming.creationTimeValue.textBytes, TimestampFormatter.isCanonical(time) {
+            item.body = time
+        }
         if incoming.isMarker, collection === plan.newCollection {
             item.operation = .marker
             try Catalog.check(dimensions: incoming.markerDimensions)
@@ -288,10 +291,9 @@ extension DocumentWorker {
     private func put(
         _ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing earlier: DocumentView?
     ) throws(DocumentError) {
-        plan.collectRuns(item.kept, into: &changes.splice)
-        if item.kept.hasRevision, let earlier { changes.splice.dropRevision(of: earlier) }
+        let flags = plan.collectRuns(of: item, replacing: earlier, into: &changes.splice)
         let place = try changes.put(
-            engineKey, in: collection, replacing: earlier, flags: item.kept.flags, at: now, createdAt: item.body.baseAddress)
+            engineKey, in: collection, replacing: earlier, flags: flags, at: now, createdAt: item.body.baseAddress)
         if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
     }
 

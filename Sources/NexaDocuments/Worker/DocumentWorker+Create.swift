@@ -55,9 +55,9 @@ extension DocumentWorker {
         let indexVersion = store.catalog.indexVersion
         changes.removeAll()
         if let note { remember(note, outcome: Self.documentKey(engineKey), options) }
-        incoming.collectRuns(into: &changes.splice)
+        let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
         let place = try changes.put(
-            engineKey, in: collection, replacing: nil, flags: incoming.flags, at: now, validates: !incoming.isMarker)
+            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: !incoming.isMarker)
         if incoming.isMarker {
             return try declareByMarker(collection, incoming, changes.document(at: place, engineKey), options)
         }

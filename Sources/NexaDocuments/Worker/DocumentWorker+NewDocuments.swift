@@ -78,9 +78,10 @@ extension DocumentWorker {
             let item: BatchItem = plan.items[number]
             let engineKey: UnsafeRawBufferPointer = plan.engineKey(item)
             try budget.spend(2)
-            plan.collectRuns(item.kept, into: &changes.splice)
+            let flags = plan.collectRuns(of: item, replacing: nil, into: &changes.splice)
             let place: Range<Int> = try changes.put(
-                engineKey, in: collection, replacing: nil, flags: item.kept.flags, at: now, addsEntries: false)
+                engineKey, in: collection, replacing: nil, flags: flags, at: now, createdAt: item.body.baseAddress,
+                addsEntries: false)
             let key: UnsafeRawBufferPointer = Self.documentKey(engineKey)
             if !indexes.isEmpty, try isGeospatial ? true : !entries.put(place, key, to: batch, budget) {
                 try changes.indexes.put(changes.value(at: place), key, replacing: nil, in: collection, to: batch)

@@ -10,6 +10,8 @@ package struct WriteOptions: Sendable {
     package var usesIDField = false
     /// UPDATE of a key that does not exist creates the document.
     package var upserts = false
+    /// A new document of a batch keeps the `_created_at` that it brings, if that is a past server time.
+    package var keepsCreationTime = false
     /// Refuse with CONFLICT unless the document's `_rev` is this.
     package var ifMatch: LSN?
     /// Whether the call may wait for the disk; without, it throws `DocumentError.wouldBlock` before it has changed anything.

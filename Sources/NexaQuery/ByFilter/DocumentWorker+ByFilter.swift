@@ -175,9 +175,7 @@ extension DocumentWorker {
         case .replace:
             let incoming = try IncomingDocument(spec.body, usesIDField: false)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, stored.key) }
-            incoming.collectRuns(into: &changes.splice)
-            if incoming.hasRevision { changes.splice.dropRevision(of: stored) }
-            flags = incoming.flags
+            flags = incoming.collectRuns(replacing: stored, showsID: spec.options.usesIDField, into: &changes.splice)
         }
         if changes.splice.isBody(of: stored) {
             if spec.answer == .after { try keep(stored, for: request, in: &progress) }

@@ -100,8 +100,8 @@ extension DocumentWorker {
         if spec.action == .replace {
             let incoming = try IncomingDocument(spec.body, usesIDField: spec.options.usesIDField)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, Self.documentKey(engineKey)) }
-            incoming.collectRuns(into: &changes.splice)
-            return try changes.put(engineKey, in: request.collection, replacing: nil, flags: incoming.flags, at: now)
+            let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &changes.splice)
+            return try changes.put(engineKey, in: request.collection, replacing: nil, flags: flags, at: now)
         }
         if spec.isPipeline {
             try seed.update.span.withUnsafeBytes { update throws(DocumentError) in
