@@ -30,6 +30,8 @@ type Explanation struct {
 	CodesCompared int64 `nexadb:"codes_compared,omitempty"`
 	// Whether the index entries of a vector search's filter came from memory.
 	FilterCached bool `nexadb:"filter_cached,omitempty"`
+	// Documents that an exact vector search skipped for an invalid vector.
+	InvalidVectors int64 `nexadb:"invalid_vectors,omitempty"`
 	// Postings that a text search did not skip.
 	PostingsScored int64 `nexadb:"postings_scored,omitempty"`
 	// Of a hybrid search: the plan and statistics of its text search.
