@@ -11,7 +11,7 @@ final class TemporaryFile {
     init() throws(TransferError) {
         let named = getenv("TMPDIR").map { String(cString: $0) } ?? ""
         directory = !named.isEmpty ? named : access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp"
-        var path = Array("\(directory)/nexadb-import.XXXXXX".utf8CString)
+        var path = Array("\(directory)/nexadb.XXXXXX".utf8CString)
         descriptor = mkstemp(&path)
         guard descriptor >= 0 else { throw failure("create") }
         unlink(path)

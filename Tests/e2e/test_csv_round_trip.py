@@ -44,7 +44,9 @@ def test_dotted_columns_are_paths(node, name, file):
     expected = [{"_id": "k", "address": {"city": "Rome", "zip": "00100"}, "tags": ["x", "y"], "No. of rooms": "3",
                  "sales": {"2025": "7"}, "Qty.": "1", "1.5": "2", "a": "A", "a.b": "B", "items": [{"sku": "s"}]}]
     assert dump(node, name, "--filter", '{"address.city": "Rome", "tags.1": "y", "sales.2025": "7"}') == expected
-    assert load(node, name + "_2", file, "--literal-names").stderr == ""
+    assert load(node, name + "_2", file, "--literal-names").stderr == (
+        "warning: stored 4 columns of numbers as strings; --infer-types or "
+        "--types 'No. of rooms=int,sales.2025=int,Qty.=int,1.5=int' stores numbers\n")
     header, row = rows(file)
     assert dump(node, name + "_2") == [dict(zip(header, row, strict=True))]
     for collection in (name, name + "_2"):

@@ -143,7 +143,6 @@ def test_csv_export(node, name, tmp_path):
         client.create(name, {"_id": "2", "a": "", "b": None})
     ran = tool("export", "--port", str(node.port), name, "--format", "csv", "--fields", "_id,a,b.c,b.d,e,t")
     assert ran.stdout == '_id,a,b.c,b.d,e,t\n1,"x,""y""\n",1.5,[1],AA==,1970-01-01T00:00:00Z\n2,"",,,,\n', ran
-    assert tool("export", "--port", str(node.port), name, "--format", "csv").returncode == 64
 
 
 def test_export_takes_a_filter_fields_order_and_limit(node, name):

@@ -9,6 +9,7 @@ from rig.node import tool
 from rig.transfer import Running, dump, load, position
 
 PEOPLE = "name,city,age\nAnn,Köln,41\nBob,Łódź,7\nИван,東京,30\n"
+AGE_AS_TEXT = "warning: stored 1 column of numbers as strings; --infer-types or --types age=int stores numbers\n"
 PEOPLE_DOCUMENTS = [{"name": "Ann", "city": "Köln", "age": "41"}, {"name": "Bob", "city": "Łódź", "age": "7"},
                     {"name": "Иван", "city": "東京", "age": "30"}]
 
@@ -39,7 +40,7 @@ def test_unicode_text_is_read_in_each_of_its_encodings(node, name, tmp_path, enc
     file = tmp_path / f"My people.{ending}"
     file.write_bytes(mark + text.encode(encoding))
     ran = load(node, name, file)
-    assert ran.stderr == (f"reading {file} {says}\n" if says else ""), ran
+    assert ran.stderr == (f"reading {file} {says}\n" if says else "") + AGE_AS_TEXT * (ending == "csv"), ran
     assert fields(node, name) == PEOPLE_DOCUMENTS
 
 
@@ -135,6 +136,8 @@ TABLE = [{"name": "Ann", "city": "Rome", "age": "41"}, {"name": "Bob, Jr.", "cit
     (b"name|city|age\nAnn|Rome|41\nBob, Jr.|K\xc3\xb6ln|7\n", "separated by vertical bars"),
     (b"sep=;\r\nname;city;age\r\nAnn;Rome;41\r\nBob, Jr.;K\xc3\xb6ln;7\r\n", "separated by semicolons"),
     (b'name,city,age\rAnn,Rome,41\r"Bob, Jr.",K\xc3\xb6ln,7\r', "with a carriage return as the end of a line"),
+    (b'name,city,age\rAnn,Rome,41\r\n"Bob, Jr.",K\xc3\xb6ln,7\n', "with a carriage return as the end of a line"),
+    (b'name,city,age\nAnn,Rome,41\r"Bob, Jr.",K\xc3\xb6ln,7\n', "with a carriage return as the end of a line"),
     (b'name, city, age\nAnn, Rome, 41\n"Bob, Jr.", "K\xc3\xb6ln", 7\n', ""),
     (b'name ,city ,age \nAnn,Rome,41\n"Bob, Jr." ,K\xc3\xb6ln,7\n', ""),
     (b'name,city,age,\nAnn,Rome,41,\n"Bob, Jr.",K\xc3\xb6ln,7,\n', ""),
@@ -143,21 +146,26 @@ TABLE = [{"name": "Ann", "city": "Rome", "age": "41"}, {"name": "Bob, Jr.", "cit
     (b'\n,,\nname,city,age\nAnn,Rome,41\n"Bob, Jr.",K\xc3\xb6ln,7\n\n\n', ""),
     (b'```csv\nname,city,age\nAnn,Rome,41\n"Bob, Jr.",K\xc3\xb6ln,7\n```\n', ""),
     (b'name,city,age\n--------,----,---\nAnn,Rome,41\n"Bob, Jr.",K\xc3\xb6ln,7\n', "")],
-    ids=["semicolons", "tabs", "bars", "sep line", "carriage returns", "spaces behind separators", "spaces behind names", "last separator",
+    ids=["semicolons", "tabs", "bars", "sep line", "carriage returns", "mixed after CR", "mixed after LF",
+         "spaces behind separators", "spaces behind names", "last separator",
          "empty rows and columns", "columns between", "blank lines above", "fence", "rule"])
 def test_a_table_gives_the_documents_of_its_clean_twin(node, name, tmp_path, content, says):
     file = tmp_path / "My people.csv"
     file.write_bytes(content)
     ran = load(node, name, file)
-    assert ran.stderr == (f"reading {file} {says}\n" if says else ""), ran
+    assert ran.stderr == (f"reading {file} {says}\n" if says else "") + AGE_AS_TEXT, ran
     assert fields(node, name) == TABLE
 
 
 @pytest.mark.parametrize("content, expected", [
     (b'id,note\r1,"a\nb"\r2,c\r', [{"id": "1", "note": "a\nb"}, {"id": "2", "note": "c"}]),
     (b'id, n, note\n1, 2,"a, b"\n2, 3, "c\nd"\n', [{"id": "1", "n": "2", "note": "a, b"}, {"id": "2", "n": "3", "note": "c\nd"}]),
-    (b"```\nnote\na\n\nb\n```\n", [{"note": "a"}, {"note": ""}, {"note": "b"}]), (b"note\n```\n", [{"note": "```"}])],
-    ids=["carriage returns around a line feed", "spaces, and quotes with and without", "fence around one column", "no fence"])
+    (b"```\nnote\na\n\nb\n```\n", [{"note": "a"}, {"note": ""}, {"note": "b"}]), (b"note\n```\n", [{"note": "```"}]),
+    (b"id,note\n1,a\rb\n", [{"id": "1", "note": "a\rb"}]), (b"note\r\r\na\r\r\nb\r\r\n", [{"note": "a"}, {"note": "b"}]),
+    (b'"","column1"\n"a",2\n', [{"column1_": "a", "column1": "2"}]), (b",,n\na,b,1\n", [{"column1": "a", "column2": "b", "n": "1"}]),
+    (b"a,,c,\nw,x,y,z\n", [{"a": "w", "column2": "x", "c": "y", "column4": "z"}])],
+    ids=["carriage returns around a line feed", "spaces, and quotes with and without", "fence around one column", "no fence",
+         "carriage return as data", "line end translated twice", "row names of R", "two indexes of pandas", "unnamed columns"])
 def test_forms_that_meet_are_told_apart(node, name, tmp_path, content, expected):
     (tmp_path / "in.csv").write_bytes(content)
     load(node, name, tmp_path / "in.csv")
@@ -167,7 +175,7 @@ def test_forms_that_meet_are_told_apart(node, name, tmp_path, content, expected)
 def test_the_unicode_text_of_excel_is_a_table(node, name, tmp_path):
     file = tmp_path / "Book1.txt"
     file.write_bytes(b"\xff\xfe" + "name\tcity\tage\r\nAnn\tRome\t41\r\n\"Bob, Jr.\"\tKöln\t7\r\n".encode("utf-16-le"))
-    assert load(node, name, file).stderr == f"reading {file} as UTF-16LE, separated by tabs\n"
+    assert load(node, name, file).stderr == f"reading {file} as UTF-16LE, separated by tabs\n" + AGE_AS_TEXT
     assert fields(node, name) == TABLE
     file.write_text("Dear all,\n\nthis is a letter.\n")
     assert "--format" in check(file, code=2)
@@ -186,12 +194,23 @@ def test_a_header_that_is_none_names_the_line_and_the_flag(node, name, tmp_path)
     file.write_text("# Exported: 2026-12-23\ncity\nRome\n")
     assert "is a comment; if line 2 names the columns, pass --header-row 2" in check(file, code=2)
     file.write_text(",city,age\nAnn,Rome,41\n")
-    assert "--header-row 1 --fields 'column1,city,age'" in check(file, code=2)
+    assert "1 unnamed column as 'column1'" in check(file, code=0)
     load(node, name + "_2", file, "--header-row", "1", "--fields", "name,city,age")
     assert fields(node, name + "_2") == TABLE[:1]
     file.write_text("name,city,name\nAnn,Rome,41\n")
-    assert "'name'" in check(file, code=2)
+    assert "--header-row 1 --fields 'name,city,column3'" in check(file, code=2)
     assert "no row begins on line 9" in check(file, "--header-row", "9", code=2)
+
+
+@pytest.mark.parametrize("header", [b"a" + b"," * 100_000, b"," * 300_000], ids=["named", "blank"])
+def test_an_absurd_header_is_refused(tmp_path, header):
+    (tmp_path / "in.csv").write_bytes(header + b"\n")
+    assert "more than 100000 columns" in check(tmp_path / "in.csv", code=2)
+
+
+def test_lines_with_mixed_ends_are_counted_once(tmp_path):
+    (tmp_path / "in.csv").write_bytes(b"a,b\rx,y\r\nx,y\nx,y\rshort\n")
+    assert "record 5, on line 5, at byte 17" in check(tmp_path / "in.csv", "--batch-size", "2", code=1)
 
 
 def test_rows_that_are_no_data_are_refused_until_somebody_decides(node, name, tmp_path):

@@ -247,6 +247,15 @@ def test_cells_keep_their_types(node, name, tmp_path):
     assert [(d["value"], type(d["value"])) for d in dump(node, name)] == [(value, type(value)) for _, value in cases]
 
 
+def test_backslashes_in_entry_names_and_unnamed_columns(node, name, tmp_path):
+    plain = workbook(tmp_path / "plain.xlsx", {"a": row("<c/>", text("city")) + row(cell(0), text("Oslo"), cell(3))})
+    with zipfile.ZipFile(plain) as source, zipfile.ZipFile(tmp_path / "in.xlsx", "w") as target:
+        for entry in source.namelist():
+            target.writestr(entry.replace("/", "\\"), source.read(entry))
+    load(node, name, tmp_path / "in.xlsx")
+    assert fields(node, name) == [{"column1": 0, "city": "Oslo", "column3": 3}]
+
+
 def test_dates_of_the_1904_system(node, name, tmp_path):
     rows = row(text("at")) + row(cell(0, style=DATE)) + row(cell(44925.5, style=DATETIME))
     load(node, name, workbook(tmp_path / "in.xlsx", {"a": rows}, properties='date1904="1"'))

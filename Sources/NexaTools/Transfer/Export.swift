@@ -29,7 +29,8 @@ struct Export: ParsableCommand {
     @Option(help: "Database of the collection.") var database = "default"
     @Option(help: "jsonl, json, csv, tsv or msgpack. (default: by file extension, else jsonl)") var format: TransferFormat?
     @Option(help: "Export only matching documents; JSON in the shell's syntax.") var filter: String?
-    @Option(help: ArgumentHelp("Fields or dotted paths; the columns of CSV and TSV, which need them.", valueName: "a,b.c,..."))
+    @Option(
+        help: ArgumentHelp("Fields or dotted paths; the columns of CSV and TSV. (default: all fields)", valueName: "a,b.c,..."))
     var fields: String?
     @Option(parsing: .unconditional, help: "Sort order: field, -field, or JSON as in QUERY. (default: _id)") var sort: String?
     @Option(help: "Maximum number of documents.") var limit: Int64?
@@ -93,9 +94,6 @@ struct Export: ParsableCommand {
         plan.sort = try sort.map { $0.hasPrefix("{") || $0.hasPrefix("[") ? try Self.json($0, "--sort") : .string($0) }
         plan.limit = limit
         plan.fields = fields?.split(separator: ",").map(String.init) ?? []
-        if format.isDelimited && plan.fields.isEmpty {
-            throw ValidationError("csv and tsv need --fields, such as --fields _id,name")
-        }
         if let delimiter { plan.delimiter = try TextOptions.delimiterByte(delimiter, format) }
         if bom && !format.isDelimited { throw ValidationError("--bom is for csv and tsv") }
         if rawCells && !format.isDelimited { throw ValidationError("--raw-cells is for csv and tsv") }
@@ -132,6 +130,7 @@ struct Export: ParsableCommand {
     /// What the file lacks, and where it differs from the documents.
     private func notes(_ summary: ExportSummary) -> [String] {
         var notes: [String] = summary.missingFields.map { "warning: --fields: no exported document has the field '\($0)'" }
+        notes += summary.typeNotes
         if summary.formulas > 0 {
             let count: String = Console.grouped(summary.formulas)
             notes.append(
@@ -150,6 +149,7 @@ struct Export: ParsableCommand {
         if let ending = [".bz2", ".xz", ".lz4", ".zip", ".zstd", ".gzip"].first(where: file.lowercased().hasSuffix) {
             notes.append("warning: the file is not compressed: export compresses .gz and .zst, not \(ending)")
         }
+        notes += summary.catalog.optionNotes("is not exported")
         if !summary.indexes.isEmpty {
             let statements: [String] = summary.indexes.map {
                 "\n  CREATE_INDEX " + JSONText.write($0, style: .exact(.constructors))

@@ -21,7 +21,7 @@ struct Import: ParsableCommand {
               nexadb import pictures embeddings.npy --vector-index vector
               nexadb import prices Preise.csv --infer-types --header-row 3 --skip-rows 4,120
               nexadb import prices prices.xlsx --sheet 2026
-              nexadb import users dump/shop/users.bson.gz
+              nexadb import users dump/shop/users.bson.gz --keep-types
               xzcat users.jsonl.xz | nexadb import users - --format jsonl
               nexadb import users users.jsonl --mode upsert --on-error continue --rejects rejected.jsonl
 
@@ -38,7 +38,7 @@ struct Import: ParsableCommand {
         help: "insert: new documents only; upsert: fields replace those of a document that exists; replace: the whole document.")
     var mode: ImportMode = .insert
     @Option(help: ArgumentHelp("Field whose string or integer value becomes the _id.", valueName: "field")) var idField: String?
-    @Flag(help: "Keep decimals, UUIDs, ObjectIds and regular expressions of JSON and BSON, and the type of --id-field.")
+    @Flag(help: "Keep decimals, UUIDs, ObjectIds, regular expressions and vectors of JSON and BSON, and the type of --id-field.")
     var keepTypes: Bool = false
 
     @Option(
@@ -96,7 +96,7 @@ struct Import: ParsableCommand {
 
     func run() throws {
         let importer = try begin()
-        let (indexes, validator, omissions) = try guarded { try plannedIndexes(importer) }
+        var (catalog, omissions) = try guarded { try plannedCatalog(importer) }
         try guarded { try importer.checkTarget() }
         let signals = StopSignals()
         if !importer.remarks.isEmpty {
@@ -104,7 +104,7 @@ struct Import: ParsableCommand {
         }
         if let note = importer.note { Console.note(note) }
         for omission in omissions { Console.note("not restored: \(omission)") }
-        for field in importer.columns.isEmpty ? [] : indexes.flatMap({ $0.fields(missingFrom: importer.columns) }) {
+        for field in importer.columns.isEmpty ? [] : catalog.indexes.flatMap({ $0.fields(missingFrom: importer.columns) }) {
             Console.note(
                 "warning: no column has the indexed field '\(field)'" + Console.suggestion(for: field, among: importer.columns))
         }
@@ -113,14 +113,19 @@ struct Import: ParsableCommand {
         }
         let line = ProgressLine(isWanted: progress, isQuiet: quiet)
         let summary = try guarded {
-            try importer.run { progress in
-                line.show(progress)
-                return !signals.isRaised
-            }
+            try importer.run(
+                didDrop: { dropped in
+                    line.clear()
+                    for note in dropped.dropNotes { Console.note(note) }
+                },
+                { progress in
+                    line.show(progress)
+                    return !signals.isRaised
+                })
         }
-        var unbuilt: [String] = []
+        var unbuilt = importer.hasConvertedUUIDs ? catalog.remove(objecting: TypeConditions.objectionAfterUUIDs) : []
         let indexing = Result {
-            if case .complete = summary.end, !dryRun { try make(indexes, validator, line, importer, unbuilt: &unbuilt) }
+            if case .complete = summary.end, !dryRun { try make(catalog, line, importer, unbuilt: &unbuilt) }
         }
         line.clear()
         for warning in importer.warnings { Console.note(warning) }
@@ -129,48 +134,45 @@ struct Import: ParsableCommand {
             Console.note("\(rejects) is CSV; to keep the types of the cells, import it with: \(options)")
         }
         for omission in unbuilt { Console.note("not restored: \(omission)") }
-        try finish(summary, omissions + unbuilt)
+        omissions += unbuilt
+        try finish(summary, omissions)
         try indexing.get()
     }
 
     /// The indexes to create, checked as the node will check them, a dump's validator, and what it has that is not restored.
-    private func plannedIndexes(
-        _ importer: Importer
-    ) throws -> (indexes: [ImportIndex], validator: ImportValidator?, omissions: [String]) {
+    private func plannedCatalog(_ importer: Importer) throws -> (catalog: ImportCatalog, omissions: [String]) {
         let rows: VectorRows? = importer.vectorRows
         let field = vectors.field ?? "vector"
         let named = index + vectors.vectorIndex.map { $0.index(dimensions: $0.field == field ? rows?.dimensions : nil) }
         for index in named {
             if let objection = index.objection { throw TransferError.unusable("index '\(index.text)': \(objection)") }
         }
-        guard try plan().input.kind == .bson, !noIndexRestore else { return (named, nil, []) }
-        guard let metadata = try DumpMetadata.read(beside: file) else {
+        guard try plan().input.kind == .bson, !noIndexRestore else { return (ImportCatalog(indexes: named), []) }
+        guard let metadata = try DumpMetadata.read(beside: file, keepsTypes: keepTypes) else {
             let place = DumpMetadata.paths(beside: file).first ?? ".metadata.json beside the input"
-            return (named, nil, ["indexes: there is no \(place)"])
+            return (ImportCatalog(indexes: named), ["indexes: there is no \(place)"])
         }
-        let dumped = metadata.indexes.map { ImportIndex($0.name, request: $0.request) }
-        var refused = dumped.compactMap { index in index.objection.map { "index '\(index.text)': \($0)" } }
-        var validator: ImportValidator? = metadata.validation.map(ImportValidator.init)
-        if let objection = validator?.objection(keepsTypes: keepTypes) {
-            refused.append("validator: \(objection)")
-            validator = nil
-        }
-        return (dumped.filter { $0.objection == nil } + named, validator, metadata.omissions + refused)
+        var catalog = ImportCatalog(
+            indexes: metadata.indexes.map { ImportIndex($0.name, request: $0.request) },
+            validator: metadata.validation.map(ImportValidator.init))
+        let refused = catalog.removeInvalid() + (keepTypes ? [] : catalog.remove(objecting: TypeConditions.objection))
+        catalog.indexes += named
+        return (catalog, metadata.omissions + refused)
     }
 
     /// Creates the indexes after the import: this way they are built in one pass and do not slow down the writes. An index that
     /// the node refuses does not keep the others from being built. `unbuilt` receives the `2dsphere` indexes that it refuses:
     /// only the build shows whether a field holds lines or polygons, so these are omissions and no errors.
     private func make(
-        _ indexes: [ImportIndex], _ validator: ImportValidator?, _ line: ProgressLine, _ importer: Importer,
+        _ catalog: ImportCatalog, _ line: ProgressLine, _ importer: Importer,
         unbuilt: inout [String]
     ) throws {
-        guard !indexes.isEmpty || validator != nil else { return }
+        guard !catalog.indexes.isEmpty || catalog.validator != nil else { return }
         try ToolExit.guarded {
             let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
             let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology, options))
             var refusal: ClientError?
-            for index in indexes {
+            for index in catalog.indexes {
                 do throws(ClientError) { try index.build(database, collection, over: connection, line) } catch {
                     guard case .refused = error else { throw error }
                     if index.isGeospatial {
@@ -182,7 +184,7 @@ struct Import: ParsableCommand {
                     refusal = refusal ?? error
                 }
             }
-            if try validator?.set(database, collection, over: connection) == false {
+            if try catalog.validator?.set(database, collection, over: connection) == false {
                 line.clear()
                 Console.note("not restored: validator: the collection has another one")
             }
@@ -221,8 +223,8 @@ struct Import: ParsableCommand {
         if noIndexRestore && kind != .bson { throw ValidationError("--no-index-restore is for bson") }
         var input = InputPlan(path: file, format: kind)
         let format = input.format
-        if keepTypes && ![.json, .jsonl, .geojson, .bson].contains(kind) {
-            throw ValidationError("--keep-types is for json, jsonl and bson; give the types of columns with --types")
+        if keepTypes && idField == nil && ![.json, .jsonl, .geojson, .bson].contains(kind) {
+            throw ValidationError("--keep-types is for json, jsonl, bson and --id-field; give the types of columns with --types")
         }
         input.keepsTypes = keepTypes
         input.mustHaveColumns = isText

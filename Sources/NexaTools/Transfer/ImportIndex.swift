@@ -29,6 +29,9 @@ struct ImportIndex: ExpressibleByArgument {
         definition = request
     }
 
+    /// The filter of a partial index, or null.
+    var filter: MessagePackValue { MessagePackValue.map(definition)["filters"] ?? .null }
+
     var isGeospatial: Bool {
         MessagePackValue.map(definition)["keys"]?.arrayValue?.contains { $0.arrayValue?.last == .string(GeoKey.kind) } ?? false
     }

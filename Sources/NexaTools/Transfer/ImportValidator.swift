@@ -9,20 +9,12 @@ struct ImportValidator {
     /// The fields of ALTER_COLLECTION.
     let fields: MessagePackValue
 
-    /// Why it is not restored; nil if it is.
-    func objection(keepsTypes: Bool) -> String? {
-        let definition: MessagePackValue = fields["validator"] ?? .null
-        let converted: [String] = keepsTypes ? [] : ["objectId", "decimal", "regex"]
-        if let type = converted.first(where: { Self.demands($0, in: definition) }) {
-            return "it demands the type '\(type)', which the import converts"
-        }
+    var definition: MessagePackValue { fields["validator"] ?? .null }
+
+    /// Why the node will refuse it; nil if it is valid.
+    var objection: String? {
         do throws(DocumentError) { _ = try Validator(definition) } catch { return error.message }
         return nil
-    }
-
-    private static func demands(_ type: String, in schema: MessagePackValue) -> Bool {
-        if let types = schema["bsonType"], (types.arrayValue ?? [types]).contains(.string(type)) { return true }
-        return (schema.mapValue?.map(\.value) ?? schema.arrayValue ?? []).contains { demands(type, in: $0) }
     }
 
     /// Returns false, and changes nothing, if the collection has another validator.

@@ -64,27 +64,24 @@ package struct CellCensus: Sendable {
     private func warnings(_ column: Int, _ name: String) -> [String] {
         func tally(_ kind: Kind) -> Tally { tallies[column * Self.kindCount + kind.rawValue] }
         func counted(_ kind: Kind, _ noun: String) -> String {
-            "\(tally(kind).count) \(noun)\(tally(kind).count == 1 ? "" : "s") (\(tally(kind).example))"
+            "\(NexaTransfer.counted(tally(kind).count, noun)) (\(tally(kind).example))"
         }
         let shown: String = printable(name, characterCountMax: 60)
-        func option(_ type: String) -> String {
-            let isPlain: Bool = shown.allSatisfy { $0.isLetter || $0.isNumber || "_.-".contains($0) }
-            return isPlain ? "--types \(shown)=\(type)" : "--types '\(shown)=\(type)'"
-        }
+        func option(_ type: ColumnType) -> String { typesOption([(shown, type)]) }
         var findings: [String] = []
         let types: [Kind] = [Kind.number, .boolean, .string].filter { tally($0).count > 0 }
         if types.count > 1 {
             let counts: String = types.map { counted($0, "\($0)") }.joined(separator: ", ")
-            let typed: String = option(types[0] == .number ? "double" : "bool")
+            let typed: String = option(types[0] == .number ? .double : .bool)
             findings.append(
-                "has mixed types: \(counts); \(option("string")) keeps all as text, \(typed) converts all or rejects the row")
+                "has mixed types: \(counts); \(option(.string)) keeps all as text, \(typed) converts all or rejects the row")
         }
         if tally(.exponent).count > 0 {
             findings.append(
-                "has \(counted(.exponent, "value")) read as a number with an exponent; for codes use \(option("string"))")
+                "has \(counted(.exponent, "value")) read as a number with an exponent; for codes use \(option(.string))")
         }
         if tally(.rounded).count > 0 {
-            findings.append("has \(counted(.rounded, "number")) rounded to a double; \(option("string")) keeps every digit")
+            findings.append("has \(counted(.rounded, "number")) rounded to a double; \(option(.string)) keeps every digit")
         }
         if tally(.unescaped).count > 0 {
             findings.append(

@@ -21,6 +21,12 @@ struct ColumnPath {
         }
     }
 
+    /// The top-level field of this name, even if it has dots.
+    init(literal name: String) {
+        self.name = name
+        segments = [Segment(name: name, index: nil)]
+    }
+
     /// The one value that the path names.
     func value(in document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         var value: UnsafeRawBufferPointer = document

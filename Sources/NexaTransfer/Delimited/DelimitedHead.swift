@@ -16,8 +16,9 @@ struct DelimitedHead {
     private(set) var remarks: [String] = []
     /// Lines that may not be data, with the reason.
     private(set) var suspects: [UInt64: String] = [:]
-
-    private let form: TextForm
+    private(set) var numericColumns = NumericColumns()
+    /// The given form, with the line ends that the rows show.
+    private(set) var form: TextForm
 
     init(_ input: InputPlan, _ form: TextForm, _ window: InputWindow) throws(TransferError) {
         plan = input
@@ -50,27 +51,41 @@ struct DelimitedHead {
         remarks = []
         let (start, startLine) = skipPreamble(text)
         try findDelimiter(UnsafeRawBufferPointer(rebasing: text[start...]), isWhole: isWhole)
-        func sample() -> [RowSample.Row] {
+        func sample(_ form: TextForm) -> RowSample {
             RowSample(
-                text, from: start, firstLine: startLine, isWhole: isWhole, plan, form, leavingOut: plan.leftOut ?? LineNumbers()
-            ).rows
+                text, from: start, firstLine: startLine, isWhole: isWhole, plan, form, leavingOut: plan.leftOut ?? LineNumbers())
         }
-        var rows = sample()
+        let first = sample(form)
+        var rows = first.rows
         if plan.columns.isEmpty, Self.haveSpaces(rows, plan.delimiter) {
             plan.skipsSpaces = true
-            rows = sample()
+            rows = sample(form).rows
+        }
+        if form.lineEnd == 0x0A, plan.kind != .xlsx, rows.contains(where: \.hasUnquotedReturn) {
+            let mixed = TextForm(encoding: form.encoding, lineEnd: 0x0D)
+            // The carriage returns are data, unless every row that they would end is complete.
+            if case let others = sample(mixed).rows, case let counts = Set(others.filter { !$0.isBlank }.map(\.fields.count)),
+                counts.count == 1, counts != [1]
+            {
+                (form, rows) = (mixed, others)
+                remarks.append(InputText.returnRemark)
+            }
         }
         byteCount = start
         rowCount = startLine - 1
         var data = rows[...]
         switch try findHeader(rows, isWhole: isWhole) {
-        case .further: return false
+        case .further:
+            let rest = UnsafeRawBufferPointer(rebasing: text[first.end...])
+            try HeaderRow.checkSize(rest, fieldCount: RowSample.fields(rest, plan, OutputBytes()).count)
+            return false
         case .absent: break
         case .at(let place):
             data = rows[(place + 1)...]
             if let rule = data.first, rule.isRule { data = data.dropFirst() }
-            columns = try HeaderRow(rows[place], names: plan.columns, isRaw: plan.cells.hasRawCells, followedBy: Array(data))
-                .columns
+            let header = try HeaderRow(rows[place], plan, followedBy: Array(data))
+            columns = header.columns
+            if let remark = header.remark { remarks.append(remark) }
             let last = rows[data.startIndex - 1]
             byteCount = last.end
             rowCount = last.number
@@ -80,6 +95,7 @@ struct DelimitedHead {
             if columns != rows[place].fields.map(\.text) { plan.foundNames = columns.joined(separator: ",") }
         }
         findForms(Array(data))
+        numericColumns = NumericColumns(plan, columns: columns, rows: Array(data))
         return true
     }
 

@@ -8,6 +8,8 @@ package enum DelimiterDetection {
         case unclear([UInt8])
     }
 
+    /// More than the usual sample can hold.
+    private static let rowCountMax = 1 << 16
     private static let candidates = [",", ";", "\t", "|"].map { (character: Unicode.Scalar) in UInt8(ascii: character) }
 
     /// `usual`: the delimiter of the format, which is preferred. `columnCount`: set if there is no header row and the user has
@@ -66,10 +68,11 @@ package enum DelimiterDetection {
             (row, isFieldStart, hasText) = (none, true, false)
         }
         for byte in text {
+            if rows.count == rowCountMax { return rows }
             if isQuoted {
                 // For a doubled quote, the second one opens the quotes again.
                 if byte == UInt8(ascii: "\"") { (isQuoted, isFieldStart) = (false, true) }
-            } else if byte == lineEnd {
+            } else if byte == lineEnd || byte == 0x0A {
                 finish()
             } else if let place = candidates.firstIndex(of: byte) {
                 row[place] += 1

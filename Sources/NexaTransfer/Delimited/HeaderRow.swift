@@ -2,15 +2,26 @@ import NexaWire
 
 /// The names of the columns from the header row. Throws if the row cannot be a header, with a suggestion which row may be.
 struct HeaderRow {
+    static let columnCountMax = 100_000
+    static let byteCountMax = 4 << 20
     private static let shownColumnCount = 5
 
-    /// "" for a column without a name, which then has no values either.
-    let columns: [String]
+    /// "" for a column with neither a name nor values.
+    private(set) var columns: [String]
+    /// Tells the user which names were made up.
+    private(set) var remark: String?
 
-    /// `names`: the names from --fields, which replace those in the row.
-    init(_ header: RowSample.Row, names: [String] = [], isRaw: Bool = false, followedBy data: [RowSample.Row])
-        throws(RecordProblem)
-    {
+    /// Throws if a row, or its beginning, is too large for a header. Every sender keeps several
+    /// tables of the columns, so this bounds the memory of an import.
+    static func checkSize(_ row: UnsafeRawBufferPointer, fieldCount: Int) throws(RecordProblem) {
+        if fieldCount > columnCountMax { throw RecordProblem("the header row has more than \(columnCountMax) columns") }
+        if row.count > byteCountMax { throw RecordProblem("the header row does not end within \(byteCountMax >> 20) MiB") }
+    }
+
+    /// The names from --fields replace those in the row.
+    init(_ header: RowSample.Row, _ plan: InputPlan, followedBy data: [RowSample.Row]) throws(RecordProblem) {
+        let (names, isRaw) = (plan.columns, plan.cells.hasRawCells)
+        try Self.checkSize(header.bytes, fieldCount: header.fields.count)
         guard String(validating: header.bytes, as: UTF8.self) != nil else {
             throw Self.problem(header, StrayByte.reason(header.bytes) ?? "is not UTF-8")
         }
@@ -30,23 +41,59 @@ struct HeaderRow {
             let advice = better.map { "if line \($0.line) names the columns, pass --header-row \($0.line)" }
             throw Self.problem(header, "is a comment; \(advice ?? "--header-row \(header.line) --fields a gives a name")")
         }
-        let advice = { [columns] in Self.advice(header, data, columns) }
-        let isUsed = { (place: Int) in
-            data.contains { $0.fields.indices.contains(place) && !$0.fields[place].text.trimmed.isEmpty }
-        }
-        if let place = columns.indices.first(where: { columns[$0].isEmpty && isUsed($0) }) {
-            throw Self.problem(header, "has a column without a name, which is column \(place + 1); \(advice())")
-        }
-        if let twice = columns.indices.first(where: { !columns[$0].isEmpty && columns[..<$0].contains(columns[$0]) }) {
+        if names.isEmpty { try nameUnnamed(header, plan, data) }
+        var seen: Set<String> = []
+        if let twice = columns.firstIndex(where: { !$0.isEmpty && !seen.insert($0).inserted }) {
             let name = printable(columns[twice], characterCountMax: 60)
-            throw Self.problem(header, "names a column twice: '\(name)', which is column \(twice + 1) as well; \(advice())")
+            throw Self.problem(
+                header,
+                "names a column twice: '\(name)', which is column \(twice + 1) as well; \(Self.advice(header, data, columns))")
         }
         let wider = data.filter { $0.width > columns.count }
         if let row = wider.first, wider.count * 2 > data.count {
             let count = columns.count == 1 ? "one column" : "\(columns.count) columns"
             throw Self.problem(
-                header, "names \(count), but most rows have more, as line \(row.line) with \(row.width); \(advice())")
+                header,
+                "names \(count), but most rows have more, as line \(row.line) with \(row.width); "
+                    + Self.advice(header, data, columns))
         }
+    }
+
+    /// Names the columns that have values and no name, such as the index that pandas and R write first.
+    /// Throws if the row looks like a title instead, unless the user has chosen it.
+    private mutating func nameUnnamed(_ header: RowSample.Row, _ plan: InputPlan, _ data: [RowSample.Row]) throws(RecordProblem) {
+        // Values after the last name form a column only if most rows have them: a few may have been
+        // shifted by a stray delimiter. A sheet's rows omit their last empty cells.
+        let width = data.map(\.width).max() ?? 0
+        let isWider = data.count { $0.width > columns.count } * 2 > data.count
+        let count = isWider ? max(columns.count, plan.kind == .xlsx ? width : min(width, header.fields.count)) : columns.count
+        var used: Set<Int> = []
+        for row in data {
+            for (place, field) in zip(0..<count, row.fields) where place >= columns.count || columns[place].isEmpty {
+                if !field.text.trimmed.isEmpty { used.insert(place) }
+            }
+        }
+        let unnamed = used.sorted()
+        guard let first = unnamed.first else { return }
+        let firstNamed = columns.firstIndex { !$0.isEmpty } ?? -1
+        let hasBetter = data.prefix(Self.shownColumnCount).contains { $0.width == width && $0.looksLikeNames }
+        let isTitle =
+            unnamed.count { $0 > firstNamed } > columns.count { !$0.isEmpty }
+            || hasBetter && data.count > 1 && data.count(where: \.looksLikeNames) * 2 <= data.count
+        if isTitle && plan.headerLine == nil {
+            throw Self.problem(
+                header,
+                "has a column without a name, which is column \(first + 1); \(Self.advice(header, data, columns)); "
+                    + "--header-row \(header.line) alone numbers such columns")
+        }
+        let taken = Set(columns)
+        columns += repeatElement("", count: count - columns.count)
+        for place in unnamed {
+            columns[place] = "column\(place + 1)"
+            while taken.contains(columns[place]) { columns[place] += "_" }
+        }
+        let list = printable(unnamed.map { "'\(columns[$0])'" }.joined(separator: ", "), characterCountMax: 200)
+        remark = "with \(counted(unnamed.count, "unnamed column")) as \(list) (--header-row with --fields renames columns)"
     }
 
     private static func problem(_ header: RowSample.Row, _ what: String) -> RecordProblem {
@@ -67,7 +114,8 @@ struct HeaderRow {
     /// The names in the header, with replacements for missing and repeated ones.
     private static func proposal(_ columns: [String], _ width: Int) -> String {
         var names: [String] = []
-        for place in 0..<max(columns.count, width) {
+        // More names than these do not fit in the message.
+        for place in 0..<min(max(columns.count, width), 101) {
             let own = columns.indices.contains(place) ? columns[place] : ""
             let isGood = !own.isEmpty && !names.contains(own) && !own.contains(",") && !own.contains("'")
             names.append(isGood ? own : "column\(place + 1)")

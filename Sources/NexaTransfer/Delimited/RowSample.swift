@@ -1,6 +1,6 @@
 import NexaWire
 
-/// The first complete rows of a delimited file.
+/// The first complete rows of a delimited file: the header row, and a bounded number of other fields.
 struct RowSample {
     struct Field {
         let text: String
@@ -24,11 +24,17 @@ struct RowSample {
         var isBlank: Bool { fields.allSatisfy(\.isEmpty) }
         /// Number of fields up to the last one that is not empty.
         var width: Int { (fields.lastIndex { !$0.isEmpty } ?? -1) + 1 }
+        var hasUnquotedReturn: Bool { fields.contains { !$0.isQuoted && $0.text.utf8.contains(0x0D) } }
         /// The beginning of the row, for messages.
         var excerpt: String { printable(String(decoding: bytes, as: UTF8.self), characterCountMax: 60) }
     }
 
+    /// More than the usual sample can hold, and than a header row with one row of data.
+    private static let fieldCountMax = 3 * HeaderRow.columnCountMax
+
     let rows: [Row]
+    /// The offset after the last row that was examined.
+    let end: Int
 
     /// The rows are valid as long as `text`, whose first line has the number `firstLine`.
     init(
@@ -41,24 +47,32 @@ struct RowSample {
         var at = start
         var line = firstLine
         var number = firstLine - 1
-        while case .record(let range, let next) = cutter.next(in: text, from: at, isWhole: isWhole) {
+        var (fieldCount, hasHeader) = (0, false)
+        while !hasHeader || fieldCount < Self.fieldCountMax,
+            case .record(let range, let next) = cutter.next(in: text, from: at, isWhole: isWhole)
+        {
             let bytes = UnsafeRawBufferPointer(rebasing: text[range])
             let fields = Self.fields(bytes, plan, scratch)
             number += 1
-            if !leftOut.contains(UInt64(line)) {
-                rows.append(Row(line: line, number: number, end: next, bytes: bytes, fields: fields))
+            let row = Row(line: line, number: number, end: next, bytes: bytes, fields: fields)
+            let isHeader = plan.headerLine.map { UInt64(line) >= $0 } ?? !row.isBlank
+            if !leftOut.contains(UInt64(line)) && (isHeader || fieldCount < Self.fieldCountMax) {
+                rows.append(row)
+                fieldCount += fields.count
+                hasHeader = hasHeader || isHeader
             }
             line += form.lineCount(UnsafeRawBufferPointer(rebasing: text[at..<next]))
             at = next
         }
         self.rows = rows
+        end = at
     }
 
-    /// The fields up to the first one with invalid quotes.
+    /// The fields up to the first one with invalid quotes, and at most one more than a header may have.
     static func fields(_ row: UnsafeRawBufferPointer, _ plan: InputPlan, _ scratch: OutputBytes) -> [Field] {
         var walk = DelimitedFields(row, delimiter: plan.delimiter, skipsSpaces: plan.skipsSpaces, scratch: scratch)
         var fields: [Field] = []
-        while let field = try? walk.next() {
+        while fields.count <= HeaderRow.columnCountMax, let field = try? walk.next() {
             fields.append(Field(text: String(decoding: field.bytes, as: UTF8.self), isQuoted: field.isQuoted))
         }
         return fields

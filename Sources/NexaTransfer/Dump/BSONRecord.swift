@@ -26,17 +26,29 @@ enum BSONRecord {
         return true
     }
 
-    /// Appends the document as MessagePack.
-    static func encode(_ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, into output: OutputBytes)
-        throws(RecordProblem)
-    {
+    /// Whether a document is a bucket of a time-series collection, which holds many measurements by column.
+    static func isTimeSeriesBucket(_ record: UnsafeRawBufferPointer) -> Bool {
+        let output = OutputBytes()
+        try? encode(record, depthMax: nestingDepthMax, types: .keptTypes, TypeScan(keepsTypes: true), into: output)
+        guard let control = RecordEncoder.find("control", in: output.bytes) else { return false }
+        return withExtendedLifetime(output) {
+            RecordEncoder.find("data", in: output.bytes).map { MessagePackReader($0).nextKind == .map } == true
+                && ["version", "min", "max"].allSatisfy { RecordEncoder.find($0, in: control) != nil }
+                && RecordEncoder.find("min", in: control).map { MessagePackReader($0).nextKind == .map } == true
+        }
+    }
+
+    /// Appends the document as MessagePack, and notes its conversions in `scan`.
+    static func encode(
+        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ scan: TypeScan, into output: OutputBytes
+    ) throws(RecordProblem) {
         guard let json = json(record) else { throw RecordProblem("it is not valid BSON, or has a string that is not UTF-8") }
         defer { bson_free(json.baseAddress) }
-        do throws(JSONError) {
-            try JSONParser.parse(UnsafeRawBufferPointer(json), into: output, depthMax: depthMax, extensions: types)
+        do throws(RecordProblem) {
+            try JSONRecord.encode(UnsafeRawBufferPointer(json), depthMax: depthMax, types: types, scan, into: output)
         } catch {
             // An offset in the JSON means nothing to the user.
-            throw RecordProblem(JSONFault.problem(error, in: UnsafeRawBufferPointer(json)).reason)
+            throw RecordProblem(error.reason)
         }
     }
 

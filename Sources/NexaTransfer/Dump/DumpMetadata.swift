@@ -30,16 +30,21 @@ package struct DumpMetadata {
         return ["", ".gz", ".zst"].map { name.dropLast(5) + ".metadata.json" + $0 }
     }
 
-    /// Reads the metadata of a dump; nil if there is no such file.
-    package static func read(beside dump: String) throws(TransferError) -> DumpMetadata? {
+    /// Reads the metadata of a dump; nil if there is no such file. Its values are converted like those
+    /// of the documents, so that they still equal them.
+    package static func read(beside dump: String, keepsTypes: Bool) throws(TransferError) -> DumpMetadata? {
         guard let path = paths(beside: dump).first(where: { access($0, F_OK) == 0 }) else { return nil }
         let window = try InputWindow(path: path)
         try window.fill(to: byteCountMax)
-        let bytes = OutputBytes()
-        guard window.isAtEnd, (try? JSONParser.parse(window.bytes, into: bytes, extensions: .mongoTypes)) != nil,
-            let value = try? MessagePackValue(decoding: bytes.bytes), let metadata = DumpMetadata(value)
-        else { throw .unusable("\(path) is not the metadata of mongodump; --no-index-restore imports the documents without it") }
-        return metadata
+        func parse(_ types: JSONExtensions) -> DumpMetadata? {
+            let bytes = OutputBytes()
+            guard window.isAtEnd, (try? JSONParser.parse(window.bytes, into: bytes, extensions: types)) != nil else { return nil }
+            return (try? MessagePackValue(decoding: bytes.bytes)).flatMap { DumpMetadata($0) }
+        }
+        if let metadata = parse(keepsTypes ? .keptTypes : .mongoTypes) { return metadata }
+        let problem =
+            parse(.keptTypes) == nil ? "is not the metadata of mongodump" : "has a decimal that only --keep-types can store"
+        throw .unusable("\(path) \(problem); --no-index-restore imports the documents without it")
     }
 
     private init?(_ metadata: MessagePackValue) {
@@ -152,7 +157,8 @@ package struct DumpMetadata {
     }
 
     private static func number(_ value: MessagePackValue) -> Double? {
-        if case .double(let number) = value { number } else { value.intValue.map { Double($0) } }
+        guard case .ext(ExtensionType.decimal, let body) = value else { return value.doubleValue }
+        return body.withUnsafeBytes { Decimal128(body: $0) }.flatMap { Double($0.text) }
     }
 
     private static func shown(_ value: MessagePackValue) -> String {

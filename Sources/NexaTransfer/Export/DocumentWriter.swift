@@ -4,7 +4,7 @@ import NexaWire
 struct DocumentWriter {
     private let format: TransferFormat
     private let delimiter: UInt8
-    private let columns: [ColumnPath]
+    let columns: [ColumnPath]
     /// Nil if the documents arrive as they are to be written, or become rows.
     private let selection: FieldSelection?
     private let hasByteOrderMark: Bool
@@ -15,16 +15,19 @@ struct DocumentWriter {
     private(set) var formulaCount: UInt64 = 0
     /// The requested fields that no document has had so far.
     private(set) var missingFields: [ColumnPath]
+    private(set) var census: ExportCensus
     private let scratch = OutputBytes()
     private let selected: OutputBytes = OutputBytes()
 
-    init(_ plan: ExportPlan) {
+    /// `foundFields`: the columns of a delimited file for which the plan has none.
+    init(_ plan: ExportPlan, foundFields: [String]? = nil) {
         format = plan.format
         delimiter = plan.delimiter
         hasByteOrderMark = plan.hasByteOrderMark
         hasRawCells = plan.hasRawCells
-        columns = plan.fields.map(ColumnPath.init)
-        missingFields = columns
+        missingFields = plan.fields.map { ColumnPath($0) }
+        columns = foundFields?.map(ColumnPath.init(literal:)) ?? missingFields
+        census = ExportCensus(columnCount: columns.count)
         selection = plan.selectsFields && !plan.format.isDelimited ? FieldSelection(columns) : nil
         if plan.isExtendedJSON { style.forms = .mongoDB }
     }
@@ -46,6 +49,7 @@ struct DocumentWriter {
         try selection?.write(received, into: selected)
         let document: UnsafeRawBufferPointer = selection == nil ? received : selected.bytes
         if !missingFields.isEmpty { missingFields.removeAll { $0.exists(in: document) } }
+        if format == .json || format == .jsonl { try census.add(json: document) }
         switch format {
         case .msgpack: output.writeRaw(document)
         case .jsonl:
@@ -58,9 +62,9 @@ struct DocumentWriter {
         case .csv, .tsv:
             for (index, column) in columns.enumerated() {
                 if index > 0 { output.appendU8(delimiter) }
-                if let value = column.value(in: document) ?? array(at: column, in: document) {
-                    try writeField(value, into: output)
-                }
+                let value = column.value(in: document) ?? array(at: column, in: document)
+                try census.add(cell: value, column: index)
+                if let value { try writeField(value, into: output) }
             }
             output.appendU8(UInt8(ascii: "\n"))
         default: preconditionFailure("the other formats are only read")

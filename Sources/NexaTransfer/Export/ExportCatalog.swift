@@ -3,21 +3,12 @@ import NexaWire
 
 /// What an export asks the node about its collection, apart from the documents.
 struct ExportCatalog {
-    private static let indexOptions: Set<String?> = [
-        "name", "keys", "unique", "sparse", "filters", "expire_after", "vector", "text", "collation",
-    ]
-
     let plan: ExportPlan
     let connection: ClientConnection
 
-    /// The payloads of the CREATE_INDEX requests that recreate the collection's indexes.
-    func indexes() throws(ClientError) -> [MessagePackValue] {
-        let target: [MessagePackValue.Entry] = [
-            .init("database", .string(plan.database)), .init("collection", .string(plan.collection)),
-        ]
-        let listed: [MessagePackValue] = try connection.request(.listIndexes, .map(target)).payload["indexes"]?.arrayValue ?? []
-        return listed.filter { $0["state"]?.stringValue != "failed" }.map { index in
-            .map(target + (index.mapValue ?? []).filter { Self.indexOptions.contains($0.key.stringValue) })
+    func read() throws(ClientError) -> CollectionCatalog {
+        try CollectionCatalog(database: plan.database, collection: plan.collection) { type, payload throws(ClientError) in
+            try connection.request(type, payload).payload
         }
     }
 

@@ -9,11 +9,15 @@ package struct ExportSummary: Sendable {
     package var formulas: UInt64
     /// The requested fields that no exported document has.
     package var missingFields: [String]
-    /// The indexes, which the file does not contain, as payloads of CREATE_INDEX.
-    package var indexes: [MessagePackValue]
+    /// Messages about the types that the file does not show.
+    package var typeNotes: [String]
+    /// What the file does not contain.
+    package var catalog: CollectionCatalog
     package var elapsed: Duration
     /// The export was stopped, and there is no file.
     package var isStopped: Bool
+
+    package var indexes: [MessagePackValue] { catalog.indexes }
 }
 
 /// Writes the result of a query to a file. All documents are from one snapshot. Used by one thread.
@@ -22,6 +26,8 @@ package struct Exporter {
     private let connection: ClientConnection
     private var writer: DocumentWriter
     private var documents: UInt64 = 0
+    /// Receives the documents until the columns are known; nil if they are.
+    private var spool: DocumentSpool?
 
     package init(_ plan: ExportPlan, _ endpoint: Endpoint, _ options: ClientConnection.Options) throws(TransferError) {
         var options = options
@@ -38,18 +44,22 @@ package struct Exporter {
     package mutating func run(_ tick: (UInt64, Duration) -> Bool) throws(TransferError) -> ExportSummary {
         let began = ContinuousClock.now
         let catalog: ExportCatalog = ExportCatalog(plan: plan, connection: connection)
-        let indexes: [MessagePackValue] = try client { () throws(ClientError) in try catalog.indexes() }
+        let omitted = try client { () throws(ClientError) in try catalog.read() }
+        if plan.format.isDelimited && plan.fields.isEmpty { spool = try DocumentSpool() }
         let file = try ExportFile(path: plan.path, compression: plan.compression)
         do throws(TransferError) {
-            writer.begin(file.buffer)
-            let isWhole = try copy(to: file) { documents in tick(documents, .now - began) }
+            if spool == nil { writer.begin(file.buffer) }
+            var isWhole = try copy(to: file) { documents in tick(documents, .now - began) }
             // Checked after the query, so that a collection that is dropped meanwhile is noticed too.
             if isWhole && documents == 0 { try client { () throws(ClientError) in try catalog.requireCollection() } }
+            if isWhole { isWhole = try copySpool(to: file) { documents in tick(documents, .now - began) } }
             writer.end(file.buffer)
             if isWhole { try file.finish() } else { file.abandon() }
             return ExportSummary(
                 documents: documents, bytes: file.byteCount, formulas: writer.formulaCount,
-                missingFields: documents == 0 ? [] : writer.missingFields.map(\.name), indexes: indexes, elapsed: .now - began,
+                missingFields: documents == 0 ? [] : writer.missingFields.map(\.name),
+                typeNotes: writer.census.notes(plan, columns: writer.columns.map(\.name)), catalog: omitted,
+                elapsed: .now - began,
                 isStopped: !isWhole)
         } catch {
             file.abandon()
@@ -89,6 +99,20 @@ package struct Exporter {
         }
     }
 
+    /// Writes the spooled documents, if there is a spool. False if `goOn` ended the export early.
+    private mutating func copySpool(to file: ExportFile, _ goOn: (UInt64) -> Bool) throws(TransferError) -> Bool {
+        guard let spool = spool.take() else { return true }
+        writer = DocumentWriter(plan, foundFields: spool.fields)
+        writer.begin(file.buffer)
+        let total = documents
+        documents = 0
+        while let chunk = try spool.next() {
+            try write(chunk, to: file)
+            guard goOn(total) else { return false }
+        }
+        return true
+    }
+
     private static var unreadable: TransferError { .client(.protocolViolation("malformed response")) }
 
     private static func stream(_ payload: UnsafeRawBufferPointer) throws(TransferError) -> MessagePackValue {
@@ -102,12 +126,14 @@ package struct Exporter {
         var reader = MessagePackReader(UnsafeRawBufferPointer(start: list.ptr, count: list.len))
         do throws(MessagePackError) {
             for _ in 0..<(try reader.readArrayHeader()) {
-                try writer.write(try reader.readRawValue(), into: file.buffer)
+                let document = try reader.readRawValue()
+                if let spool { try spool.noteFields(of: document) } else { try writer.write(document, into: file.buffer) }
                 documents += 1
             }
         } catch {
             throw Self.unreadable
         }
+        try spool?.append(payload)
         try file.flushIfFull()
     }
 

@@ -2,9 +2,8 @@ import NexaWire
 
 /// Writes the BATCH_WRITE requests for a batch: its documents, in parts that are much smaller than the largest frame.
 ///
-/// Invariant: the parts depend only on the batch, the plan and the node's largest frame, so each part has the same bytes and
-/// the same `op_id` whenever it is sent.
-/// Used by one thread.
+/// Invariant: the parts depend only on the batch, its matched ids, the plan and the node's largest
+/// frame, so a part has the same bytes whenever it is sent with the same `op_id`. Used by one thread.
 struct BatchRequest {
     /// The limit of a part, unless it consists of one document.
     static let partByteCount = 2 << 20
@@ -59,7 +58,7 @@ struct BatchRequest {
             }
             let start = documents.byteCount
             do throws(RecordProblem) {
-                let id = try append(record, number: batch.firstRecord + UInt64(index))
+                let id = try append(index, of: batch)
                 if documents.byteCount > partByteCountMax && !part.records.isEmpty {
                     documents.truncate(to: start)
                     part.next = index
@@ -82,13 +81,14 @@ struct BatchRequest {
                 }
                 if InputFindings.hasOwnTimes(document) { batch.outcome.findings.hasOwnTimes = true }
                 part.records.append(UInt32(index))
-                encoder.countCells(index, of: batch)
+                encoder.count(index, of: batch)
                 if let id { part.ids.append(id) }
             } catch {
                 reject(index, of: batch, error)
             }
         }
         batch.outcome.findings.dateColumns = encoder.dateColumns
+        batch.outcome.findings.matchedIDCount = batch.matchedIDs.count
         return part
     }
 
@@ -111,18 +111,36 @@ struct BatchRequest {
         var ids = first.ids
         for index in first.next..<batch.records.count where !encoder.isBlank(batch.record(index)) {
             scratch.removeAll()
-            let number = batch.firstRecord + UInt64(index)
-            if let id = try? encoder.encode(batch.record(index), number: number, into: scratch) { ids.append(id) }
+            if let id = try? encode(index, of: batch, into: scratch) { ids.append(id) }
         }
         ids.sort()
         return ids
     }
 
+    /// The records whose ids have a counterpart of one of these types. Parses the batch once more.
+    func counterparts(in batch: RecordBatch, among types: IDTypes) -> [(index: Int, id: DocumentKey, counterpart: DocumentKey)] {
+        batch.records.indices.compactMap { index in
+            scratch.removeAll()
+            guard batch.notes[index] == nil, !encoder.isBlank(batch.record(index)),
+                (try? encoder.encode(batch.record(index), number: 0, into: scratch)) != nil, !encoder.hasExactID,
+                let id = RecordEncoder.key(of: scratch.bytes)
+            else { return nil }
+            return IDMatching.counterpart(of: id, among: types).map { (index, id, $0) }
+        }
+    }
+
     /// Returns the hash of the record's own id.
-    private func append(_ record: UnsafeRawBufferPointer, number: UInt64) throws(RecordProblem) -> UInt64? {
-        if plan.mode == .insert { return try encoder.encode(record, number: number, into: documents) }
+    private func encode(_ index: Int, of batch: RecordBatch, into output: OutputBytes) throws(RecordProblem) -> UInt64? {
+        try encoder.encode(
+            batch.record(index), number: batch.firstRecord + UInt64(index),
+            matchedID: batch.matchedIDs.isEmpty ? nil : batch.matchedIDs[index], into: output)
+    }
+
+    /// Returns the hash of the record's own id.
+    private func append(_ index: Int, of batch: RecordBatch) throws(RecordProblem) -> UInt64? {
+        if plan.mode == .insert { return try encode(index, of: batch, into: documents) }
         scratch.removeAll()
-        let id = try encoder.encode(record, number: number, into: scratch)
+        let id = try encode(index, of: batch, into: scratch)
         if plan.mode == .replace {
             documents.writeMapHeader(2)
             documents.writeString("op")
@@ -155,7 +173,8 @@ struct BatchRequest {
         output.writeString("collection")
         output.writeString(plan.collection)
         output.writeString("op_id")
-        (batch.rewrite == .underway ? rewriteID : importID).writeOperationID(batch: batch.number, part: part.number, into: output)
+        (batch.rewrite == .underway ? rewriteID : importID).varied(forMatched: batch.matchedIDs.keys)
+            .writeOperationID(batch: batch.number, part: part.number, into: output)
         output.writeString("atomic")
         output.writeBool(false)
         output.writeString("ordered")
@@ -180,7 +199,7 @@ struct BatchRequest {
     func document(_ index: Int, of batch: RecordBatch) -> MessagePackValue? {
         scratch.removeAll()
         // After an error `scratch` is empty, which is no value.
-        _ = try? encoder.encode(batch.record(index), number: batch.firstRecord + UInt64(index), into: scratch)
+        _ = try? encode(index, of: batch, into: scratch)
         return try? MessagePackValue(decoding: scratch.bytes)
     }
 }

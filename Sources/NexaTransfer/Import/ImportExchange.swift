@@ -25,6 +25,7 @@ final class ImportExchange: @unchecked Sendable {
     private var cells: CellCensus = CellCensus()
     private var found: InputFindings = InputFindings()
     private var writtenID: DocumentKey?
+    private var idTypes: IDTypes?
     private var failure: TransferError?
     private var isClosed = false
     private var stopping = false
@@ -176,6 +177,11 @@ final class ImportExchange: @unchecked Sendable {
     var sampleID: DocumentKey? { condition.withLock { writtenID } }
 
     func noteWritten(id: DocumentKey) { condition.withLock { writtenID = writtenID ?? id } }
+
+    /// The result of `IDMatching.storedTypes` before the first write; nil until it is known.
+    var storedIDTypes: IDTypes? { condition.withLock { idTypes } }
+
+    func noteStored(_ types: IDTypes?) { condition.withLock { idTypes = idTypes ?? types } }
 
     // MARK: Stopping
 

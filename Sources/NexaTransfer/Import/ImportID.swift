@@ -1,3 +1,4 @@
+import CSupport
 import Glibc
 import NexaWire
 
@@ -26,6 +27,16 @@ package struct ImportID: Equatable, Sendable {
 
     package var text: String {
         bytes.map { byte in String(byte >> 4, radix: 16) + String(byte & 15, radix: 16) }.joined()
+    }
+
+    private init(bytes: [UInt8]) { self.bytes = bytes }
+
+    /// The id for the `op_id`s of a batch in which these records have matched ids. The node refuses
+    /// an `op_id` with other bytes than before, and the matches may differ when a batch is resent.
+    func varied(forMatched records: some Collection<Int>) -> ImportID {
+        guard !records.isEmpty else { return self }
+        let hash = records.sorted().withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
+        return ImportID(bytes: bytes[..<8] + withUnsafeBytes(of: hash) { zip(bytes[8...], $0).map { $0 ^ $1 } })
     }
 
     /// Writes the `op_id` of a part of a batch. A batch has fewer than 2^20 parts, because each part has at least one document.

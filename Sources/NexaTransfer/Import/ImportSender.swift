@@ -22,6 +22,7 @@ final class ImportSender {
     private let importID: ImportID
     private let exchange: ImportExchange
     private let request: BatchRequest
+    private let matching: IDMatching
     private let topology: Topology
     /// The node of the last connection, and the failure that ended it.
     private var endpoint: Endpoint
@@ -50,6 +51,7 @@ final class ImportSender {
         self.topology = topology
         endpoint = leader
         backoff = Backoff(.bulkWrite, limit: .seconds(plan.retrySeconds))
+        matching = IDMatching(plan, columns: columns)
         request = BatchRequest(plan, columns: columns, importID: importID)
     }
 
@@ -104,6 +106,7 @@ final class ImportSender {
     private func send(_ batch: RecordBatch) throws(TransferError) {
         if pace.nanoseconds > 0 { exchange.pause(nanoseconds: pace.nanoseconds) }
         let connection = try connected()
+        try matchIDs(of: batch, connection)
         batch.outcome = BatchOutcome()
         doubts.removeAll()
         var part = try prepare(batch, after: nil)
@@ -129,6 +132,18 @@ final class ImportSender {
             }
             part = next
         }
+    }
+
+    /// Costs nothing unless the collection had ids of a type to match when the import began. The
+    /// first sender to learn these types does so before any sender writes.
+    private func matchIDs(of batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) {
+        if exchange.storedIDTypes == nil {
+            exchange.noteStored(try client { () throws(ClientError) in try matching.storedTypes(connection) })
+        }
+        guard let types = exchange.storedIDTypes, !types.isEmpty else { return }
+        let candidates = request.counterparts(in: batch, among: types)
+        while !candidates.isEmpty && !sent.isEmpty { try receive() }
+        batch.matchedIDs = try client { () throws(ClientError) in try matching.matches(candidates, connection) }
     }
 
     private func settle(_ batch: RecordBatch) throws(TransferError) {

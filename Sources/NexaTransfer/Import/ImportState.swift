@@ -51,6 +51,7 @@ package struct ImportState: Equatable, Sendable {
             let value: MessagePackValue = [
                 "server_ids": .array(target.serverIDs.map { .string($0) }),
                 "sample_id": target.sampleID?.value ?? .null,
+                "id_types": target.idTypes.map { .int(Int64($0.rawValue)) } ?? .null,
             ]
             fields = .map(entries + [.init("target", value)])
         }
@@ -119,6 +120,7 @@ package struct ImportState: Equatable, Sendable {
         rewriteBefore = number("rewrite_before") ?? 0
         target.serverIDs = fields["target"]?["server_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
         target.sampleID = fields["target"]?["sample_id"].flatMap { DocumentKey($0) }
+        target.idTypes = number("target", "id_types", max: 255).map { IDTypes(rawValue: UInt8($0)) }
         func part(_ name: String) -> RejectsFile.Mark.Part? {
             guard let inode = fields["rejects"]?[name]?["inode"], let byteCount = number("rejects", name, "bytes") else {
                 return nil

@@ -93,11 +93,16 @@ package final class Importer {
 
     /// What this run found in the records: mixed types, and values that were changed or not stored.
     package var warnings: [String] {
-        let times: String =
-            "warning: the input's _created_at and _updated_at are not stored, because the node sets these fields; "
-            + "rename them to keep their values"
-        return exchange.census.warnings(columns: source.columns) + (exchange.findings.hasOwnTimes ? [times] : [])
+        let findings = exchange.findings
+        var numeric = source.numericColumns
+        if findings.matchedIDCount > 0 { numeric.columns.removeAll { $0.name == "_id" } }
+        let hasStored = isDryRun || exchange.mayHaveWritten
+        return exchange.census.warnings(columns: source.columns) + findings.warnings
+            + (hasStored ? numeric.warning.map { [$0] } ?? [] : [])
     }
+
+    /// Whether this run has stored a UUID as a string.
+    package var hasConvertedUUIDs: Bool { exchange.findings.conversions[.uuid] > 0 }
 
     /// The columns of a sheet in which this run found a date cell.
     package var dateColumns: [String] { exchange.findings.dateColumns.sorted().map { source.columns[$0] } }
@@ -146,6 +151,7 @@ package final class Importer {
         exchange = ImportExchange(
             batchCount: plan.connections * 4 + 2, ledger: ImportLedger(position: state.position, counts: state.counts),
             rejects: rejects, keepsOnError: plan.onError == .continue || isDryRun)
+        exchange.noteStored(state.target.idTypes)
     }
 
     private static func stateFile(_ plan: ImportPlan, _ source: BatchSource) throws(TransferError) -> StateFile? {
@@ -164,7 +170,10 @@ package final class Importer {
     }
 
     /// Imports until the end of the input, a failure, or `tick` answers false. `tick` is called ten times a second.
-    package func run(_ tick: (ImportProgress) -> Bool) throws(TransferError) -> ImportSummary {
+    /// `didDrop` receives the catalog of the collection as soon as that is dropped.
+    package func run(didDrop: (CollectionCatalog) -> Void = { _ in }, _ tick: (ImportProgress) -> Bool) throws(TransferError)
+        -> ImportSummary
+    {
         var leader: Endpoint = endpoint
         if !isDryRun {
             do throws(TransferError) {
@@ -175,7 +184,7 @@ package final class Importer {
                 if case .interrupted = error { end = .stopped }
                 return ImportSummary(end: end, progress: try progress(), rejects: [], isResumable: false, endedInCheck: true)
             }
-            leader = try begin()
+            leader = try begin(didDrop)
             try record(sending: max(state.mayBeSent, state.position.batch + Self.leaseBatchCount))
         }
         let threads = startSenders(leader)
@@ -291,12 +300,17 @@ package final class Importer {
     }
 
     /// Drops the collection if requested. Returns the leader if it is known, otherwise the node.
-    private func begin() throws(TransferError) -> Endpoint {
+    private func begin(_ didDrop: (CollectionCatalog) -> Void) throws(TransferError) -> Endpoint {
         let connection = try connect()
         if stateFile != nil {
             state.target.serverIDs = try client { () throws(ClientError) in try ImportTarget.serverIDs(connection) }
         }
         if drops {
+            let catalog = try client { () throws(ClientError) in
+                try CollectionCatalog(database: plan.database, collection: plan.collection) { type, payload throws(ClientError) in
+                    try connection.request(type, payload).payload
+                }
+            }
             // Proves that the state can be saved. A run that resumes from this one drops the collection, too.
             try record(sending: 0)
             // The node refuses a write concern that it cannot meet before it drops anything.
@@ -307,6 +321,7 @@ package final class Importer {
                 try? forget(restoring: false)
                 throw error
             }
+            didDrop(catalog)
         }
         let node = try client { () throws(ClientError) in try connection.usable() }
         return node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
@@ -387,6 +402,7 @@ package final class Importer {
         (state.position, state.counts, state.rejects) = try exchange.standing(syncing: true)
         state.mayBeSent = max(mayBeSent, state.position.batch)
         state.target.sampleID = state.target.sampleID ?? exchange.sampleID
+        state.target.idTypes = exchange.storedIDTypes
         if plan.mode != .insert && state.position.batch > began.position.batch { state.rewriteBefore = doubtful }
         try stateFile.write(state)
         lastRecorded = .now

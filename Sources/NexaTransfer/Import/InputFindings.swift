@@ -8,11 +8,31 @@ struct InputFindings: Sendable {
     var brokenQuote: Reject?
     /// The columns of a sheet that have a date cell.
     var dateColumns: Set<Int> = []
+    var conversions = Conversions()
+    /// The number of records that took the id of a stored document (`IDMatching`).
+    var matchedIDCount = 0
 
     mutating func merge(_ other: InputFindings) {
         hasOwnTimes = hasOwnTimes || other.hasOwnTimes
         if let reject = other.brokenQuote, reject.record < brokenQuote?.record ?? .max { brokenQuote = reject }
         dateColumns.formUnion(other.dateColumns)
+        conversions.merge(other.conversions)
+        matchedIDCount += other.matchedIDCount
+    }
+
+    var warnings: [String] {
+        var warnings = conversions.warnings
+        if matchedIDCount > 0 {
+            warnings.append(
+                "matched \(counted(matchedIDCount, "record")) to existing documents that have the same _id in another type; "
+                    + "the documents keep their ids")
+        }
+        if hasOwnTimes {
+            warnings.append(
+                "warning: the input's _created_at and _updated_at are not stored, because the node sets these fields; "
+                    + "rename them to keep their values")
+        }
+        return warnings
     }
 
     static func hasOwnTimes(_ document: UnsafeRawBufferPointer) -> Bool {

@@ -25,6 +25,7 @@ final class BatchSource {
     let identity: InputIdentity
     /// Remarks for the user about unusual properties of the input.
     let remarks: [String]
+    let numericColumns: NumericColumns
     var file: InputFile { window.input }
     var isCompressed: Bool { window.isCompressed }
     /// The size of the content; nil if only reading it can tell.
@@ -39,15 +40,16 @@ final class BatchSource {
         identity = InputIdentity(file.status, beginning: window.bytes)
         let text = try InputText(input, window)
         let head = try InputHead(text.plan, text.form, window)
-        let lineCount = text.form.lineCount(UnsafeRawBufferPointer(rebasing: window.bytes[..<head.byteCount]))
+        let lineCount = head.form.lineCount(UnsafeRawBufferPointer(rebasing: window.bytes[..<head.byteCount]))
         window.consume(head.byteCount)
         plan = head.plan
-        form = text.form
-        rowNotes = RowNotes(head.plan, suspects: head.suspects, text.form)
+        form = head.form
+        rowNotes = RowNotes(head.plan, suspects: head.suspects, head.form)
         remarks = text.remarks + head.remarks
         columns = head.columns
+        numericColumns = head.numericColumns
         note = head.note ?? window.sheet?.note
-        cutter = RecordCutter(head.shape, isFirst: true, lineEnd: text.form.lineEnd ?? 10)
+        cutter = RecordCutter(head.shape, isFirst: true, lineEnd: head.form.lineEnd ?? 10)
         position = ImportPosition(
             batch: 0, offset: window.offset, record: UInt64(head.recordCount) + 1,
             line: form.lineEnd == nil ? nil : UInt64(lineCount) + 1)

@@ -2,6 +2,7 @@ import NexaWire
 
 /// Determines the encoding and the line ends of an input from its first bytes, for all formats.
 struct InputText {
+    static let returnRemark = "with a carriage return as the end of a line"
     /// The largest document of MongoDB.
     private static let bsonByteCountMax = 16 << 20
 
@@ -37,25 +38,26 @@ struct InputText {
             throw .unusable(
                 "\(window.name) holds JSON: pass --format jsonl when each line is a document, and --format json otherwise")
         }
-        guard Self.endsLinesWithReturn(window.bytes.prefix(InputIdentity.prefixByteCountMax)) else { return }
+        let beginning = window.bytes.prefix(InputIdentity.prefixByteCountMax)
+        guard Self.endsLinesWithReturn(beginning, isTable: input.format.isDelimited) else { return }
         form.lineEnd = UInt8(ascii: "\r")
-        if input.format != .json { remarks.append("with a carriage return as the end of a line") }
+        if input.format != .json { remarks.append(Self.returnRemark) }
     }
 
-    /// Whether lines end with a carriage return, as on old Macs: there are carriage returns outside quotes, and no line feeds.
-    /// One at the very end does not count.
-    private static func endsLinesWithReturn(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {
+    /// Whether a carriage return by itself ends a line, as on old Macs: one precedes the first line
+    /// feed outside quotes. In JSON it may be white space, so that line feed must end the text.
+    private static func endsLinesWithReturn(_ text: Slice<UnsafeRawBufferPointer>, isTable: Bool) -> Bool {
         var isQuoted = false
         var hasReturn = false
-        for byte in text.dropLast() {
+        for (byte, next) in zip(text, text.dropFirst()) {
             switch byte {
             case UInt8(ascii: "\""): isQuoted.toggle()
-            case UInt8(ascii: "\n") where !isQuoted: return false
-            case UInt8(ascii: "\r") where !isQuoted: hasReturn = true
+            case UInt8(ascii: "\n") where !isQuoted: return hasReturn && isTable
+            case UInt8(ascii: "\r") where !isQuoted && next != UInt8(ascii: "\n"): hasReturn = true
             default: break
             }
         }
-        return hasReturn && text.last != UInt8(ascii: "\n")
+        return hasReturn
     }
 
     private static func encoding(

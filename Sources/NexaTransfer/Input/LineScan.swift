@@ -7,12 +7,13 @@ struct LineScan {
     let window: UnsafeRawBufferPointer
     /// Whether the input ends with the window.
     let isWhole: Bool
-    /// A line feed, which may follow a carriage return, or the carriage return of old Macs.
+    /// A line feed, which may follow a carriage return; or a carriage return, and then line feeds end
+    /// lines as well.
     let lineEnd: UInt8
 
     func line(from start: Int) -> Cut {
-        if let end = find(lineEnd, from: start) { return record(start, lineEnd: end) }
-        return remainder(from: start)
+        let end = lineEnd == 0x0A ? find(lineEnd, from: start) : window[start...].firstIndex { $0 == 0x0D || $0 == 0x0A }
+        return end.map { record(start, lineEnd: $0) } ?? remainder(from: start)
     }
 
     /// A row: one line, or several if there are line breaks within quotes. `skipsSpaces`: a quoted field may begin with spaces.
@@ -21,7 +22,7 @@ struct LineScan {
         var isFieldStart = true
         while at < window.count {
             let byte = window[at]
-            if byte == lineEnd { return record(start, lineEnd: at) }
+            if byte <= 0x0D && (byte == 0x0A || byte == lineEnd) { return record(start, lineEnd: at) }
             at += 1
             if byte == delimiter {
                 isFieldStart = true
@@ -47,7 +48,13 @@ struct LineScan {
         return nil
     }
 
-    private func record(_ start: Int, lineEnd end: Int) -> Cut { .record(withoutReturn(start, end), next: end + 1) }
+    private func record(_ start: Int, lineEnd end: Int) -> Cut {
+        if window[end] == 0x0A { return .record(withoutReturn(start, end), next: end + 1) }
+        // CR LF is one line end. So is CR CR LF, which arises when Windows translates CR LF again.
+        let feed = end + 1 < window.count && window[end + 1] == 0x0D ? end + 2 : end + 1
+        guard feed < window.count || isWhole else { return .needsMore }
+        return .record(start..<end, next: feed < window.count && window[feed] == 0x0A ? feed + 1 : end + 1)
+    }
 
     private func withoutReturn(_ start: Int, _ end: Int) -> Range<Int> {
         start..<(end > start && window[end - 1] == UInt8(ascii: "\r") ? end - 1 : end)

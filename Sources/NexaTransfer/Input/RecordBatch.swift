@@ -29,6 +29,8 @@ final class RecordBatch: @unchecked Sendable {
     private(set) var records: ContiguousArray<Record> = []
     /// Notes by the index of the record; most records have none.
     var notes: [Int: Note] = [:]
+    /// The ids of stored documents that records take in place of their own (`IDMatching`), by index.
+    var matchedIDs: [Int: DocumentKey] = [:]
     private let storage = OutputBytes(capacity: 128 << 10)
     private var places = RecordPlaces(.none)
     private var lineEnd: UInt8 = 0x0A
@@ -53,6 +55,7 @@ final class RecordBatch: @unchecked Sendable {
         start = position
         records.removeAll(keepingCapacity: true)
         notes.removeAll()
+        matchedIDs.removeAll()
         storage.removeAll(keepingCapacity: storage.capacityByteCount <= 8 << 20)
         isRepeat = false
         isResentUpdate = false

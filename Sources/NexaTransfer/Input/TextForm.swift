@@ -3,7 +3,7 @@ import NexaWire
 /// The encoding and the line ends of a text.
 struct TextForm: Equatable, Sendable {
     var encoding = TextEncoding.utf8
-    /// The last byte of a line; nil for a format without lines.
+    /// The byte that ends a line, as in `LineScan`; nil for a format without lines.
     var lineEnd: UInt8? = UInt8(ascii: "\n")
 
     /// For MessagePack.
@@ -12,6 +12,7 @@ struct TextForm: Equatable, Sendable {
     /// Counts line ends, sixteen bytes at a time, because one thread does this for the whole input.
     func lineCount(_ text: UnsafeRawBufferPointer) -> Int {
         guard let lineEnd else { return 0 }
+        guard lineEnd == 0x0A else { return Self.mixedLineCount(text) }
         let ends = SIMD16<UInt8>(repeating: lineEnd)
         let one = SIMD16<UInt8>(repeating: 1)
         var count = 0
@@ -28,6 +29,16 @@ struct TextForm: Equatable, Sendable {
             for lane in found.indices { count &+= Int(found[lane]) }
         }
         for byte in text[at...] where byte == lineEnd { count &+= 1 }
+        return count
+    }
+
+    /// Counts each line feed, and each carriage return that is not part of CR LF or CR CR LF.
+    private static func mixedLineCount(_ text: UnsafeRawBufferPointer) -> Int {
+        var (count, returnCount) = (0, 0)
+        for byte in text {
+            if byte == 0x0A { count += 1 - min(returnCount, 2) } else if byte == 0x0D { count += 1 }
+            returnCount = byte == 0x0D ? returnCount + 1 : 0
+        }
         return count
     }
 }

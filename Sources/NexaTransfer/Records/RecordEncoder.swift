@@ -19,6 +19,7 @@ struct RecordEncoder {
     private let depthMax: Int
     private let types: JSONExtensions
     private let keepsTypes: Bool
+    private let scan: TypeScan
 
     /// `depthMax`: the limit for nested lists and maps in a document.
     init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
@@ -29,10 +30,11 @@ struct RecordEncoder {
         vectors = input.vectorRows.map { VectorEncoder($0, field: input.vectorField, ids: input.ids) }
         documentPath = input.documentPath
         self.idField = idField
-        idPath = idField.map(ColumnPath.init)
+        idPath = idField.map { ColumnPath($0) }
         self.importID = importID
         self.depthMax = depthMax
         keepsTypes = input.keepsTypes
+        scan = TypeScan(keepsTypes: input.keepsTypes)
         types = input.keepsTypes ? .keptTypes : .mongoTypes
     }
 
@@ -49,13 +51,17 @@ struct RecordEncoder {
 
     /// Appends the document of record `number`, with an `_id`. After an error `output` is unchanged.
     /// Returns the hash of the id if the record brings one, which other records may have as well.
+    /// `matchedID` takes the place of that id.
     @discardableResult
-    func encode(_ record: UnsafeRawBufferPointer, number: UInt64, into output: OutputBytes) throws(RecordProblem) -> UInt64? {
+    func encode(_ record: UnsafeRawBufferPointer, number: UInt64, matchedID: DocumentKey? = nil, into output: OutputBytes)
+        throws(RecordProblem) -> UInt64?
+    {
         let start = output.byteCount
+        scan.beginRecord()
         do throws(RecordProblem) {
             switch format {
             case .jsonl, .json, .geojson:
-                try JSONRecord.encode(record, depthMax: depthMax, types: types, into: output)
+                try JSONRecord.encode(record, depthMax: depthMax, types: types, scan, into: output)
                 if !documentPath.isEmpty { try JSONRecord.keepDocument(at: documentPath, from: start, in: output) }
             case .csv, .tsv:
                 try delimited.encode(record, into: output)
@@ -63,13 +69,17 @@ struct RecordEncoder {
             case .xlsx:
                 try sheet?.encode(record, into: output)
                 try check(UnsafeRawBufferPointer(rebasing: output.bytes[start...]))
-            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, into: output)
+            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, scan, into: output)
             case .msgpack:
                 output.writeRaw(record)
                 try check(record)
             case .npy, .fvecs: try vectors?.encode(record, number: number, into: output)
             }
-            return try ensureID(number, at: start, output)
+            let hash = try ensureID(number, at: start, output)
+            guard let matchedID, let id = Self.find("_id", in: UnsafeRawBufferPointer(rebasing: output.bytes[start...])) else {
+                return hash
+            }
+            return Self.hash(ofIDAt: Self.replace(id, with: matchedID.value, in: output), output)
         } catch {
             output.truncate(to: start)
             if format.base.isText, format != .xlsx, let reason = StrayByte.reason(record, encoding) {
@@ -80,7 +90,13 @@ struct RecordEncoder {
     }
 
     /// Adds the record that was encoded last to the census of its batch.
-    func countCells(_ index: Int, of batch: RecordBatch) { delimited.count(index, of: batch) }
+    func count(_ index: Int, of batch: RecordBatch) {
+        delimited.count(index, of: batch)
+        for kind in scan.conversions { batch.outcome.findings.conversions[kind] += 1 }
+    }
+
+    /// Whether the id of the record that was encoded last has the same type with any options.
+    var hasExactID: Bool { idField == nil && !format.base.isDelimited && !format.base.isVectors && !scan.hasTypedID }
 
     func quoteFault(in record: UnsafeRawBufferPointer) -> RecordProblem? {
         format == .csv || format == .tsv ? delimited.quoteFault(in: record) : nil
@@ -148,19 +164,27 @@ struct RecordEncoder {
             }
         }
         guard idField != nil, !keepsTypes else { return }
-        let id: MessagePackValue = try id(given, "_id")
-        let start = given.baseAddress! - output.bytes.baseAddress!
-        let rest = [UInt8](output.bytes[(start + given.count)...])
+        Self.replace(given, with: try id(given, "_id"), in: output)
+    }
+
+    /// Replaces a value in `output`, and returns its offset.
+    @discardableResult
+    private static func replace(_ old: UnsafeRawBufferPointer, with new: MessagePackValue, in output: OutputBytes) -> Int {
+        let start = old.baseAddress! - output.bytes.baseAddress!
+        let rest = [UInt8](output.bytes[(start + old.count)...])
         output.truncate(to: start)
-        id.encode(into: output)
+        new.encode(into: output)
         output.append(rest)
+        return start
     }
 
     /// The id for the value of the id field: its text, unless types are kept.
     private func id(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> MessagePackValue {
         guard MessagePackReader(value).nextKind != .float, let key: DocumentKey = DocumentKey(id: value), !key.bytes.isEmpty
         else { throw RecordProblem("'\(name)' is neither a string nor an integer, so it cannot be an id") }
-        return keepsTypes ? key.value : .string(key.description)
+        if keepsTypes { return key.value }
+        if MessagePackReader(value).nextKind != .string { scan.conversions.append(.idField) }
+        return .string(key.description)
     }
 
     static func find(_ name: String, in document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {

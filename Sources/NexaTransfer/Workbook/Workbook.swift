@@ -80,8 +80,9 @@ struct Workbook {
         var all: [Relationship] = []
         while try xml.nextChild(of: 1) {
             guard let id = xml.string("Id"), let type = xml.string("Type"), let target = xml.string("Target") else { continue }
-            var steps = target.hasPrefix("/") ? [] : folder
-            for step in target.split(separator: "/") where step != "." {
+            let isSeparator = { (character: Character) in character == "/" || character == "\\" }
+            var steps = target.prefix(1).contains(where: isSeparator) ? [] : folder
+            for step in target.split(whereSeparator: isSeparator) where step != "." {
                 if step == ".." { _ = steps.popLast() } else { steps.append(step) }
             }
             all.append(Relationship(id: id, type: type, path: steps.joined(separator: "/")))

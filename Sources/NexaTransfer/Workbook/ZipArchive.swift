@@ -25,7 +25,9 @@ final class ZipArchive {
     func open(_ path: String) throws(TransferError) -> Bool {
         unzCloseCurrentFile(handle)
         entry = path
-        guard unzLocateFile(handle, path, 2) == UNZ_OK else { return false }
+        // Some Windows programs separate the folders in a name with backslashes.
+        let names = [path, String(path.map { $0 == "/" ? "\\" : $0 })]
+        guard names.contains(where: { unzLocateFile(handle, $0, 2) == UNZ_OK }) else { return false }
         var info = unz_file_info64()
         guard unzGetCurrentFileInfo64(handle, &info, nil, 0, nil, 0, nil, 0) == UNZ_OK, info.flag & 1 == 0,
             unzOpenCurrentFile(handle) == UNZ_OK

@@ -1,0 +1,34 @@
+import NexaTransfer
+import NexaWire
+
+extension CollectionCatalog {
+    /// Tells the user how to restore the options. `fate`: what happened to them, such as "is not exported".
+    func optionNotes(_ fate: String) -> [String] {
+        var notes: [String] = []
+        if let dimensions {
+            notes.append("the option dimensions: \(dimensions) \(fate); the first vector that is imported sets it again")
+        }
+        if let validation {
+            notes.append(
+                "the validator \(fate); to set it again after the import, run in nexadb shell:"
+                    + Self.statement("ALTER_COLLECTION", validation))
+        }
+        return notes
+    }
+
+    /// The messages after `import --drop-collection` has dropped the collection.
+    var dropNotes: [String] {
+        let statements = indexes.map { Self.statement("CREATE_INDEX", $0) }.joined()
+        return optionNotes("was dropped with the collection")
+            + (indexes.isEmpty
+                ? [] : ["indexes were dropped with the collection; to recreate them, run in nexadb shell:" + statements])
+    }
+
+    private static func statement(_ request: String, _ payload: MessagePackValue) -> String {
+        var style: JSONText.Style = .file
+        style.forms = .constructors
+        let text = OutputBytes()
+        payload.encoded().withUnsafeBytes { _ = try? JSONText.write($0, into: text, style: style) }
+        return "\n  \(request) " + text.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
+    }
+}

@@ -1,0 +1,48 @@
+import NexaWire
+
+/// The columns that are imported as strings only because no type was given, and whose first rows
+/// hold numbers. Decided from the sample of the file, so it costs nothing per record.
+struct NumericColumns: Sendable {
+    private static let shownCountMax = 50
+
+    var columns: [(name: String, type: ColumnType)] = []
+
+    init() {}
+
+    init(_ plan: InputPlan, columns names: [String], rows: [RowSample.Row]) {
+        guard plan.defaultType == .string, plan.kind != .xlsx else { return }
+        var cells = [[String]](repeating: [], count: names.count)
+        for row in rows {
+            for (place, field) in zip(names.indices, row.fields) where !field.text.isEmpty { cells[place].append(field.text) }
+        }
+        for (name, cells) in zip(names, cells) where !name.isEmpty && plan.types[name] == nil {
+            if let type = Self.type(of: cells) { columns.append((name, type)) }
+        }
+    }
+
+    /// Nil unless most cells are numbers; the others may be marks such as NA. A leading zero or plus
+    /// sign shows a column of codes.
+    private static func type(of cells: [String]) -> ColumnType? {
+        var (integerCount, otherCount) = (0, 0)
+        for cell in cells where cell.utf8.first.map({ $0 <= UInt8(ascii: "9") }) ?? false {
+            let text = cell.trimmed
+            if let number = Int64(text) {
+                guard String(number) == text else { return nil }
+                integerCount += 1
+            } else if text.contains(where: ".,eE".contains), !LocalNumber.isAddress(text.utf8),
+                LocalNumber(text, mark: nil) != .none
+            {
+                otherCount += 1
+            }
+        }
+        let count = integerCount + otherCount
+        return count * 2 <= cells.count ? nil : count < cells.count ? .auto : otherCount > 0 ? .double : .int
+    }
+
+    var warning: String? {
+        guard !columns.isEmpty else { return nil }
+        let shown = columns.prefix(Self.shownCountMax).map { (printable($0.name, characterCountMax: 200), $0.type) }
+        return "warning: stored \(counted(columns.count, "column")) of numbers as strings; --infer-types or "
+            + "\(typesOption(shown))\(columns.count > shown.count ? ",..." : "") stores numbers"
+    }
+}

@@ -1,0 +1,108 @@
+import NexaBlockingClient
+import NexaWire
+
+/// Types of `_id`. The raw values are stored in state files.
+struct IDTypes: OptionSet, Equatable, Sendable {
+    let rawValue: UInt8
+
+    static let integer = IDTypes(rawValue: 1)
+    static let string = IDTypes(rawValue: 2)
+    static let uuid = IDTypes(rawValue: 4)
+    static let objectID = IDTypes(rawValue: 8)
+}
+
+/// Finds the stored document of a record whose id has another type than the document's.
+///
+/// The counterpart of an integer, a UUID or an ObjectId is its text, and the reverse. A record takes
+/// the counterpart of its id if the type of the id depends on the options of the import, no document
+/// has the id, and one has the counterpart. Ids whose type the input fixes are never matched, so an
+/// export with both `7` and `"7"` is restored as two documents.
+struct IDMatching {
+    private static let lookupCountMax = 1_000
+    private static let smallestIDs: [(type: IDTypes, id: MessagePackValue)] = [
+        (.integer, .int(.min)), (.string, ""), (.uuid, TypedValue.uuid(Array(repeating: 0, count: 16)).value),
+        (.objectID, TypedValue.objectID(Array(repeating: 0, count: 12)).value),
+    ]
+
+    private let plan: ImportPlan
+    /// The types that counterparts can have in this import.
+    private let possibleTypes: IDTypes
+
+    init(_ plan: ImportPlan, columns: [String]) {
+        self.plan = plan
+        possibleTypes = Self.counterpartTypes(plan.input, idField: plan.idField, columns: columns)
+    }
+
+    private static func counterpartTypes(_ input: InputPlan, idField: String?, columns: [String]) -> IDTypes {
+        let typed: IDTypes = [.integer, .uuid, .objectID]
+        let column = idField ?? "_id"
+        if input.types[column] == .string { return [] }
+        if input.format.isVectors || idField != nil && !input.keepsTypes { return typed }
+        if input.format.isDelimited {
+            if idField == nil && !columns.contains(column) { return [] }
+            switch input.types[column] ?? (input.kind == .xlsx ? .auto : input.defaultType) {
+            case .string: return typed
+            case .auto: return typed.union(.string)
+            default: return .string
+            }
+        }
+        if input.keepsTypes { return .string }
+        return input.kind == .msgpack ? [] : [.uuid, .objectID]
+    }
+
+    /// The counterpart of an id, if it has one of these types.
+    static func counterpart(of key: DocumentKey, among types: IDTypes) -> DocumentKey? {
+        guard case .string(let text) = key.value else {
+            return types.contains(.string) ? DocumentKey(bytes: key.description.utf8) : nil
+        }
+        if types.contains(.integer), let number = Int128(text), String(number) == text {
+            if let signed = Int64(exactly: number) { return DocumentKey(.int(signed)) }
+            if let unsigned = UInt64(exactly: number) { return DocumentKey(.uint(unsigned)) }
+        }
+        if types.contains(.objectID), let id = TypedValue(objectID: text) { return DocumentKey(id.value) }
+        if types.contains(.uuid), let id = TypedValue(uuid: text), id.text == text.lowercased() { return DocumentKey(id.value) }
+        return nil
+    }
+
+    // MARK: Requests
+
+    /// The types of counterparts that the collection has. Reads at most one key for each.
+    func storedTypes(_ connection: ClientConnection) throws(ClientError) -> IDTypes {
+        var stored: IDTypes = []
+        for (type, smallest) in Self.smallestIDs where possibleTypes.contains(type) {
+            do throws(ClientError) {
+                if try !ids(["$gte": smallest], limit: 1, connection).isEmpty { stored.insert(type) }
+            } catch .refused(let refusal) where refusal.code == "BAD_FILTER" {
+                // The node's version does not know this type.
+            }
+        }
+        return stored
+    }
+
+    /// The counterparts to use in place of the ids, by the index of the record.
+    func matches(
+        _ candidates: [(index: Int, id: DocumentKey, counterpart: DocumentKey)], _ connection: ClientConnection
+    ) throws(ClientError) -> [Int: DocumentKey] {
+        var matches: [Int: DocumentKey] = [:]
+        for start in stride(from: 0, to: candidates.count, by: Self.lookupCountMax) {
+            let some = candidates[start...].prefix(Self.lookupCountMax)
+            let wanted = some.flatMap { [$0.id.value, $0.counterpart.value] }
+            let stored = try ids(["$in": .array(wanted)], limit: wanted.count, connection)
+            for each in some where stored.contains(each.counterpart) && !stored.contains(each.id) {
+                matches[each.index] = each.counterpart
+            }
+        }
+        return matches
+    }
+
+    private func ids(_ condition: MessagePackValue, limit: Int, _ connection: ClientConnection) throws(ClientError)
+        -> Set<DocumentKey>
+    {
+        let query: MessagePackValue = [
+            "database": .string(plan.database), "collection": .string(plan.collection), "filters": ["_id": condition],
+            "projection": ["_id"], "limit": .int(Int64(limit)),
+        ]
+        let documents = try connection.request(.query, query).payload["documents"]?.arrayValue ?? []
+        return Set(documents.compactMap { $0["_id"].flatMap { DocumentKey($0) } })
+    }
+}
