@@ -134,9 +134,9 @@ extension RowSample.Field {
 }
 
 extension RowSample.Row {
-    /// Whether each field has text and no text occurs twice.
+    /// Whether each field, from the first one with text on, has text and no text occurs twice.
     fileprivate var looksLikeNames: Bool {
-        let words = fields.prefix(width).map(\.word)
+        let words = fields.prefix(width).map(\.word).drop(while: \.isEmpty)
         return Set(words).count == words.count && words.allSatisfy { !$0.isEmpty && !$0.hasDigitFirst }
     }
 

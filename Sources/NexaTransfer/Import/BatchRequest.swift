@@ -119,7 +119,11 @@ struct BatchRequest {
 
     /// The records whose ids have a counterpart of one of these types. Parses the batch once more.
     func counterparts(in batch: RecordBatch, among types: IDTypes) -> [(index: Int, id: DocumentKey, counterpart: DocumentKey)] {
-        batch.records.indices.compactMap { index in
+        // In JSON only Extended JSON gives ids that are matched.
+        if plan.idField == nil, [.json, .jsonl].contains(plan.input.format), !batch.bytes.contains(UInt8(ascii: "$")) {
+            return []
+        }
+        return batch.records.indices.compactMap { index in
             scratch.removeAll()
             guard batch.notes[index] == nil, !encoder.isBlank(batch.record(index)),
                 (try? encoder.encode(batch.record(index), number: 0, into: scratch)) != nil, !encoder.hasExactID,
