@@ -44,6 +44,8 @@ def test_only_undeclared_columns_of_numbers_are_reported(node, name, tmp_path):
     file = written(tmp_path / "in.csv", b"n,price,gap,zip,text,declared\n1,1.5,NA,10115,a,1\n-2,2,2,01067,b,2\n,3,3,20095,3,3\n")
     assert load(node, name, file, "--types", "declared=string").stderr == (
         "warning: stored 3 columns of numbers as strings; --infer-types or --types n=int,price=double,gap=auto stores numbers\n")
+    assert load(node, name, written(file, b'a,b\n"1",2\n'), "--infer-types").stderr == (
+        "warning: stored 1 column of numbers as strings; --types a=int stores numbers\n")
 
 
 def test_the_type_of_an_id_column_can_be_kept(node, name, tmp_path):

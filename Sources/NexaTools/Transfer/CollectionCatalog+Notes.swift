@@ -2,7 +2,8 @@ import NexaTransfer
 import NexaWire
 
 extension CollectionCatalog {
-    /// Tells the user how to restore the options. `fate`: what happened to them, such as "is not exported".
+    /// Tells the user how to restore the options. `fate`: what happened to them, such as "is not
+    /// exported".
     func optionNotes(_ fate: String) -> [String] {
         var notes: [String] = []
         if let dimensions {

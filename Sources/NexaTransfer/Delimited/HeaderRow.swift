@@ -59,8 +59,8 @@ struct HeaderRow {
         }
     }
 
-    /// Names the columns that have values and no name, such as the index that pandas and R write first.
-    /// Throws if the row looks like a title instead, unless the user has chosen it.
+    /// Names the columns that have values and no name, such as the index that pandas and R write
+    /// first. Throws if the row looks like a title instead, unless the user has chosen it.
     private mutating func nameUnnamed(_ header: RowSample.Row, _ plan: InputPlan, _ data: [RowSample.Row]) throws(RecordProblem) {
         // Values after the last name form a column only if most rows have them: a few may have been
         // shifted by a stray delimiter. A sheet's rows omit their last empty cells.

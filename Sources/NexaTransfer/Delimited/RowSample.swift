@@ -1,6 +1,7 @@
 import NexaWire
 
-/// The first complete rows of a delimited file: the header row, and a bounded number of other fields.
+/// The first complete rows of a delimited file: the header row, and a bounded number of other
+/// fields.
 struct RowSample {
     struct Field {
         let text: String
@@ -68,7 +69,8 @@ struct RowSample {
         end = at
     }
 
-    /// The fields up to the first one with invalid quotes, and at most one more than a header may have.
+    /// The fields up to the first one with invalid quotes, and at most one more than a header may
+    /// have.
     static func fields(_ row: UnsafeRawBufferPointer, _ plan: InputPlan, _ scratch: OutputBytes) -> [Field] {
         var walk = DelimitedFields(row, delimiter: plan.delimiter, skipsSpaces: plan.skipsSpaces, scratch: scratch)
         var fields: [Field] = []

@@ -26,7 +26,8 @@ enum BSONRecord {
         return true
     }
 
-    /// Whether a document is a bucket of a time-series collection, which holds many measurements by column.
+    /// Whether a document is a bucket of a time-series collection, which holds many measurements by
+    /// column.
     static func isTimeSeriesBucket(_ record: UnsafeRawBufferPointer) -> Bool {
         let output = OutputBytes()
         try? encode(record, depthMax: nestingDepthMax, types: .keptTypes, TypeScan(keepsTypes: true), into: output)

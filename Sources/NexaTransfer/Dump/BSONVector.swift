@@ -28,7 +28,8 @@ struct BSONVector {
         else { return nil }
     }
 
-    /// Writes it in a form that vector search reads: float32 as binary, the others as an array of integers.
+    /// Writes it in a form that vector search reads: float32 as binary, the others as an array of
+    /// integers.
     func writeJSON(into output: OutputBytes) {
         guard element != .float32 else {
             output.append(Array(#"{"$binary":""#.utf8))

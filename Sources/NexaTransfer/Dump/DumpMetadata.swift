@@ -30,8 +30,8 @@ package struct DumpMetadata {
         return ["", ".gz", ".zst"].map { name.dropLast(5) + ".metadata.json" + $0 }
     }
 
-    /// Reads the metadata of a dump; nil if there is no such file. Its values are converted like those
-    /// of the documents, so that they still equal them.
+    /// Reads the metadata of a dump; nil if there is no such file. Its values are converted like
+    /// those of the documents, so that they still equal them.
     package static func read(beside dump: String, keepsTypes: Bool) throws(TransferError) -> DumpMetadata? {
         guard let path = paths(beside: dump).first(where: { access($0, F_OK) == 0 }) else { return nil }
         let window = try InputWindow(path: path)

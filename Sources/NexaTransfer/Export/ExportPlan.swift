@@ -6,7 +6,8 @@ package struct ExportPlan: Sendable {
     package var filter: MessagePackValue?
     package var sort: MessagePackValue?
     package var limit: Int64?
-    /// Fields or dotted paths, which are the columns of a delimited file. Empty: all top-level fields.
+    /// Fields or dotted paths, which are the columns of a delimited file. Empty: all top-level
+    /// fields.
     package var fields: [String] = []
     package var format: TransferFormat
     package var delimiter: UInt8

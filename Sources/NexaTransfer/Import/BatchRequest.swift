@@ -3,7 +3,8 @@ import NexaWire
 /// Writes the BATCH_WRITE requests for a batch: its documents, in parts that are much smaller than the largest frame.
 ///
 /// Invariant: the parts depend only on the batch, its matched ids, the plan and the node's largest
-/// frame, so a part has the same bytes whenever it is sent with the same `op_id`. Used by one thread.
+/// frame, so a part has the same bytes whenever it is sent with the same `op_id`. Used by one
+/// thread.
 struct BatchRequest {
     /// The limit of a part, unless it consists of one document.
     static let partByteCount = 2 << 20

@@ -13,10 +13,10 @@ struct IDTypes: OptionSet, Equatable, Sendable {
 
 /// Finds the stored document of a record whose id has another type than the document's.
 ///
-/// The counterpart of an integer, a UUID or an ObjectId is its text, and the reverse. A record takes
-/// the counterpart of its id if the type of the id depends on the options of the import, no document
-/// has the id, and one has the counterpart. Ids whose type the input fixes are never matched, so an
-/// export with both `7` and `"7"` is restored as two documents.
+/// The counterpart of an integer, a UUID or an ObjectId is its text, and the reverse. A record
+/// takes the counterpart of its id if the type of the id depends on the options of the import, no
+/// document has the id, and one has the counterpart. Ids whose type the input fixes are never
+/// matched, so an export with both `7` and `"7"` is restored as two documents.
 struct IDMatching {
     private static let lookupCountMax = 1_000
     private static let smallestIDs: [(type: IDTypes, id: MessagePackValue)] = [

@@ -9,8 +9,8 @@ struct ImportTarget: Equatable, Sendable {
     var serverIDs: [String] = []
     /// The `_id` of one of the first documents that were written.
     var sampleID: DocumentKey?
-    /// The result of `IDMatching.storedTypes` before the first write, so that a resumed run does not
-    /// match records to the import's own documents.
+    /// The result of `IDMatching.storedTypes` before the first write, so that a resumed run does
+    /// not match records to the import's own documents.
     var idTypes: IDTypes?
 
     static func serverIDs(_ connection: FailoverConnection) throws(ClientError) -> [String] {

@@ -7,8 +7,8 @@ struct LineScan {
     let window: UnsafeRawBufferPointer
     /// Whether the input ends with the window.
     let isWhole: Bool
-    /// A line feed, which may follow a carriage return; or a carriage return, and then line feeds end
-    /// lines as well.
+    /// A line feed, which may follow a carriage return; or a carriage return, and then line feeds
+    /// end lines as well.
     let lineEnd: UInt8
 
     func line(from start: Int) -> Cut {

@@ -29,7 +29,8 @@ final class RecordBatch: @unchecked Sendable {
     private(set) var records: ContiguousArray<Record> = []
     /// Notes by the index of the record; most records have none.
     var notes: [Int: Note] = [:]
-    /// The ids of stored documents that records take in place of their own (`IDMatching`), by index.
+    /// The ids of stored documents that records take in place of their own (`IDMatching`), by
+    /// index.
     var matchedIDs: [Int: DocumentKey] = [:]
     private let storage = OutputBytes(capacity: 128 << 10)
     private var places = RecordPlaces(.none)

@@ -17,8 +17,8 @@ enum JSONRecord {
         try parse(record, depthMax: depthMax, types: types, into: output)
     }
 
-    /// Common deviations from JSON are accepted in a second attempt, only if the strict parser fails,
-    /// so that valid files cost nothing more.
+    /// Common deviations from JSON are accepted in a second attempt, only if the strict parser
+    /// fails, so that valid files cost nothing more.
     private static func parse(_ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, into output: OutputBytes)
         throws(RecordProblem)
     {
