@@ -17,14 +17,14 @@ package struct EchoedFields: OptionSet, Sendable {
     static var leadingID: EchoedFields { EchoedFields(rawValue: 4) }
 
     /// Removes the fields that were computed, and returns `flags` without theirs. `showsID`: the
-    /// request's dialect computes `id`.
+    /// request's dialect computes `id`; another one may still be given such a response.
     @inline(__always)
     package func removeComputed(
         from splice: inout DocumentSplice, flags: DocumentFlags, replacing old: DocumentView?, showsID: Bool
     ) -> DocumentFlags {
         if isEmpty { return flags }
         if contains(.revision), let old { _ = splice.removeEntry { ComputedFields.isRevision($0, of: old) } }
-        guard showsID, old.map({ contains(.id) && !$0.flags.contains(.ownID) }) ?? contains(.leadingID) else { return flags }
+        guard contains(showsID && old != nil ? .id : .leadingID), old?.flags.contains(.ownID) != true else { return flags }
         let isRemoved = splice.removeEntry { entry in
             var reader = MessagePackReader(entry)
             guard let name = try? reader.readStringBytes(), ComputedFields(path: name) == .id else { return false }

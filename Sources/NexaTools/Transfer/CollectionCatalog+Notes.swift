@@ -25,11 +25,7 @@ extension CollectionCatalog {
                 ? [] : ["indexes were dropped with the collection; to recreate them, run in nexadb shell:" + statements])
     }
 
-    private static func statement(_ request: String, _ payload: MessagePackValue) -> String {
-        var style: JSONText.Style = .file
-        style.forms = .constructors
-        let text = OutputBytes()
-        payload.encoded().withUnsafeBytes { _ = try? JSONText.write($0, into: text, style: style) }
-        return "\n  \(request) " + text.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
+    static func statement(_ request: String, _ payload: MessagePackValue) -> String {
+        "\n  \(request) " + JSONText.write(payload, style: .exact(.constructors))
     }
 }

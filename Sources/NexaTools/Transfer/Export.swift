@@ -90,7 +90,7 @@ struct Export: ParsableCommand {
         }
         var plan = ExportPlan(collection: collection, format: format, path: file)
         plan.database = database
-        plan.filter = try filter.map(Self.filter)
+        plan.filter = try parsedFilter()?.value
         plan.sort = try sort.map { $0.hasPrefix("{") || $0.hasPrefix("[") ? try Self.json($0, "--sort") : .string($0) }
         plan.limit = limit
         plan.fields = fields?.split(separator: ",").map(String.init) ?? []
@@ -105,11 +105,13 @@ struct Export: ParsableCommand {
         return plan
     }
 
-    private static func filter(_ text: String) throws -> MessagePackValue {
-        let parsed = try json(text, "--filter", defersTypes: true)
+    private func parsedFilter() throws -> (value: MessagePackValue, losesTypes: Bool)? {
+        guard let filter else { return nil }
+        let parsed = try Self.json(filter, "--filter", defersTypes: true)
         var resolver = FormResolver(convertsData: true)
-        defer { if resolver.losesTypes { Console.note("warning: --filter: " + StatementForms.warning) } }
-        do { return try resolver.resolve(parsed, as: .filter) } catch { throw ValidationError("--filter: \(error.message)") }
+        do { return (try resolver.resolve(parsed, as: .filter), resolver.losesTypes) } catch {
+            throw ValidationError("--filter: \(error.message)")
+        }
     }
 
     private static func json(_ text: String, _ option: String, defersTypes: Bool = false) throws -> MessagePackValue {
@@ -149,11 +151,10 @@ struct Export: ParsableCommand {
         if let ending = [".bz2", ".xz", ".lz4", ".zip", ".zstd", ".gzip"].first(where: file.lowercased().hasSuffix) {
             notes.append("warning: the file is not compressed: export compresses .gz and .zst, not \(ending)")
         }
+        if (try? parsedFilter())?.losesTypes == true { notes.append("warning: --filter: " + StatementForms.warning) }
         notes += summary.catalog.optionNotes("is not exported")
         if !summary.indexes.isEmpty {
-            let statements: [String] = summary.indexes.map {
-                "\n  CREATE_INDEX " + JSONText.write($0, style: .exact(.constructors))
-            }
+            let statements: [String] = summary.indexes.map { CollectionCatalog.statement("CREATE_INDEX", $0) }
             notes.append("indexes are not exported; to recreate them after an import, run in nexadb shell:" + statements.joined())
         }
         return notes

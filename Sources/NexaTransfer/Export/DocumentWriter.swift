@@ -134,7 +134,7 @@ struct DocumentWriter {
 
     private func writeJSON(_ value: UnsafeRawBufferPointer, into output: OutputBytes) throws(MessagePackError) {
         scratch.removeAll()
-        try JSONText.write(value, into: scratch, style: .init(isExact: true))
+        try JSONText.write(value, into: scratch, style: .file)
         DelimitedText.write(scratch.bytes, delimiter: delimiter, isQuoted: false, into: output)
     }
 }

@@ -40,7 +40,8 @@ enum JSONFault {
         case "None": return "this is Python's None, in JSON null"
         case "True", "False": return "this is Python's word, in JSON true and false"
         case "undefined": return "undefined is JavaScript's, in JSON null"
-        case "ObjectId", "ISODate", "NumberLong", "NumberInt", "NumberDecimal", "BinData", "Timestamp", "new", "Date":
+        case "ObjectId", "ISODate", "NumberLong", "NumberInt", "NumberDecimal", "BinData", "Timestamp", "new", "Date", "UUID",
+            "RegExp":
             return "this is the notation of MongoDB's shell: mongoexport writes JSON"
         default: return nil
         }

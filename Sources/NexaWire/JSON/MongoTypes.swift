@@ -130,7 +130,9 @@ package enum MongoTypes {
     }
 
     private static func lossy(_ text: String) -> Fault {
-        Fault("the decimal \(text.prefix(50)) is not exact as a double: write it as a string to keep all digits")
+        Fault(
+            "the decimal \(text.prefix(50)) is not exact as a double: write it as a string to keep all digits, or use --keep-types (keep_types)"
+        )
     }
 
     /// The digits from the first that is not zero to the last that is not.

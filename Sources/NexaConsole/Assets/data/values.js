@@ -68,6 +68,19 @@ export function idParameters(id) {
 }
 
 /**
+ * Returns a UUID or an ObjectId that HTTP has printed as `$ext` in Extended JSON, and other values as they are.
+ * @param {Json} value
+ * @returns {Json}
+ */
+function namedId(value) {
+  const ext = value instanceof Map && value.size === 1 ? value.get("$ext") : undefined;
+  const [type, data] = ext instanceof Map ? [ext.get("type"), ext.get("data")] : [];
+  if (!(type instanceof JsonNumber) || typeof data !== "string" || !["96", "97"].includes(type.text)) return value;
+  const digits = [...atob(data)].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
+  return new Map([[type.text === "96" ? "$uuid" : "$oid", digits]]);
+}
+
+/**
  * Returns the id that the text spells: as a bare integer, UUID or ObjectId, or in the shell's syntax.
  * @param {string} text
  * @returns {Json | Error | undefined} An error if it begins as a value does, and is malformed.
@@ -77,7 +90,7 @@ export function typedId(text) {
   if (/^[\da-f]{24}$/i.test(text)) return new Map([["$oid", text]]);
   try {
     // The string 007 is not the integer 7.
-    const id = /^-?0\d|^-0$/.test(text) ? undefined : parse(text, true);
+    const id = /^-?0\d|^-0$/.test(text) ? undefined : namedId(parse(text, true));
     if (!(id instanceof JsonNumber)) return idParameters(id) && id;
     return /^-?\d+$/.test(id.text) && BigInt(id.text) >= -(2n ** 63n) && BigInt(id.text) < 2n ** 64n ? id : undefined;
   } catch (error) {
