@@ -107,7 +107,7 @@ package final class Executor {
                 concern = call.concern
                 return outcome
             }
-            try admit(&call, session, task)
+            try admit(&call, payload, session, task)
             let outcome = try dispatch(&call, payload, &session, principal, output)
             concern = call.concern
             return outcome
@@ -140,22 +140,20 @@ package final class Executor {
         } catch {
             throw DocumentError(error)
         }
-        if fields.rawCollation != nil { try fields.checkCollation(in: type) }
-        if fields.hasTwoFilters, messages.isWrite(type) {
-            throw DocumentError.badField(
-                .filters, "\(type.name) takes one of 'filters', 'filter' and 'query': join them with $and")
-        }
+        if fields.rawCollation != nil, !messages.takes("collation", in: type) { try fields.checkCollation(in: type) }
     }
 
     /// The checks that precede every command.
     @inline(__always)
-    func admit(_ call: inout Call, _ session: Session, _ task: PoolTask?, isStatement: Bool = false) throws(DocumentError) {
+    func admit(_ call: inout Call, _ payload: Bytes, _ session: Session, _ task: PoolTask?, isStatement: Bool = false)
+        throws(DocumentError)
+    {
         if !session.isUnlimited { try access.authorize(call.type, session) }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
         if !isStatement, claims.isActive.load(ordering: .relaxed) { try yieldToClaims(&call, session) }
         if fields.has(.opID) { try checkIdempotencyKey(call) }
-        try checkConditions(call.type)
+        if fields.needsCheck { try checkFields(payload, as: call.type) }
         // A pattern, because `==` of another module's enum is called through its witness table.
         if !mayBlock, case .pool = messages.place(of: call.type) { throw .wouldBlock }
     }
@@ -181,12 +179,14 @@ package final class Executor {
         throw Catalog.noSuchCollection(names.collection, database: names.database)
     }
 
-    /// Refuses `filters`, `if_match` and `upsert` on a type of request that does not take them.
-    @inline(__always)
-    private func checkConditions(_ type: MessageType) throws(DocumentError) {
-        if fields.has(.filters), !messages.takes(.filters, in: type) { try fields.refuse([.filters], in: type) }
-        if fields.has(.ifMatch), !messages.takes(.ifMatch, in: type) { try fields.refuse([.ifMatch], in: type) }
-        if fields.has(.upsert), !messages.takes(.upsert, in: type) { try fields.refuse([.upsert], in: type) }
+    /// Refuses the fields that a request of `type` would ignore.
+    func checkFields(_ payload: Bytes, as type: MessageType) throws(DocumentError) {
+        try RequestFields.reading { () throws(WireError) in try fields.check(payload, as: type) }
+    }
+
+    /// Refuses a field that the request accepts only in other cases.
+    func refuse(_ field: RequestField, _ condition: StaticString) throws(DocumentError) {
+        try RequestFields.reading { () throws(WireError) in try fields.refuse(field, condition) }
     }
 
     @inline(never)

@@ -153,7 +153,7 @@ struct Gateway: Sendable {
 extension Exchange {
     /// Serves the request according to its route.
     func answer() async throws(Problem) -> Answer {
-        if method == .delete { try await checkBodyIsEmpty() }
+        if method == .get || method == .head || method == .delete { try await checkBodyIsEmpty() }
         return switch (route, method) {
         case (.live, _): live()
         case (.ready, _): try ready()
@@ -182,9 +182,9 @@ extension Exchange {
         case (.action(let target, .bulk), _): try await bulk(into: target)
         case (.action(let target, .update), _): try await change(target, .updateByFilter)
         case (.action(let target, .delete), _): try await change(target, .deleteByFilter)
-        case (.action(let target, .vectorSearch), _): try await vectorSearch(target)
-        case (.action(let target, .textSearch), _): try await textSearch(target, .textSearch)
-        case (.action(let target, .hybridSearch), _): try await textSearch(target, .hybridSearch)
+        case (.action(let target, .vectorSearch), _): try await search(target, .vectorSearch, map())
+        case (.action(let target, .textSearch), _): try await search(target, .textSearch, map())
+        case (.action(let target, .hybridSearch), _): try await search(target, .hybridSearch, map())
         case (.action(let target, .aggregate), _): try await aggregate(target)
         case (.action(let target, .materialize), _): try await materialize(target)
         case (.action(let target, .indexes), .post): try await createIndex(target)

@@ -1,8 +1,7 @@
 import NexaDocumentModel
 import NexaWire
 
-/// The fields that only BEGIN has. Unknown ones are rejected: a misspelled `read_only` would
-/// otherwise allow writes.
+/// The fields that only BEGIN has.
 package struct BeginOptions {
     package private(set) var isReadOnly: Bool = false
     package private(set) var requiresLeader: Bool = false
@@ -28,13 +27,7 @@ package struct BeginOptions {
                     throw bad("retry", "'retry' must be the token of a TRANSACTION_CONFLICT")
                 }
                 retry = token
-            } else {
-                let name: String = String(decoding: name.prefix(100), as: UTF8.self)
-                throw bad(name, "BEGIN takes no '\(name)'")
             }
-        }
-        for field in [RequestField.readConcern, .opID, .writeConcern, .durability] where fields.raw(field) != nil {
-            throw bad("\(field.name)", "BEGIN takes no '\(field.name)': COMMIT confirms the transaction")
         }
     }
 }

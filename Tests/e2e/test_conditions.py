@@ -158,7 +158,7 @@ def test_a_request_refuses_a_condition_that_it_does_not_apply(shop):
     assert shop.stored() == STORED
 
 
-def test_unknown_fields_and_conditions_without_effect_are_ignored(shop):
+def test_comments_and_conditions_without_effect_are_accepted(shop):
     assert shop(wire.DELETE, key="mug", filters={}, upsert=False, comment="sold out")["deleted"]
     assert shop(wire.DELETE_BY_FILTER, filters={}, limit=1, skip=0, if_match=None)["deleted"] == 1
 
@@ -190,7 +190,7 @@ def test_http_refuses_what_it_would_ignore(node, shop, name):
             ("POST", "/update", {**everything, "update": {"stock": -1}, "if_match": 1}, {}, 400, "if_match"),
             ("POST", "/bulk", {"documents": [{}], "upsert": True}, {}, 400, "upsert"),
             ("POST", "/bulk?atomic=true", "{}\n", lines, 400, "atomic"),
-            ("POST", "/aggregate", {"pipeline": [], "filter": IN_STOCK}, {}, 400, "filters"),
+            ("POST", "/aggregate", {"pipeline": [], "filter": IN_STOCK}, {}, 400, "filter"),
             ("POST", f"/distinct?{condition}", {"field": "stock"}, {}, 400, "filter")]:
         got, problem = api(method, base + path, body, **headers)
         assert (got, problem.get("parameter", problem.get("field"))) == (status, culprit), (method, path, body, problem)

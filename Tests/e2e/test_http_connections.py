@@ -253,7 +253,7 @@ def test_a_body_that_does_not_come_takes_no_time_from_others_when_the_node_stops
 def test_large_bodies_hold_up_no_other_connection(make_node, name, report):
     # One loop: all connections share it.
     node = make_node("node", "--http-port", "0", "--threads", "1", "--max-frame", "64MiB").start()
-    body = b'{"ignored": [' + b",".join(b'{"n": %d, "text": "%s"}' % (n, b"x" * 40) for n in range(600_000)) + b"]}"
+    body = b'{"comment": [' + b",".join(b'{"n": %d, "text": "%s"}' % (n, b"x" * 40) for n in range(600_000)) + b"]}"
     large, other = Http(node), Http(node)
     other("GET", "/health/live")
 

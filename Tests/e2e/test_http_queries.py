@@ -41,14 +41,6 @@ def test_a_misspelled_field_is_refused(api, action, body, typed, meant):
     assert (status, problem["field"], problem["suggestion"]) == (400, typed, meant)
 
 
-def test_unrelated_fields_are_ignored(api, name):
-    assert api("POST", f"/collections/{name}", {"n": 1, "vector": [1, 0]})[0] == 201
-    extra = {"comment": "x", "port": 1, "project_id": 7, "collection": name, "fields": ["n"], "limit": 5, "fliter": None}
-    for action, body in {"query": {}, "count": {}, "distinct": {"field": "n"}, "explain": {}, "aggregate": {"pipeline": []},
-                         "vector_search": {"vector": [1, 0]}}.items():
-        assert api("POST", f"/collections/{name}/{action}", {**body, **extra})[0] == 200, action
-
-
 def test_a_pipeline_is_not_explained_as_a_query_without_a_filter(api, name):
     status, problem = api("POST", f"/collections/{name}/explain", {"pipeline": [{"$match": {"n": 1}}]})
     assert (status, problem["field"]) == (400, "pipeline")

@@ -78,7 +78,7 @@ example = '{"first_name": "Ann"}'
 """)
     expected = {
         "Sources/NexaWire/Frame/MessageType.swift": "case sayHello = 0x5F",
-        "Sources/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop)',
+        "Sources/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop, others: "first_name")',
         "Sources/NexaClient/Operation/Request+Builders.swift": "static func sayHello(firstName: String) -> Request",
         "Sources/NexaShell/Help/RequestHelp.swift": "first_name: string",
         "clients/python/src/nexadb/_core/messages.py": "SAY_HELLO = 0x5F",

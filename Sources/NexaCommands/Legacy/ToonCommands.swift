@@ -134,7 +134,10 @@ extension Executor {
         guard let text = Self.value(of: "toon_data", in: payload)?.stringValue else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'toon_data' field", details: [.init("field", "toon_data")])
         }
-        let replaces = Self.value(of: "replace", in: payload)?.boolValue ?? false
+        let replace: MessagePackValue = Self.value(of: "replace", in: payload) ?? .null
+        guard let replaces: Bool = replace == .null ? false : replace.boolValue else {
+            throw DocumentError(.badRequest, "'replace' must be true or false", details: [.init("field", "replace")])
+        }
         try call.applyWriteConcern(fields, node)
         let durability = call.durability(try fields.durability(default: node.durability))
         let documents = try ToonImport(text, byteCountMax: node.limits.frameByteCountMax, worker.context)

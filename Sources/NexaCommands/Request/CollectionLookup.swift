@@ -15,6 +15,7 @@ extension Executor {
                     .badRequest, "Unknown handle \(handle): send BIND first", details: [.init("field", "collection")])
             }
             let bound = session.bound[Int(handle)]
+            if fields.has(.database) { try checkDatabaseOfHandle(session) }
             return try bound.database.span.withUnsafeBytes { database throws(DocumentError) in
                 try bound.name.span.withUnsafeBytes { name throws(DocumentError) in
                     try findCollection(database, name, create: create)
@@ -29,6 +30,16 @@ extension Executor {
         }
         return try session.database.span.withUnsafeBytes { database throws(DocumentError) in
             try findCollection(database, name, create: create)
+        }
+    }
+
+    /// The handle decides, so a `database` next to it must be its own.
+    @inline(never)
+    private func checkDatabaseOfHandle(_ session: Session) throws(DocumentError) {
+        guard let named = try fields.text(.database), !named.isEmpty else { return }
+        let bound: String = fields.requestedNames(session).database
+        if !bound.utf8.elementsEqual(named) {
+            throw DocumentError.badField(.database, "The handle is bound to the database '\(bound)': send BIND for another one")
         }
     }
 

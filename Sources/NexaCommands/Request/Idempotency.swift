@@ -28,7 +28,7 @@ extension Executor {
     /// Rejects an `op_id` on a type of write that is not deduplicated.
     @inline(never)
     func checkIdempotencyKey(_ call: Call) throws(DocumentError) {
-        guard !messages.takes(.opID, in: call.type), call.type.isWrite, fields.raw(.opID) != nil else { return }
+        guard !call.type.takes(.opID), call.type.isWrite, fields.raw(.opID) != nil else { return }
         throw DocumentError(.unsupported, "\(call.type.name) takes no 'op_id'", details: [.init("field", "op_id")])
     }
 

@@ -17,7 +17,6 @@ extension RequestFields {
     /// BAD_REQUEST for a collation in a type of request that has none.
     func checkCollation(in type: MessageType) throws(DocumentError) {
         switch type {
-        case .query, .count, .distinct, .aggregate, .materialize, .explain, .updateByFilter, .deleteByFilter, .createIndex: break
         case .createCollection, .alterCollection: try refuseCollation(in: "a collection: give it to each index and query")
         default: try refuseCollation(in: "\(type.name)")
         }

@@ -60,18 +60,27 @@ extension RequestFields {
     }
 
     func requiredDatabase() throws(DocumentError) -> String {
-        guard let name = try text(has(.database) ? .database : .name), !name.isEmpty else {
+        guard let name = try textOrName(.database), !name.isEmpty else {
             throw DocumentError(.badRequest, "Missing 'database' field", details: [.init("field", "database")])
         }
         return String(decoding: name, as: UTF8.self)
     }
 
     func requiredCollection(_ session: Session) throws(DocumentError) -> (database: String, name: String) {
-        guard let name = try text(has(.collection) ? .collection : .name), !name.isEmpty else {
+        guard let name = try textOrName(.collection), !name.isEmpty else {
             throw DocumentError(.badRequest, "Missing 'collection' field", details: [.init("field", "collection")])
         }
         _ = try text(.database)
         return (requestedDatabase(session), String(decoding: name, as: UTF8.self))
+    }
+
+    /// The text of `field`, which legacy clients call `name`.
+    private func textOrName(_ field: RequestField) throws(DocumentError) -> Bytes? {
+        guard has(field) else { return try text(.name) }
+        if let name = raw(.name), let own = raw(field), !name.elementsEqual(own) {
+            throw DocumentError.badField(.name, "'name' and '\(field.name)' differ: send one of them")
+        }
+        return try text(field)
     }
 
     /// `database: true` in LIST_COLLECTIONS: a legacy client asks for databases this way.

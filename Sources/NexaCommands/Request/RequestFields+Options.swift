@@ -50,6 +50,12 @@ extension RequestFields {
         throw DocumentError(.badRequest, "'durability' must be \"disk\" or \"os\"", details: [.init("field", "durability")])
     }
 
+    /// The durability of a change of the catalog. A request can only raise it, because `os` is often
+    /// a client's default that is meant for documents.
+    func catalogDurability(_ node: NodeContext) throws(DocumentError) -> Durability {
+        try durability(default: node.durability) == .disk ? .disk : node.durability
+    }
+
     /// Longer time limits are cut to this, about eleven days.
     static let timeMillisecondsMax = 1_000_000_000
 
@@ -82,7 +88,7 @@ extension RequestFields {
     func returnsID() throws(DocumentError) -> Bool {
         guard has(.returning), let text = try text(.returning) else { return false }
         if text.isEqual(to: "id") { return true }
-        if text.isEqual(to: "document") { return false }
+        if text.isEqual(to: "document") || text.isEqual(to: "after") { return false }
         throw DocumentError(.badRequest, "'return' must be \"id\" or \"document\"", details: [.init("field", "return")])
     }
 

@@ -6,16 +6,10 @@ import NexaWire
 package struct CollectionOptions {
     private var values: [String: MessagePackValue] = [:]
 
-    /// `isStrict` refuses fields other than `known`.
-    package init(
-        _ fields: RequestFields, _ payload: UnsafeRawBufferPointer, known: [String], isStrict: Bool = true
-    ) throws(DocumentError) {
+    package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer, known: [String]) throws(DocumentError) {
         try fields.eachOther(in: payload) { (nameBytes, value) throws(DocumentError) in
             let name: String = printable(nameBytes.text, characterCountMax: 100)
-            guard known.contains(name) else {
-                if isStrict { throw Self.refusal(name, "is not a field of this request") }
-                return
-            }
+            guard known.contains(name) else { return }
             guard value.count <= Self.byteCountMax, let decoded = try? MessagePackValue(decoding: value) else {
                 throw Self.refusal(name, "has more than \(Self.byteCountMax) bytes, or is nested too deeply")
             }

@@ -7,10 +7,14 @@ import NexaWire
 ///
 ///     {op: "create" | "put" | "update" | "delete", collection?, data? | document?, updates?,
 ///      key? | document_id? | _id? | id?, upsert?, if_match?, filters? | filter? | query?, created_at?}
+///
+/// As in a request, a field that would be ignored is refused, unless it is nil or `comment`.
 struct BatchOperation {
     private(set) var operation: BatchItem.Operation?
     private(set) var collection = UnsafeRawBufferPointer.none
     private(set) var key = UnsafeRawBufferPointer.none
+    /// Must be the database of the batch; no bytes: it is not named.
+    private(set) var database = UnsafeRawBufferPointer.none
     /// The document of create and put.
     private(set) var data = UnsafeRawBufferPointer.none
     private(set) var updates = UnsafeRawBufferPointer.none
@@ -25,6 +29,7 @@ struct BatchOperation {
     /// Reads the map. BAD_REQUEST names the field at fault. `key` may lie in `scratch`.
     init(_ bytes: UnsafeRawBufferPointer, scratch: UnsafeMutableRawPointer) throws(DocumentError) {
         guard var walk = FieldWalk(bytes) else { throw Self.bad("op", "An operation must be an object with 'op'") }
+        var keyValue = UnsafeRawBufferPointer.none
         while walk.next() {
             var reader = MessagePackReader(walk.value)
             if walk.isNamed("op") {
@@ -38,14 +43,15 @@ struct BatchOperation {
                 }
                 collection = text
             } else if walk.isNamed("key") || walk.isNamed("document_id") || walk.isNamed("_id") || walk.isNamed("id") {
+                try Self.set(&keyValue, to: walk.value, "key")
                 guard let given = DocumentKey.key(of: walk.value, scratch: scratch) else {
                     throw Self.bad("key", "A key must be \(DocumentKey.types)")
                 }
                 key = given
             } else if walk.isNamed("data") || walk.isNamed("document") {
-                data = walk.value
+                if !reader.readNilIfPresent() { try Self.set(&data, to: walk.value, "data") }
             } else if walk.isNamed("updates") {
-                updates = walk.value
+                if !reader.readNilIfPresent() { updates = walk.value }
             } else if walk.isNamed("upsert") {
                 guard let flag = try? reader.readBool() else { throw Self.bad("upsert", "'upsert' must be true or false") }
                 upserts = flag
@@ -61,25 +67,57 @@ struct BatchOperation {
                     throw Self.bad("filters", "An operation takes one of 'filters', 'filter' and 'query'")
                 }
                 filter = walk.value
-            } else if walk.isNamed("created_at"), !reader.readNilIfPresent() {
+            } else if reader.readNilIfPresent() || walk.isNamed("comment") {
+                continue
+            } else if walk.isNamed("created_at") {
                 guard let text = try? reader.readStringBytes(), TimestampFormatter.isCanonical(text) else {
                     throw Self.bad("created_at", "'created_at' must have the form of a document's _created_at")
                 }
                 createdAt = text
-            } else if walk.isNamed("collation"), !reader.readNilIfPresent(), try !Collation(request: walk.value).isBinary {
-                throw Collation.refusal("is not supported in an operation of a batch")
+            } else if walk.isNamed("database"), let text = try? reader.readStringBytes() {
+                database = text
+            } else if walk.isNamed("collation") {
+                if try !Collation(request: walk.value).isBinary {
+                    throw Collation.refusal("is not supported in an operation of a batch")
+                }
+            } else {
+                let name: String = printable(String(decoding: walk.name.prefix(256), as: UTF8.self), characterCountMax: 64)
+                throw Self.bad(name, "An operation takes no '\(name)'")
             }
         }
         guard operation != nil else { throw Self.bad("op", "An operation must be an object with 'op'") }
-        if updates.count == 0 { updates = data }
+        if operation == .update {
+            if !data.isEmpty { try Self.set(&updates, to: data, "data") }
+        } else if !updates.isEmpty {
+            throw Self.bad("updates", "Only 'update' takes 'updates'")
+        }
         if !createdAt.isEmpty, operation != .create { throw Self.bad("created_at", "Only 'create' takes 'created_at'") }
         if operation == .create {
             if !filter.isEmpty { throw Self.unapplied("filters", "create") }
             if ifMatch != nil { throw Self.unapplied("if_match", "create") }
             if upserts == true { throw Self.unapplied("upsert", "create") }
-        } else if operation == .delete, upserts == true {
-            throw Self.unapplied("upsert", "delete")
+        } else if operation == .delete {
+            if upserts == true { throw Self.unapplied("upsert", "delete") }
+            if !data.isEmpty { throw Self.unapplied("data", "delete") }
         }
+    }
+
+    /// Refuses a second, different value under a synonym.
+    @inline(__always)
+    private static func set(
+        _ field: inout UnsafeRawBufferPointer, to value: UnsafeRawBufferPointer, _ name: StaticString
+    ) throws(DocumentError) {
+        guard field.isEmpty || field.elementsEqual(value) else {
+            throw bad("\(name)", "'\(name)' and a synonym have different values: send one of them")
+        }
+        field = value
+    }
+
+    /// Throws if the operation names another database than the one that it would write to.
+    func checkDatabase(of request: BatchRequest) throws(DocumentError) {
+        let own: String = (collection.isEmpty ? request.collection?.database : nil) ?? request.databaseName
+        guard !own.utf8.elementsEqual(database) else { return }
+        throw Self.bad("database", "All operations of a batch write to its database, '\(own)': send one batch for each database")
     }
 
     private static func unapplied(_ field: String, _ operation: String) -> DocumentError {

@@ -43,8 +43,7 @@ package struct BatchRequest {
     }
 
     /// See `Collection.nameHash`; without a collection that of the database.
-    var nameHash: UInt64 {
-        collection?.nameHash
-            ?? Collection.nameHash(database: database.count == 0 ? CatalogView.defaultDatabase : database.text, name: "")
-    }
+    var nameHash: UInt64 { collection?.nameHash ?? Collection.nameHash(database: databaseName, name: "") }
+
+    var databaseName: String { database.isEmpty ? CatalogView.defaultDatabase : database.text }
 }

@@ -133,6 +133,7 @@ extension DocumentWorker {
 
     private func planOperation(_ bytes: UnsafeRawBufferPointer, _ index: Int, _ request: BatchRequest) throws(DocumentError) {
         let operation = try BatchOperation(bytes, scratch: operationScratch)
+        if !operation.database.isEmpty { try operation.checkDatabase(of: request) }
         var target = request.collection
         if operation.collection.count > 0 {
             let creates = operation.operation != .delete

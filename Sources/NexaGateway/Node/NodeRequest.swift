@@ -58,6 +58,12 @@ struct NodeRequest: ~Copyable {
         output.writeRaw(value)
     }
 
+    mutating func add(named field: String, raw value: UnsafeRawBufferPointer) {
+        count += 1
+        output.writeString(field)
+        output.writeRaw(value)
+    }
+
     mutating func add(_ field: StaticString, binary value: [UInt8]) {
         name(field)
         value.withUnsafeBytes { output.writeBin($0) }

@@ -41,7 +41,7 @@ struct Exchange: Sendable {
         self.style = style
         // An empty name would mean the default database: probably a variable of a script is not set.
         if isDestructive || method == .put, database == "" { throw QueryParameters.bad("database", "is empty") }
-        try checkParameters(isNamedByParameters: route == .namedDocument)
+        try checkParameters(of: route)
     }
 
     var json: RequestJSON { parameters.json }
@@ -120,7 +120,7 @@ struct Exchange: Sendable {
         return try await BodyReader(self).all()
     }
 
-    /// Reads the body as a map of fields; nil if the body is empty.
+    /// Reads the body as a map of the route's fields; nil if the body is empty.
     func optionalMap() async throws(Problem) -> RequestMap? {
         let text = try await body()
         return text.readableBytes == 0 ? nil : try await map(text)
@@ -131,7 +131,7 @@ struct Exchange: Sendable {
     {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         return try await work(on: text.readableBytes) { () throws(Problem) in
-            try RequestMap(try json.parse(text, as: .request, .mongoTypesInQueries, with: resolver))
+            try applied(try RequestMap(try json.parse(text, as: .request, .mongoTypesInQueries, with: resolver)))
         }
     }
 

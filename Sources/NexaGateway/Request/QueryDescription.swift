@@ -21,11 +21,6 @@ struct QueryDescription {
     /// Documents on a page if the request has no `limit`.
     static let limitDefault = 100
 
-    static let filterFields: [StaticString] = ["filter", "filters", "query"]
-    /// The fields of a body.
-    static let fields: [StaticString] =
-        filterFields + ["sort", "fields", "projection", "limit", "skip", "offset", "hint", "cursor", "collation"]
-
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
     init(_ parameters: QueryParameters) throws(Problem) {
         if let text = parameters.first("filter", "query", "filters") {
@@ -52,25 +47,24 @@ struct QueryDescription {
         try settle()
     }
 
-    /// Reads the body of POST /collections/{c}/query. Parameters in the URL apply too, unless the body has the same field;
-    /// only filters must agree.
+    /// Reads the body of POST /collections/{c}/query. Parameters in the URL apply too, and must agree with it.
     init(_ map: RequestMap, _ parameters: QueryParameters) throws(Problem) {
         try self.init(parameters)
-        let filters = [filter, map.value("filters"), map.value("filter"), map.value("query")].compactMap(\.self)
+        let filters = [filter, map.value("filter")].compactMap(\.self)
         // An empty filter is one byte, and drops no condition.
         let conditions = Set(filters.filter { $0.count > 1 })
-        guard conditions.count <= 1 else {
-            throw Problem(
-                .badRequest, "The request has two different filters: join them with $and", details: [.init("field", "filter")])
-        }
+        guard conditions.count <= 1 else { throw RequestMap.conflict("filter", "filter") }
         filter = conditions.first ?? filters.last
-        sort = Self.value(map.value("sort"), short: Self.sort) ?? sort
-        projection = Self.value(map.value("projection", "fields"), short: Self.list) ?? projection
-        collation = map.value("collation") ?? collation
-        limit = try map.count("limit") ?? limit
-        skip = try map.count("skip", "offset") ?? skip
-        hint = try map.text("hint") ?? hint
-        if let text = try map.text("cursor") { try take(cursor: text) }
+        sort = try RequestMap.agreed("sort", Self.value(map.value("sort"), short: Self.sort), sort)
+        projection = try RequestMap.agreed("fields", Self.value(map.value("fields"), short: Self.list), projection)
+        collation = try RequestMap.agreed("collation", map.value("collation"), collation)
+        limit = try RequestMap.agreed("limit", map.count("limit"), limit)
+        skip = try RequestMap.agreed("skip", map.count("skip"), skip > 0 ? skip : nil) ?? 0
+        hint = try RequestMap.agreed("hint", map.text("hint"), hint)
+        includesVector =
+            try RequestMap.agreed("include_vector", map.flag("include_vector"), parameters.flag("include_vector")) ?? true
+        showsRevision = try RequestMap.agreed("rev", map.flag("rev"), parameters.flag("rev")) ?? false
+        try take(cursor: RequestMap.agreed("cursor", map.text("cursor"), parameters.text("cursor")))
         try settle()
     }
 

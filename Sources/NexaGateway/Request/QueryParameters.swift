@@ -29,8 +29,8 @@ package struct QueryParameters {
 
     var isEmpty: Bool { values.isEmpty }
 
-    /// The alphabetically first parameter that is not one of `known`.
-    func firstName(notIn known: [String]) -> String? { values.keys.filter { !known.contains($0) }.min() }
+    /// By name, so that the same request always gets the same error.
+    var sorted: [(key: String, value: String)] { values.sorted { $0.key < $1.key } }
 
     package func text(_ name: String) -> String? { values[name] }
 

@@ -8,14 +8,14 @@ struct RequestMap {
     private static let fieldCountMax = 64
 
     private let bytes: [UInt8]
-    private let fields: [(name: Range<Int>, value: Range<Int>)]
+    private var fields: [(name: String, value: Range<Int>)]
 
     /// A map without fields.
     init() { (bytes, fields) = ([], []) }
 
     /// `bytes` has to be exactly one value.
     init(_ bytes: [UInt8]) throws(Problem) {
-        var fields: [(name: Range<Int>, value: Range<Int>)] = []
+        var fields: [(name: String, value: Range<Int>)] = []
         let count = bytes.withUnsafeBytes { bytes -> Int? in
             var reader = MessagePackReader(bytes)
             guard let count = try? reader.readMapHeader() else { return nil }
@@ -23,7 +23,8 @@ struct RequestMap {
                 guard let name = try? reader.readStringBytes() else { return nil }
                 let nameEnd = reader.position
                 guard (try? reader.skipValue()) != nil else { return nil }
-                fields.append((nameEnd - name.count..<nameEnd, nameEnd..<reader.position))
+                // A longer name is unknown either way.
+                fields.append((String(decoding: name.prefix(256), as: UTF8.self), nameEnd..<reader.position))
             }
             return count
         }
@@ -35,110 +36,96 @@ struct RequestMap {
         self.fields = fields
     }
 
-    var isEmpty: Bool { fields.isEmpty }
-
-    var firstName: String? { fields.first.map { String(decoding: bytes[$0.name], as: UTF8.self) } }
-
-    /// Refuses a map that has more than one of `names`, which are synonyms: all but one would be ignored.
-    func check(hasOneOf names: StaticString...) throws(Problem) {
-        let given = names.filter { value($0) != nil }
-        guard given.count > 1 else { return }
-        throw Problem(
-            .badRequest, "'\(given[0])' and '\(given[1])' are the same field: send one of them",
-            details: [.init("field", .string("\(given[1])"))])
-    }
-
-    /// Refuses a field with another name: in these requests the effect of a misspelt name could go unnoticed for long.
-    func check(onlyHas names: StaticString...) throws(Problem) { try check(onlyHas: names) }
-
-    func check(onlyHas names: [StaticString]) throws(Problem) {
-        let other = bytes.withUnsafeBytes { bytes in
-            fields.lazy.map { UnsafeRawBufferPointer(rebasing: bytes[$0.name]) }
-                .first { field in !names.contains { field.equals($0) } }.map { String(decoding: $0, as: UTF8.self) }
+    /// The map with the names that `rename` returns, without the fields for which it returns nil, and
+    /// without nulls. Refuses different values for one name.
+    func renamed(mayOmitEmptyFilter: Bool, _ rename: (String, ArraySlice<UInt8>) throws(Problem) -> String?) throws(Problem)
+        -> RequestMap
+    {
+        var result: RequestMap = self
+        result.fields = []
+        for (given, value) in fields {
+            guard let name = try rename(given, bytes[value]), bytes[value.lowerBound] != 0xC0 else { continue }
+            guard let other = result.fields.first(where: { $0.name == name })?.value else {
+                result.fields.append((name, value))
+                continue
+            }
+            if bytes[other] == bytes[value] { continue }
+            guard name == "filter", mayOmitEmptyFilter, bytes[other] == [0x80] || bytes[value] == [0x80] else {
+                throw Self.conflict(given, name)
+            }
+            if bytes[other] == [0x80] { result.fields = result.fields.filter { $0.name != name } + [(name: name, value: value)] }
         }
-        if let other { throw Self.unknownField(other, among: names) }
+        return result
     }
 
-    static func unknownField(_ other: String, among names: [StaticString]) -> Problem {
-        if let problem = misspelling(other, of: names) { return problem }
-        let known = names.map { "'\($0)'" }.joined(separator: ", ")
+    static func conflict(_ given: String, _ name: String) -> Problem {
+        let advice: String = name == "filter" ? "join the filters with $and" : "send one of them"
         return Problem(
-            .badRequest, "Unknown field '\(other)'; valid fields are \(known)", details: [.init("field", .string(other))])
+            .badRequest, "The request has two different values for '\(name)': \(advice)",
+            details: [.init("field", .string(given))])
     }
 
-    /// Rejects a field that is a near miss of one of `names`, because ignoring it would drop a
-    /// condition. Other unknown fields are ignored, as are null values and the names in `ignored`.
-    func check(spellingOf names: [StaticString], ignoring ignored: [StaticString] = []) throws(Problem) {
-        for field in fields where bytes[field.value.lowerBound] != 0xC0 {
-            let isKnown: Bool = bytes[field.name].withUnsafeBytes { name in
-                names.contains { name.equals($0) } || ignored.contains { name.equals($0) }
-            }
-            if !isKnown, let problem = Self.misspelling(String(decoding: bytes[field.name], as: UTF8.self), of: names) {
-                throw problem
-            }
-        }
-    }
-
-    private static func misspelling(_ name: String, of names: [StaticString]) -> Problem? {
-        Misspelling.intended(by: name, among: names.map { "\($0)" }).map { intended in
-            Problem(
-                .badRequest, "Unknown field '\(name)'; did you mean '\(intended)'?",
-                details: [.init("field", .string(name)), .init("suggestion", .string(intended))])
-        }
-    }
-
-    /// The value of the first of `names` that exists and is not null.
-    func value(_ names: StaticString...) -> [UInt8]? {
-        bytes.withUnsafeBytes { bytes in
-            for name in names {
-                let field = fields.first { UnsafeRawBufferPointer(rebasing: bytes[$0.name]).equals(name) }
-                if let value = field?.value, bytes[value.lowerBound] != 0xC0 { return Array(bytes[value]) }
-            }
-            return nil
-        }
+    /// The value of a field, unless it is null.
+    func value(_ name: String) -> [UInt8]? {
+        guard let value = fields.first(where: { $0.name == name })?.value, bytes[value.lowerBound] != 0xC0 else { return nil }
+        return Array(bytes[value])
     }
 
     /// A whole number from 0 on.
-    func count(_ names: StaticString...) throws(Problem) -> Int? {
-        for name in names {
-            guard let value = value(name) else { continue }
-            let number = value.withUnsafeBytes { bytes -> Int64? in
-                var reader = MessagePackReader(bytes)
-                return try? reader.readInt64()
-            }
-            guard let number, number >= 0 else {
-                throw Problem(
-                    .badRequest, "'\(name)' must be a non-negative integer", details: [.init("field", .string("\(name)"))]
-                )
-            }
-            return Int(number)
-        }
-        return nil
+    func count(_ name: String) throws(Problem) -> Int? {
+        try read(name, "a non-negative integer") { (try? $0.readInt64()).flatMap { $0 >= 0 ? Int($0) : nil } }
     }
 
-    func text(_ names: StaticString...) throws(Problem) -> String? {
-        for name in names {
-            guard let value = value(name) else { continue }
-            let text = value.withUnsafeBytes { bytes -> String? in
-                var reader = MessagePackReader(bytes)
-                return try? reader.readString()
-            }
-            guard let text else {
-                throw Problem(.badRequest, "'\(name)' must be a string", details: [.init("field", .string("\(name)"))])
-            }
-            return text
+    func text(_ name: String) throws(Problem) -> String? { try read(name, "a string") { try? $0.readString() } }
+
+    func flag(_ name: String) throws(Problem) -> Bool? { try read(name, "true or false") { try? $0.readBool() } }
+
+    private func read<Value>(
+        _ name: String, _ expected: String, _ body: (inout MessagePackReader) -> Value?
+    ) throws(Problem) -> Value? {
+        guard let bytes = value(name) else { return nil }
+        let result: Value? = bytes.withUnsafeBytes { bytes in
+            var reader = MessagePackReader(bytes)
+            return body(&reader)
         }
-        return nil
+        guard let result else {
+            throw Problem(.badRequest, "'\(name)' must be \(expected)", details: [.init("field", .string(name))])
+        }
+        return result
+    }
+
+    /// The value that the body and the URL give an option; they must not differ.
+    static func agreed<Value: Equatable>(_ name: String, _ inBody: Value?, _ inURL: Value?) throws(Problem) -> Value? {
+        if let inBody, let inURL, inBody != inURL { throw conflict(name, name) }
+        return inBody ?? inURL
+    }
+
+    fileprivate func eachField(_ body: (String, UnsafeRawBufferPointer) -> Void) {
+        bytes.withUnsafeBytes { bytes in
+            for (name, value) in fields { body(name, UnsafeRawBufferPointer(rebasing: bytes[value])) }
+        }
     }
 }
 
 extension NodeRequest {
-    /// Copies the value of the first of `names` in `map` to the field `field`, which is its name in the node's request.
-    mutating func add(_ field: StaticString, from map: RequestMap, _ names: StaticString...) {
-        for name in names {
-            guard let value = map.value(name) else { continue }
-            value.withUnsafeBytes { add(field, raw: $0) }
-            return
+    /// Copies every field of `map`, so that the node either applies or refuses it. `names` has those
+    /// that the node calls otherwise, and nil for those that the caller has applied.
+    mutating func add(_ map: RequestMap, renaming names: [String: String?] = [:]) {
+        map.eachField { name, value in
+            if let field = names[name, default: name] { add(named: field, raw: value) }
+        }
+    }
+
+    /// Adds the parameters that are `flags`, unless `map` has them too.
+    mutating func add(flags: [StaticString], _ parameters: QueryParameters, beside map: RequestMap) throws(Problem) {
+        for flag in flags {
+            let name: String = "\(flag)"
+            guard let isSet = try parameters.flag(name) else { continue }
+            guard let inBody = try map.flag(name) else {
+                add(flag, isSet)
+                continue
+            }
+            if inBody != isSet { throw RequestMap.conflict(name, name) }
         }
     }
 }

@@ -43,15 +43,11 @@ extension NodeRequest {
             if let count = Int(text) { add("w", count) } else { add("w", text) }
         }
         try add("wtimeout_ms", .nexaWriteTimeout, fields)
+        try add("timeout_ms", .nexaTimeout, fields)
         add("durability", optional: fields[.nexaDurability])
         if isRepeatable, let key = fields[.idempotencyKey] {
             add("op_id", binary: try Self.operationID(key, exchange, part: part))
         }
-    }
-
-    /// Adds the time limit of a write that searches for its documents.
-    mutating func addTimeout(_ exchange: Exchange) throws(Problem) {
-        try add("timeout_ms", .nexaTimeout, exchange.request.headers)
     }
 
     private mutating func add(_ field: StaticString, _ name: HTTPField.Name, _ fields: HTTPFields) throws(Problem) {

@@ -1,7 +1,8 @@
 /// POST /batch: guarded writes to several collections of a database, as one BATCH_WRITE.
 ///
-/// The node ignores unknown fields of an operation, so a misspelled guard would make a write
-/// unconditional. The gateway checks the field names, and the node their values.
+/// The node takes null for an absent field, which would make a guarded write unconditional, and it
+/// fails only the faulty operation of a batch that is not atomic. So the gateway refuses the whole
+/// batch for a wrong name or a null; the node checks the values.
 
 import HTTPTypes
 import NIOCore
@@ -23,16 +24,14 @@ extension Exchange {
     }
 
     private func operationsFrame(_ database: String?, _ map: RequestMap) throws(Problem) -> OutputBytes {
-        try map.check(onlyHas: "operations", "atomic", "ordered")
+        let map: RequestMap = try applied(map)
         let operations: [UInt8] = map.value("operations") ?? []
         if let problem = operations.withUnsafeBytes(BatchOperations.problem) { throw problem }
         var batch = NodeRequest(.batchWrite, capacity: operations.count + 256)
         batch.add("database", optional: database)
         operations.withUnsafeBytes { batch.add("operations", raw: $0) }
-        batch.add("atomic", from: map, "atomic")
-        batch.add("ordered", from: map, "ordered")
+        batch.add(map, renaming: ["operations": nil])
         try batch.addWriteOptions(self)
-        try batch.addTimeout(self)
         return batch.frame()
     }
 
@@ -42,7 +41,7 @@ extension Exchange {
         body.append("{\"status\":")
         body.appendString(response.value("errors") == nil ? "success" : "partial")
         for name: StaticString in ["document_ids", "count", "errors"] {
-            guard let value = response.value(name) else { continue }
+            guard let value = response.value("\(name)") else { continue }
             body.append(",\"\(name)\":")
             let isWritten: Bool = value.withUnsafeBytes { (try? body.append(raw: $0)) != nil }
             guard isWritten else { throw JSONBody.unreadable }
@@ -79,7 +78,9 @@ private enum BatchOperations {
                 return bad("op", "An operation must be an object with 'op'")
             }
             guard let field = fields.first(where: { name.equals($0) }) else {
-                return RequestMap.unknownField(String(decoding: name, as: UTF8.self), among: fields)
+                let names = FieldNames(fields.map { "\($0)" }.joined(separator: " "), tolerated: "")
+                let text = String(decoding: name.prefix(256), as: UTF8.self)
+                return Exchange.unknown("field", text, names.intended(by: text), among: names)
             }
             var value = MessagePackReader(bytes)
             if value.readNilIfPresent() { return bad("\(field)", "'\(field)' must not be null") }

@@ -29,7 +29,7 @@ extension Exchange {
         switch bytes.withUnsafeBytes({ MessagePackReader($0).nextKind }) {
         case .array: documents = bytes
         case .map:
-            map = try RequestMap(bytes)
+            map = try applied(try RequestMap(bytes))
             documents = map.value("documents")
         default: documents = nil
         }
@@ -39,13 +39,8 @@ extension Exchange {
         var batch = NodeRequest(.batchWrite, capacity: documents.count + 256)
         batch.add(target, self)
         documents.withUnsafeBytes { batch.add("documents", raw: $0) }
-        // The node refuses these conditions, which a list of new documents cannot have.
-        batch.add("filters", from: map, "filter", "filters", "query")
-        batch.add("if_match", from: map, "if_match")
-        batch.add("upsert", from: map, "upsert")
-        batch.add("operations", from: map, "operations")
-        if let isAtomic = try parameters.flag("atomic") { batch.add("atomic", isAtomic) }
-        if let isOrdered = try parameters.flag("ordered") { batch.add("ordered", isOrdered) }
+        batch.add(map, renaming: ["documents": nil])
+        try batch.add(flags: ["atomic", "ordered"], parameters, beside: map)
         try batch.addWriteOptions(self)
         return batch.frame()
     }

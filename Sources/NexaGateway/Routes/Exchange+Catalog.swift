@@ -9,13 +9,14 @@ extension Exchange {
     func listCollections(of database: String?) async throws(Problem) -> Answer {
         var list = NodeRequest(.listCollections)
         list.add("database", optional: database ?? self.database)
+        try list.addReadOptions(self)
         return try await success(try await ask(list.frame()))
     }
 
     /// POST /databases/{d}/collections `{name}`
     func createCollection(in database: String?) async throws(Problem) -> Answer {
         let map = try await map()
-        guard let name = try map.text("name", "collection") else {
+        guard let name = try map.text("name") else {
             throw Problem(.badRequest, "Missing 'name' field", details: [.init("field", "name")])
         }
         return try await create(Target(database: database, collection: name), map)
@@ -25,11 +26,6 @@ extension Exchange {
     func createCollection(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
         try checkTagless()
-        let isNamed = try map.text("name", "collection") == target.collection
-        guard map.isEmpty || isNamed || map.value("dimensions", "vector_dimensions", "validator") != nil else {
-            throw Problem(
-                .badRequest, "This path creates a collection, but the body has no options for it: PUT a document at its own path")
-        }
         let onlyCreates = try condition(.ifNoneMatch) == .any
         do throws(Problem) {
             return try await create(target, map)
@@ -47,14 +43,9 @@ extension Exchange {
     }
 
     private func create(_ target: Target, _ map: RequestMap) async throws(Problem) -> Answer {
-        try map.check(spellingOf: ["validator", "validation_level"])
         var create = NodeRequest(.createCollection)
         create.add(target, self)
-        create.add("dimensions", from: map, "dimensions", "vector_dimensions")
-        // The node refuses it.
-        create.add("collation", from: map, "collation")
-        create.add("validator", from: map, "validator")
-        create.add("validation_level", from: map, "validation_level")
+        create.add(map, renaming: ["name": nil])
         try create.addWriteOptions(self)
         var answer = try await success(try await ask(create.frame(), isWrite: true), status: 201)
         answer.fields[.location] = Location.collection(target, database: self.database)
@@ -63,6 +54,7 @@ extension Exchange {
 
     /// POST /collections/{c}/describe
     func describeCollection(_ target: Target) async throws(Problem) -> Answer {
+        try await checkBodyIsEmpty()
         var describe = NodeRequest(.describeCollection)
         describe.add(target, self)
         try describe.addReadOptions(self)
@@ -73,11 +65,9 @@ extension Exchange {
     func alterCollection(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
-        try map.check(onlyHas: "validator", "validation_level")
         var alter = NodeRequest(.alterCollection)
         alter.add(target, self)
-        alter.add("validator", from: map, "validator")
-        alter.add("validation_level", from: map, "validation_level")
+        alter.add(map)
         try alter.addWriteOptions(self)
         return try await success(try await ask(alter.frame(), isWrite: true))
     }
@@ -86,12 +76,9 @@ extension Exchange {
     func renameCollection(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
-        try map.check(onlyHas: "to", "to_database", "drop_target")
         var rename = NodeRequest(.renameCollection)
         rename.add(target, self)
-        rename.add("to", from: map, "to")
-        rename.add("to_database", from: map, "to_database")
-        rename.add("drop_target", from: map, "drop_target")
+        rename.add(map)
         try rename.addWriteOptions(self)
         return try await success(try await ask(rename.frame(), isWrite: true))
     }
@@ -99,13 +86,15 @@ extension Exchange {
     // MARK: Databases
 
     func listDatabases() async throws(Problem) -> Answer {
-        try await success(try await ask(NodeRequest(.listDatabases).frame()))
+        var list = NodeRequest(.listDatabases)
+        try list.addReadOptions(self)
+        return try await success(try await ask(list.frame()))
     }
 
     /// POST /databases `{name}`
     func createDatabase() async throws(Problem) -> Answer {
         let map = try await map()
-        guard let name = try map.text("name", "database") else {
+        guard let name = try map.text("name") else {
             throw Problem(.badRequest, "Missing 'name' field", details: [.init("field", "name")])
         }
         var create = NodeRequest(.createDatabase)
@@ -123,6 +112,7 @@ extension Exchange {
         ask.add("database", name)
         ask.add("collection", optional: collection)
         if let scans = try parameters.flag("scan") { ask.add("scan", scans) }
+        try ask.addReadOptions(self)
         return try await success(try await self.ask(ask.frame()))
     }
 }

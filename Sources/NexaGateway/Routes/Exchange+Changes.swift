@@ -14,10 +14,6 @@ import NexaSystem
 import NexaWire
 
 extension Exchange {
-    private static let changeParameters: [String] = [
-        "database", "collection", "operations", "resume_after", "after", "heartbeat_ms", "include_vector", "bigints",
-        "keep_types",
-    ]
     /// Below the idle timeouts of common proxies.
     private static let heartbeatMillisecondsDefault: Int = 10_000
     /// Heartbeats cannot be turned off: writing is what detects a client that has vanished.
@@ -41,12 +37,7 @@ extension Exchange {
         return answer
     }
 
-    /// Rejects unknown parameters: a misspelled one would widen the stream or skip events.
     private func subscribeRequest() throws(Problem) -> OutputBytes {
-        if let name = parameters.firstName(notIn: Self.changeParameters) {
-            throw QueryParameters.bad(
-                name, "does not apply to this request, which takes \(Self.changeParameters.joined(separator: ", "))")
-        }
         // To the node an empty name means all.
         if database == "" { throw QueryParameters.bad("database", "is empty") }
         if parameters.text("collection") == "" { throw QueryParameters.bad("collection", "is empty") }

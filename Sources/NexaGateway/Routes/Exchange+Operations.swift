@@ -35,14 +35,10 @@ extension Exchange {
         return try await success(frame)
     }
 
-    /// POST /compactions. Rejects unknown parameters and fields: a misspelled one would widen the scope.
+    /// POST /compactions
     func startCompaction() async throws(Problem) -> Answer {
-        if let name = parameters.firstName(notIn: ["database", "bigints", "keep_types"]) {
-            throw QueryParameters.bad(name, "does not apply to this request: name the scope in the body")
-        }
         let scope: RequestMap? = try await optionalMap()
-        try scope?.check(onlyHas: "database", "collection")
-        let databaseName: String? = try scope?.text("database")
+        let databaseName: String? = try RequestMap.agreed("database", scope?.text("database"), parameters.text("database"))
         let collectionName: String? = try scope?.text("collection")
         var compact = NodeRequest(.compact)
         compact.add("database", optional: databaseName ?? database)

@@ -17,17 +17,12 @@ extension Exchange {
     /// POST /collections/{c}/explain: the costs of the first page of a query, or of a search.
     func explain(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
-        if let name = ["pipeline", "stages"].first(where: { (name: StaticString) in map.value(name) != nil }) {
-            throw Problem(
-                .badRequest, "A pipeline cannot be explained: send its leading $match and $sort as 'filter' and 'sort'",
-                details: [.init("field", .string("\(name)"))])
+        let isVector: Bool = ["vector", "vectors", "like"].contains { map.value($0) != nil }
+        if isVector || map.value("text") != nil {
+            try checkParameters(of: .action(target, .vectorSearch))
+            return try await search(target, .explain, map)
         }
-        if map.value("text") != nil { return try await textSearch(target, map, .explain, isHybrid: Self.isVectorSearch(map)) }
-        try map.check(
-            spellingOf: QueryDescription.fields + Self.vectorSearchFields + ["text", "check", "pipeline"],
-            ignoring: ["collection"])
-        if Self.isVectorSearch(map) { return try await explainVectorSearch(target, map) }
-        let query = try QueryDescription(map, parameters)
+        let query = try QueryDescription(try applied(map, on: .action(target, .query)), parameters)
         var explain = NodeRequest(.explain)
         explain.add(target, self)
         query.add(to: &explain, limit: query.limit ?? QueryDescription.limitDefault)
@@ -36,10 +31,7 @@ extension Exchange {
     }
 
     private func description() async throws(Problem) -> QueryDescription {
-        let map = try await optionalMap() ?? RequestMap()
-        // Some clients repeat the collection in the body, which is no misspelled `collation`.
-        try map.check(spellingOf: QueryDescription.fields, ignoring: ["collection"])
-        return try QueryDescription(map, parameters)
+        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters)
     }
 
     private func answer(_ query: QueryDescription, _ target: Target) async throws(Problem) -> Answer {
@@ -214,16 +206,9 @@ extension Exchange {
 
     func distinct(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
-        try map.check(
-            spellingOf: QueryDescription.filterFields + ["field", "key", "limit", "hint", "collation"],
-            ignoring: ["fields", "collection"])
         var distinct = NodeRequest(.distinct)
         distinct.add(target, self)
-        distinct.add("field", from: map, "field", "key")
-        distinct.add("filters", from: map, "filters", "filter", "query")
-        distinct.add("limit", from: map, "limit")
-        distinct.add("hint", from: map, "hint")
-        distinct.add("collation", from: map, "collation")
+        distinct.add(map)
         try distinct.addReadOptions(self)
         return try await success(try await ask(distinct.frame()))
     }
@@ -231,16 +216,10 @@ extension Exchange {
     /// POST /collections/{c}/aggregate `{pipeline}`: all results in one answer, or as lines.
     func aggregate(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
-        try map.check(
-            spellingOf: QueryDescription.filterFields + ["pipeline", "stages", "hint", "collation"], ignoring: ["collection"])
         let givesLines = Acceptance(request.headers[.accept]).prefersLines
         var aggregate = NodeRequest(.aggregate)
         aggregate.add(target, self)
-        aggregate.add("pipeline", from: map, "pipeline", "stages")
-        // The node refuses a filter beside the pipeline.
-        aggregate.add("filters", from: map, "filters", "filter", "query")
-        aggregate.add("hint", from: map, "hint")
-        aggregate.add("collation", from: map, "collation")
+        aggregate.add(map)
         aggregate.add("stream", givesLines)
         try aggregate.addReadOptions(self)
         if givesLines { return try await lines(aggregate) }
@@ -251,14 +230,10 @@ extension Exchange {
     func materialize(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
-        try map.check(onlyHas: "pipeline", "hint", "collation")
         var request: NodeRequest = NodeRequest(.materialize)
         request.add(target, self)
-        request.add("pipeline", from: map, "pipeline")
-        request.add("hint", from: map, "hint")
-        request.add("collation", from: map, "collation")
+        request.add(map)
         try request.addWriteOptions(self)
-        try request.addTimeout(self)
         return try await success(try await ask(request.frame(), isWrite: true))
     }
 }

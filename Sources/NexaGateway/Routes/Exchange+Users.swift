@@ -48,16 +48,11 @@ extension Exchange {
 
     func createUser() async throws(Problem) -> Answer {
         let map = try await map()
-        // A user whose `databases` is misspelt would have access to all of them.
-        try map.check(onlyHas: "username", "name", "password", "role", "databases", "database_permissions")
         var create = NodeRequest(.createUser)
-        create.add("username", from: map, "username", "name")
-        create.add("password", from: map, "password")
-        create.add("role", from: map, "role")
-        create.add("databases", from: map, "databases", "database_permissions")
+        create.add(map)
         try create.addWriteOptions(self, isRepeatable: false)
         var answer = try await success(try await ask(create.frame(), isWrite: true), status: 201)
-        if let name = try map.text("username", "name") { answer.fields[.location] = "/users/" + PercentCoding.encode(name) }
+        if let name = try map.text("username") { answer.fields[.location] = "/users/" + PercentCoding.encode(name) }
         return answer
     }
 
@@ -65,15 +60,11 @@ extension Exchange {
     func changeUser(_ name: String) async throws(Problem) -> Answer {
         try checkTagless()
         let map = try await map()
-        try map.check(onlyHas: "username", "new_password", "password", "role", "databases", "database_permissions", "new_api_key")
-        let changesPassword = map.value("new_password", "password") != nil
-        let changesMore = map.value("role", "databases", "database_permissions", "new_api_key") != nil
+        let changesPassword = map.value("password") != nil
+        let changesMore = ["role", "databases", "new_api_key"].contains { map.value($0) != nil }
         var change = NodeRequest(changesPassword && !changesMore ? .changePassword : .alterUser)
         change.add("username", name)
-        change.add("new_password", from: map, "new_password", "password")
-        change.add("role", from: map, "role")
-        change.add("databases", from: map, "databases", "database_permissions")
-        change.add("new_api_key", from: map, "new_api_key")
+        change.add(map, renaming: ["password": "new_password"])
         try change.addWriteOptions(self, isRepeatable: false)
         return try await success(try await ask(change.frame(), isWrite: true))
     }

@@ -85,7 +85,8 @@ extension ConnectionHandler {
             switch target {
             case .all: true
             case .number(let number): subscription.number == number
-            case .collection(let name): subscription.filter.collection == name
+            case .collection(let name, let database):
+                subscription.filter.collection == name && (database == nil || subscription.filter.database == database)
             }
         }
         for subscription in named { remove(subscription) }

@@ -499,8 +499,7 @@ enum RequestHelp {
             #"""
             TEXT_SEARCH {"collection": "articles", "text": "red mugs", "limit": 1}
                 Returns the documents that best match a text query, ranked by BM25. It
-                needs a text index. Equal scores are in key order. Unknown fields are
-                BAD_REQUEST. See text search.
+                needs a text index. Equal scores are in key order. See text search.
             collection: string
                 The collection.
             text: string
@@ -531,7 +530,7 @@ enum RequestHelp {
             HYBRID_SEARCH {"collection": "articles", "text": "red mugs", "vector": [1, 0],
             "limit": 1}
                 Runs a text search and a vector search at one snapshot and fuses their
-                rankings. Unknown fields are BAD_REQUEST. See hybrid search.
+                rankings. See hybrid search.
             collection: string
                 The collection.
             text: string
@@ -995,11 +994,10 @@ enum RequestHelp {
             #"""
             COMPACT {"collection": "users"}
                 Starts a manual compaction, or returns its progress. It covers the whole
-                node unless a database or collection is named, and returns at once.
-                Unknown fields are rejected, because a misspelled one would widen the
-                scope. While a compaction runs, a request for the same scope returns it
-                and any other is CONFLICT. Polling a failed compaction returns its error.
-                KILL_OPERATION cancels it.
+                node unless a database or collection is named, and returns at once. While
+                a compaction runs, a request for the same scope returns it and any other
+                is CONFLICT. Polling a failed compaction returns its error. KILL_OPERATION
+                cancels it.
             database?: string
                 Compacts only this database.
             collection?: string

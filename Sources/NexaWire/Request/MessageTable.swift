@@ -28,12 +28,27 @@ package struct MessageRow: Sendable {
         case peers
     }
 
+    /// Which fields a request accepts besides its own and those of every request.
+    enum Leniency: Sendable {
+        case strict
+        /// The defaults of clients.
+        case defaults
+        /// All, because a later version may send more before it knows this one.
+        case open
+    }
+
     let name: StaticString
     let need: Need
     let place: Place
     let isWrite: Bool
     let compactForm: CompactForm
     let fields: RequestFieldSet
+    /// `fields`, and the indexed fields that it tolerates.
+    let accepted: RequestFieldSet
+    /// The names of the fields that it accepts and that are not indexed, separated by spaces. An
+    /// array would be retained by every thread that reads the row.
+    let others: StaticString
+    let leniency: Leniency
 
     /// - Parameters:
     ///   - isWrite: It changes documents or the catalog, so only a leader accepts it.
@@ -41,7 +56,7 @@ package struct MessageRow: Sendable {
     ///   - fields: The other indexed fields that it takes.
     init(
         _ name: StaticString, _ need: Need, _ place: Place, isWrite: Bool = false, compact: [RequestField] = [],
-        fields: [RequestField] = []
+        fields: [RequestField] = [], tolerated: [RequestField] = [], others: StaticString = "", leniency: Leniency = .defaults
     ) {
         self.name = name
         self.need = need
@@ -49,6 +64,11 @@ package struct MessageRow: Sendable {
         self.isWrite = isWrite
         compactForm = CompactForm(compact)
         self.fields = RequestFieldSet(compact + fields)
+        let defaults: [RequestField] = leniency == .strict ? [] : Self.defaults
+        accepted = RequestFieldSet(
+            leniency == .open ? RequestField.allCases : compact + fields + tolerated + Self.always + defaults)
+        self.others = others
+        self.leniency = leniency
     }
 }
 
@@ -81,6 +101,11 @@ package struct MessageTable: Sendable {
 
     package func place(of type: MessageType) -> MessageRow.Place { rows[Int(type.rawValue)].place }
     package func isWrite(_ type: MessageType) -> Bool { rows[Int(type.rawValue)].isWrite }
-    package func takes(_ field: RequestField, in type: MessageType) -> Bool { rows[Int(type.rawValue)].fields.contains(field) }
+    /// Whether the request takes a field that is not indexed.
+    package func takes(_ name: StaticString, in type: MessageType) -> Bool {
+        row(of: type).others.hasWord(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
+    }
+    func accepted(in type: MessageType) -> RequestFieldSet { rows[Int(type.rawValue)].accepted }
+    func row(of type: MessageType) -> MessageRow { rows[Int(type.rawValue)] }
     func compactForm(of type: MessageType) -> CompactForm { rows[Int(type.rawValue)].compactForm }
 }

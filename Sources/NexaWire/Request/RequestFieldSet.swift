@@ -1,6 +1,6 @@
 /// A set of fields, one bit each.
 struct RequestFieldSet: Sendable {
-    private let bits: UInt64
+    let bits: UInt64
 
     init(_ fields: [RequestField]) { bits = fields.reduce(0) { $0 | RequestFields.bit($1) } }
 
@@ -19,6 +19,8 @@ struct CompactForm: Sendable {
 
     /// The type has no compact form.
     var isEmpty: Bool { places == 0 }
+
+    var count: Int { (39 - places.leadingZeroBitCount) / 8 }
 
     /// Nil: the options stand there, or nothing.
     @inline(__always)

@@ -4,15 +4,27 @@ extension RequestFields {
     package func eachOther<Failure: Error>(
         in payload: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) throws(Failure) -> Void
     ) throws(Failure) {
+        try eachNamed(in: payload, positionalCount: 1) { (name, value) throws(Failure) in
+            if RequestField.lookup(name) == nil { try body(name, value) }
+        }
+    }
+
+    /// Calls `body` for each field but the positional ones of the compact form.
+    @inline(__always)
+    func eachNamed<Failure: Error>(
+        in payload: UnsafeRawBufferPointer, positionalCount: Int,
+        _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) throws(Failure) -> Void
+    ) throws(Failure) {
         var reader = MessagePackReader(payload)
         if reader.nextKind == .array, let count = try? reader.readArrayHeader() {
             // The map of options stands last.
-            for _ in 1..<max(1, count) where (try? reader.skipValue()) == nil { return }
+            guard count > positionalCount else { return }
+            for _ in 1..<count where (try? reader.skipValue()) == nil { return }
         }
         guard reader.nextKind == .map, let count = try? reader.readMapHeader() else { return }
         for _ in 0..<count {
             guard let name = try? reader.readStringBytes(), let value = try? reader.readRawValue() else { return }
-            if RequestField.lookup(name) == nil { try body(name, value) }
+            try body(name, value)
         }
     }
 }

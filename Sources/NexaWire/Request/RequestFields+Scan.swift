@@ -9,7 +9,10 @@ extension RequestFields {
     package func scan(_ payload: UnsafeRawBufferPointer, type: MessageType, acceptsCompact: Bool) -> Bool {
         present = 0
         rawCollation = nil
-        guard let start = payload.baseAddress, !payload.isEmpty else { return true }
+        guard let start = payload.baseAddress, !payload.isEmpty else {
+            isIrregular = false
+            return true
+        }
         base = start
         let head = payload[0]
         var position = 1
@@ -19,6 +22,7 @@ extension RequestFields {
             guard acceptsCompact, head & 0xF0 == 0x90, scanArray(Int(head & 0x0F), type, payload, &position) else { return false }
         }
         takeDataForUpdates(type)
+        isIrregular = hasUnaccepted(in: type)
         return position == payload.count
     }
 

@@ -26,8 +26,9 @@ public final class RequestFields {
     /// Bit n: the field with raw value n is present.
     @usableFromInline var present: UInt64 = 0
     @usableFromInline let slices: UnsafeMutablePointer<Slice>
-    /// After `parse`: the request has different filters under two synonyms, of which one was kept.
-    package private(set) var hasTwoFilters = false
+    /// The request has a field that its type does not accept, one that is not indexed, or one under
+    /// two names.
+    @usableFromInline var isIrregular: Bool = false
     /// For `DocumentKey.key`.
     package let keyScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
     /// The value of `collation`, unless it is absent or nil. It is not a `RequestField`, but no
@@ -52,7 +53,7 @@ public final class RequestFields {
     /// is neither a map nor, with `acceptsCompact`, an array in the compact form of `type`.
     package func parse(_ payload: UnsafeRawBufferPointer, type: MessageType, acceptsCompact: Bool) throws(WireError) {
         present = 0
-        hasTwoFilters = false
+        isIrregular = false
         rawCollation = nil
         guard let start = payload.baseAddress, !payload.isEmpty else { return }
         base = start
@@ -68,7 +69,15 @@ public final class RequestFields {
                 ? WireError(.badPayload, "The payload of \(type.name) must be an object") : error.wireError
         }
         takeDataForUpdates(type)
+        if hasUnaccepted(in: type) { isIrregular = true }
     }
+
+    @inline(__always)
+    func hasUnaccepted(in type: MessageType) -> Bool { present & ~messages.accepted(in: type).bits != 0 }
+
+    /// False: `check` would find nothing for the type that the request was parsed as.
+    @inlinable @inline(__always)
+    public var needsCheck: Bool { isIrregular }
 
     /// Existing clients call the updates of an UPDATE `data`.
     @inline(__always)
@@ -78,7 +87,7 @@ public final class RequestFields {
         present |= RequestFields.bit(.updates)
     }
 
-    /// Reads named fields. A field in `fixed` keeps its value.
+    /// Reads named fields. A field in `fixed` keeps its value, unless that is nil.
     private func readMap(_ reader: inout MessagePackReader, fixed: UInt64) throws(MessagePackError) {
         var settled = fixed
         for _ in 0..<(try reader.readMapHeader()) {
@@ -86,19 +95,18 @@ public final class RequestFields {
             let start = reader.position
             try reader.skipValue()
             guard let (field, isSynonym) = RequestField.lookup(name) else {
+                isIrregular = true
                 if name.elementsEqual("collation".utf8), reader.bytes[start] != 0xC0 {
                     rawCollation = UnsafeRawBufferPointer(rebasing: reader.bytes[start..<reader.position])
                 }
                 continue
             }
-            if field == .filters, let other = raw(.filters), !other.elementsEqual(reader.bytes[start..<reader.position]),
-                reader.bytes[start] != 0xC0
-            {
-                hasTwoFilters = true
+            // A position in the compact form wins over the documented name, and that over a synonym,
+            // but nil never wins. `check` refuses a loser with another value.
+            if raw(field) != nil {
+                isIrregular = true
+                if settled & RequestFields.bit(field) != 0 || reader.bytes[start] == 0xC0 { continue }
             }
-            // The documented name wins over a synonym, in whatever order they come; a field that the compact form has by its
-            // place wins over both.
-            if settled & RequestFields.bit(field) != 0 { continue }
             if !isSynonym { settled |= RequestFields.bit(field) }
             set(field, from: start, to: reader.position)
         }

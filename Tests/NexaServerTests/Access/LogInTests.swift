@@ -51,8 +51,7 @@ import Testing
         try await withRoot { _, root in
             let padding = MessagePackValue.array([MessagePackValue](repeating: nil, count: 300_000))
             for type in [MessageType.createUser, .deleteUser, .changePassword, .alterUser] {
-                let answer = try root.call(
-                    type, ["username": "root", "password": "other", "new_password": "other", "padding": padding])
+                let answer = try root.call(type, ["username": "root", "comment": padding])
                 #expect(answer.code == "TOO_LARGE", "\(type)")
             }
             // The most that a user can have is not too large.

@@ -14,10 +14,12 @@ PERMISSIONS = ("none", "login", "read", "write", "admin")
 PLACES = ("loop", "pool", "connection")
 SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "transactions", "vectors")
 REQUEST_KEYS = (
-    "byte", "permission", "runs", "access", "help", "fields", "compact", "variants", "legacy_fields", "strict", "legacy",
-    "response", "example", "returns", "shell", "http",
+    "byte", "permission", "runs", "access", "help", "fields", "compact", "variants", "legacy_fields", "tolerated",
+    "strict", "open", "legacy", "response", "example", "returns", "shell", "http",
 )
-ROUTE_KEYS = ("route", "id", "tag", "help", "notes", "parameters", "body", "responses", "errors", "public")
+ROUTE_KEYS = (
+    "route", "id", "tag", "help", "notes", "parameters", "body", "synonyms", "tolerated", "responses", "errors", "public", "probe",
+)
 #: The type bytes that each kind of message may have.
 RANGES = {
     "requests": range(0x01, 0x60),
@@ -37,14 +39,16 @@ def load(folder: Path) -> Table:
 class Loader:
     def __init__(self, folder: Path):
         self.folder = folder
-        fields = Section.read(folder, "fields.toml", ("shared", "access", "index"))
+        fields = Section.read(folder, "fields.toml", ("shared", "access", "tolerated", "index"))
         types = Section.read(folder, "types.toml")
         self.parser = Parser(types.values, fields)
         self.types = {name: self.definition(name, types.section(name, ("help", "values", "type", "fields"))) for name in types.values}
         access = fields.section("access", ("read", "write"))
         self.access = {name: self.parser.fields(access, name) for name in access.values}
         self.indexed = self.index(fields.section("index", ("fields", "synonyms")))
-        self.http = Section.read(folder, "http.toml", ("parameter_sets", "path_parameters", "routes"))
+        self.http = Section.read(folder, "http.toml", ("parameter_sets", "synonyms", "tolerated", "path_parameters", "routes"))
+        self.tolerated = lists(fields.section("tolerated", ("always", "defaults")))
+        self.tolerated |= lists(self.http.section("tolerated", ("parameters", "write_parameters", "body")))
         self.messages = Section.read(folder, "messages.toml", {"reserved", *RANGES} - {"requests"})
         #: The owner of each type byte.
         self.bytes = dict.fromkeys(self.messages.array("reserved", int), "an older server")
@@ -67,6 +71,8 @@ class Loader:
             types=self.types,
             access=self.access,
             indexed=self.indexed,
+            tolerated=self.tolerated,
+            http_synonyms=lists(self.http.section("synonyms")),
             other_routes=self.routes(self.http, "routes"),
             path_parameters={key: paths.get(key, str) for key in paths.values},
         )
@@ -110,7 +116,7 @@ class Loader:
         access = section.choice("access", self.access) if "access" in section.values else None
         fields = self.parser.fields(section, "fields")
         own = {field.name for field in fields}
-        variants = section.section("variants")
+        tolerated = section.section("tolerated")
         response: Type | Fields | None = None
         if isinstance(section.values.get("response"), str):
             response = self.parser.type(section, section.get("response", str))
@@ -127,9 +133,11 @@ class Loader:
             fields=fields,
             common=tuple(field for field in self.access.get(access or "", ()) if field.name not in own),
             compact=section.array("compact", str),
-            variants={key: variants.array(key, str) for key in variants.values},
+            variants=lists(section.section("variants")),
             legacy_fields=section.array("legacy_fields", str),
+            tolerated={key: tolerated.get(key, str) for key in tolerated.values},
             strict=section.get("strict", bool, False),
+            open=section.get("open", bool, False),
             legacy=section.get("legacy", bool, False),
             response=response,
             example=section.get("example", str),
@@ -149,6 +157,7 @@ class Loader:
         for name in request.compact + request.legacy_fields:
             if name not in self.indexed:
                 section.fail(f"'{name}' must be in the index of fields.toml")
+        section.unique("field", [*own, *request.legacy_fields, *request.tolerated])
         if request.compact and (request.compact[0] != "collection" or len(request.compact) > COMPACT_MAX):
             section.fail(f"'compact' starts with collection and has at most {COMPACT_MAX} fields")
         if "op_id" in own and not request.is_write:
@@ -195,10 +204,17 @@ class Loader:
             parameters=tuple(parameters),
             body=content(section, body),
             body_required=not (isinstance(body, str) and body.endswith("?")),
+            synonyms=lists(section.section("synonyms")),
+            tolerated=section.array("tolerated", str),
             responses={status: http_response(section, status, entry) for status, entry in responses.items()},
             errors=section.array("errors", int, (404, 409)),
             public=section.get("public", bool, False),
+            probe=section.get("probe", bool, False),
         )
+
+
+def lists(section: Section) -> dict[str, tuple[str, ...]]:
+    return {key: section.array(key, str) for key in section.values}
 
 
 def http_response(section: Section, status: str, entry: object) -> HTTPResponse:

@@ -66,9 +66,14 @@ class Route:
     parameters: tuple[str, ...]
     body: Content
     body_required: bool
+    #: Further names of its body fields.
+    synonyms: dict[str, tuple[str, ...]]
+    #: Parameters and body fields without effect.
+    tolerated: tuple[str, ...]
     responses: dict[str, HTTPResponse]
     errors: tuple[int, ...]
     public: bool
+    probe: bool
 
 
 @dataclass(frozen=True)
@@ -99,7 +104,10 @@ class Request(Message):
     compact: tuple[str, ...]
     variants: dict[str, tuple[str, ...]]
     legacy_fields: tuple[str, ...]
+    #: Further fields that released clients send, and what becomes of each.
+    tolerated: dict[str, str]
     strict: bool
+    open: bool
     legacy: bool
     response: Type | Fields | None
     example: str
@@ -126,6 +134,10 @@ class Table:
     access: dict[str, Fields]
     #: The fields that the server indexes, with their synonyms.
     indexed: dict[str, tuple[str, ...]]
+    #: The lists of `[tolerated]` in fields.toml and in http.toml.
+    tolerated: dict[str, tuple[str, ...]]
+    #: Further names of the parameters and body fields of every route.
+    http_synonyms: dict[str, tuple[str, ...]]
     #: The routes that send no single request.
     other_routes: tuple[Route, ...]
     path_parameters: dict[str, str]

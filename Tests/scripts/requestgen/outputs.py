@@ -9,6 +9,7 @@ from pathlib import Path
 from .emit import (
     console,
     docs,
+    gateway,
     go_client,
     java_client,
     javascript_client,
@@ -49,7 +50,7 @@ def contents(root: Path) -> dict[str, str]:
     """The expected text of each generated file, by its path from `root`."""
     table = load(root / TABLE)
     document = openapi_document(root, table)
-    files = openapi.files(document) | console.files(root)
+    files = openapi.files(document) | gateway.files(table, document) | console.files(root)
     clients = (swift_client, python_client, javascript_client, go_client, java_client, rust_client)
     for emitter in (swift_wire, *clients, shell_help, docs):
         files |= emitter.files(table)

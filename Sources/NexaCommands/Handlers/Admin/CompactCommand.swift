@@ -12,7 +12,6 @@ struct CompactCommand {
     let fields: RequestFields
 
     func run(_ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
-        try refuseUnknownFields(payload)
         let job: Compactor.Job
         if let id = try fields.operationNumber(payload) {
             guard let found = node.compactor[id] else {
@@ -42,19 +41,6 @@ struct CompactCommand {
             .init("log_bytes", .uint(usage.logByteCount + usage.spareLogByteCount)),
         ])
         return Reply(response, at: node.engine.visibleLSN)
-    }
-
-    /// A misspelled `collection` would otherwise compact the whole node.
-    private func refuseUnknownFields(_ payload: Bytes) throws(DocumentError) {
-        var reader: MessagePackReader = MessagePackReader(payload)
-        for _ in 0..<((try? reader.readMapHeader()) ?? 0) {
-            guard let bytes = try? reader.readStringBytes(), (try? reader.readRawValue()) != nil else { return }
-            let name: String = String(decoding: bytes.prefix(64), as: UTF8.self)
-            guard !["database", "collection", "operation", "timeout_ms", "traceparent"].contains(name) else { continue }
-            throw DocumentError(
-                .badRequest, "COMPACT takes 'database', 'collection' or 'operation', not '\(name)'",
-                details: [.init("field", .string(name))])
-        }
     }
 
     private func startCompaction(_ session: Session) throws(DocumentError) -> Compactor.Job {

@@ -32,7 +32,7 @@ struct UserCommands {
         let user = User(
             name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text, apiKey: key.stored,
             createdAt: WallClock.system.microseconds())
-        let lsn = try node.store.catalog.addUser(user, durability: node.durability)
+        let lsn = try node.store.catalog.addUser(user, durability: fields.catalogDurability(node))
         audit("user created", name, session, ["role": "\(role.rawValue)"])
         var entries: [MessagePackValue.Entry] = [
             .init("message", .string("User '\(name)' created successfully")), .init("username", .string(name)),
@@ -48,7 +48,7 @@ struct UserCommands {
         let name = try UserRequest(payload).username()
         try call.applyWriteConcern(fields, node)
         try refuseLockout(.remove, of: name)
-        let lsn = try node.store.catalog.removeUser(name, durability: node.durability)
+        let lsn = try node.store.catalog.removeUser(name, durability: fields.catalogDurability(node))
         audit("user deleted", name, session)
         return Reply(["message": .string("User '\(name)' deleted successfully")], committedAt: lsn)
     }
@@ -74,7 +74,7 @@ struct UserCommands {
         try refuseLockout(.alter(password: password, role: nil), of: name)
         let hash = PasswordHash(of: password).text
         let now = WallClock.system.microseconds()
-        let lsn = try node.store.catalog.changeUser(name, durability: node.durability) { user in
+        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in
             user.passwordHash = hash
             user.passwordChangedAt = now
         }
@@ -96,7 +96,7 @@ struct UserCommands {
         try refuseLockout(.alter(password: password, role: role), of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
-        let lsn = try node.store.catalog.changeUser(name, durability: node.durability) { user in
+        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in
             if let hash {
                 user.passwordHash = hash
                 user.passwordChangedAt = now

@@ -18,13 +18,14 @@ extension Executor {
         let name: CollectionName = CollectionName(database: database, collection: collection)
         try call.applyWriteConcern(fields, node)
         try replicationState.requireCurrentFormats(for: call.type.name)
+        let durability: Durability = try fields.catalogDurability(node)
         func run(
             _ kind: IdempotencyRecord.Kind, _ subject: String, _ result: CollectionName, _ message: MessagePackValue,
             _ change: (OperationNote?) throws(DocumentError) -> LSN
         ) throws(DocumentError) -> Reply {
             let lsn: LSN = try worker.changeCatalog(
                 kind, database: database, collection: collection, index: subject, operation: try fields.idempotencyKey(),
-                durability: node.durability, change)
+                durability: durability, change)
             return Reply(
                 ["database": .string(result.database), "collection": .string(result.collection), "message": message],
                 committedAt: lsn)
@@ -35,19 +36,19 @@ extension Executor {
             let (target, replaces): (CollectionName, Bool) = try options.renameTarget(from: database)
             if !session.isUnlimited { try access.authorize(call.type, session.principal?.user, in: .database(target.database)) }
             return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
-                try catalog.renameCollection(name, to: target, replacing: replaces, durability: node.durability, note: note)
+                try catalog.renameCollection(name, to: target, replacing: replaces, durability: durability, note: note)
             }
         case .alterCollection:
             let options: CollectionOptions = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields)
             if options.isEmpty { throw DocumentError(.badRequest, "Missing 'validator' field: {} removes the validator") }
             return try run(.alterCollection, "", name, "Collection altered") { note throws(DocumentError) in
-                try catalog.alterValidator(of: name, durability: node.durability, note: note, options.validator(replacing:))
+                try catalog.alterValidator(of: name, durability: durability, note: note, options.validator(replacing:))
             }
         default:
             guard let index = try fields.text(.name)?.text else { throw DocumentError(RequestFields.missing(.name)) }
             guard let seconds = try fields.count(.expireAfter) else { throw DocumentError(RequestFields.missing(.expireAfter)) }
             return try run(.alterIndex, index, name, "Index altered") { note throws(DocumentError) in
-                try catalog.setExpireAfter(Int64(seconds), ofIndex: index, in: name, durability: node.durability, note: note)
+                try catalog.setExpireAfter(Int64(seconds), ofIndex: index, in: name, durability: durability, note: note)
             }
         }
     }

@@ -70,7 +70,7 @@ extension Executor {
     func createDatabase(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let name = try fields.requiredDatabase()
         try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try worker.changeCatalog(
             .createDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
@@ -91,10 +91,9 @@ extension Executor {
     }
 
     func dropDatabase(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        try fields.refuse(call.type == .dropDatabase ? [.collection, .key, .keys] : [.key, .keys], in: call.type)
         let name = try fields.requiredDatabase()
         try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try worker.changeCatalog(
             .dropDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
@@ -120,13 +119,11 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         let (database, name) = try fields.requiredCollection(session)
         let dimensions = try fields.count(.dimensions)
-        let validator: Validator? = try CollectionOptions(
-            fields, payload, known: CollectionOptions.validatorFields, isStrict: false
-        )
-        .validator(replacing: nil)
+        let validator: Validator? = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields)
+            .validator(replacing: nil)
         if validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
         try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try worker.changeCatalog(
             .createCollection, database: database, collection: name, operation: try fields.idempotencyKey(),
             durability: durability
@@ -143,14 +140,13 @@ extension Executor {
 
     func dropCollection(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true { return try dropDatabase(&call, session, output) }
-        try fields.refuse([.key, .keys], in: call.type)
         // Elsewhere an empty name means the connection's database. Here it would drop a collection that nobody named.
         if try fields.text(.database)?.isEmpty == true {
             throw DocumentError(.badRequest, "The 'database' of the collection is empty", details: [.init("field", "database")])
         }
         let (database, name) = try fields.requiredCollection(session)
         try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try worker.changeCatalog(
             .dropCollection, database: database, collection: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in

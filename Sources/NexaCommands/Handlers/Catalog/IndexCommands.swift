@@ -63,7 +63,7 @@ extension Executor {
         let found = try collection(session, create: true, for: operation, missing: "Missing 'collection' field")
         let names = fields.requestedNames(session)
         guard let collection = found else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try worker.changeCatalog(
             .createIndex, database: collection.database, collection: collection.name, index: name,
             operation: operation, durability: durability
@@ -188,7 +188,7 @@ extension Executor {
         try call.applyWriteConcern(fields, node)
         let found = try collection(session, create: false, for: operation, missing: "Missing 'collection' field")
         let names = fields.requestedNames(session)
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         guard found != nil else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
         let lsn = try worker.changeCatalog(
             .dropIndex, database: names.database, collection: names.collection, index: name, operation: operation,

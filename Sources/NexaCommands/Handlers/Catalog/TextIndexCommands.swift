@@ -14,13 +14,8 @@ extension Executor {
     /// "text"}`; otherwise nil.
     func textIndexDefinition(_ payload: Bytes) throws(DocumentError) -> TextIndexDefinition? {
         var options: Bytes?
-        var unknown: String?
         fields.eachOther(in: payload) { name, value in
-            if name.isEqual(to: "text") {
-                options = value[0] == 0xC0 ? nil : value
-            } else if !name.isEqual(to: "comment"), !name.isEqual(to: "collation") {
-                unknown = String(decoding: name.prefix(64), as: UTF8.self)
-            }
+            if name.isEqual(to: "text"), value[0] != 0xC0 { options = value }
         }
         var kinds: (text: Int, all: Int) = (0, 0)
         if var walk = fields.raw(.keys).flatMap({ FieldWalk($0) }) {
@@ -38,11 +33,6 @@ extension Executor {
             throw DocumentError.badField(field, "A text index has no '\(field.name)'")
         }
         try fields.refuseCollation(in: "a text index")
-        if let unknown {
-            throw DocumentError(
-                .badRequest, "Unknown field '\(unknown)': the options of a text index are in 'text', as {language, weights}",
-                details: [.init("field", .string(unknown))])
-        }
         let name: String? = try fields.text(.name).map { String(decoding: $0, as: UTF8.self) }
         return try TextIndexDefinition(keys: keys, text: options ?? Bytes(start: nil, count: 0), name: name)
             .with(replicationState.needsOlderFormats ? .joinsAtDots : .latest)

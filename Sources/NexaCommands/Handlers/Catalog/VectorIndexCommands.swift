@@ -47,7 +47,7 @@ extension Executor {
     func create(
         _ definition: VectorIndexDefinition, in collection: Collection, _ operation: OperationID?
     ) throws(DocumentError) -> LSN {
-        let (catalog, durability) = (node.store.catalog, node.durability)
+        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         return try worker.changeCatalog(
             .createIndex, database: collection.database, collection: collection.name, index: definition.name,
             operation: operation, durability: durability

@@ -13,6 +13,7 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         if !mayBlock && payload.count > Self.inlineBatchByteCountMax { throw .wouldBlock }
         try checkPressure()
+        if fields.has(.returning), try !fields.returnsID() { try refuse(.returning, "to a batch, which returns ids") }
         let missing: StaticString = "Missing 'collection' or 'documents' field"
         let operation = try fields.idempotencyKey()
         let items: BatchRequest.Items

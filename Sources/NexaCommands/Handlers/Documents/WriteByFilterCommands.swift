@@ -68,10 +68,6 @@ extension Executor {
             case (nil, nil): throw DocumentError.badField(.updates, "Missing 'updates' or 'data' field")
             default: throw DocumentError.badField(.data, "'updates' changes a document and 'data' replaces it: send one of them")
             }
-        } else {
-            for field in [RequestField.updates, .data, .upsert] where fields.raw(field) != nil {
-                throw DocumentError.badField(field, "DELETE_BY_FILTER takes no '\(field.name)'")
-            }
         }
         if spec.isMany {
             if spec.action == .replace {
@@ -81,9 +77,8 @@ extension Executor {
                 throw DocumentError.badField(.sort, "'many' does not support 'sort': it applies in key order")
             }
             if spec.answer != .none { throw DocumentError.badField(.returning, "'many' returns counts only") }
+            try refuse(.atomic, "with 'many', which changes each document by itself")
         }
-        try fields.refuse([.key, .keys, .skip], in: call.type)
-        if spec.isMany { try fields.refuse([.atomic], in: call.type) }
         if let limit = try fields.count(.limit), spec.isMany || limit != 1 {
             throw DocumentError.badField(
                 .limit, "\(call.type.name) takes no 'limit': it changes one document, or all with 'many'")

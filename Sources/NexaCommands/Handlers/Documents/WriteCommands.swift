@@ -12,8 +12,11 @@ extension Executor {
     func create(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.createDatabase), try fields.flag(.createDatabase) == true {
             if !mayBlock { throw .wouldBlock }
+            try refuse(.data, "with 'create_database'")
             return try createDatabase(&call, session, output)
         }
+        if fields.has(.name) { try refuse(.name, "without 'create_database': a document's fields belong in 'data'") }
+        let shape: DocumentShape? = try fields.returnedShape(session)
         try checkPressure()
         guard let data = try fields.mapBytes(.data) else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'data' field", details: [.init("field", "data")])
@@ -28,7 +31,7 @@ extension Executor {
         }
         let options = try writeOptions(call, session)
         let result = try worker.create(collection, document: data, options: options, operation: operation)
-        respondToWrite(result, collection, "Document inserted", call, session, output)
+        respondToWrite(result, collection, "Document inserted", shape, call, session, output)
         return .responded(hold: result.lsn, commitCount: 1)
     }
 
@@ -39,6 +42,7 @@ extension Executor {
             throw DocumentError(
                 .badRequest, "Missing 'collection', 'key', or 'updates' field", details: [.init("field", "updates")])
         }
+        let shape: DocumentShape? = try fields.returnedShape(session)
         try call.applyWriteConcern(fields, node)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
@@ -50,13 +54,14 @@ extension Executor {
             respondNotFound(call, lsn: engine.appliedLSN, output)
             return .responded(hold: engine.appliedLSN, commitCount: 0)
         }
-        respondToWrite(result, collection, "Document updated", call, session, output)
+        respondToWrite(result, collection, "Document updated", shape, call, session, output)
         return .responded(hold: result.lsn, commitCount: 1)
     }
 
     func delete(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
+        let returnsID: Bool = try fields.returnsID()
         try call.applyWriteConcern(fields, node)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
@@ -69,7 +74,7 @@ extension Executor {
             return .responded(hold: engine.appliedLSN, commitCount: 0)
         }
         let mark = begin(.success, call, lsn: lsn, output)
-        if try fields.returnsID() {
+        if returnsID {
             output.writeID(key: key)
         } else {
             session.writer.writeDeleted(key, from: collection, output)
@@ -89,27 +94,33 @@ extension Executor {
     }
 
     private func respondToWrite(
-        _ result: WriteResult, _ collection: Collection, _ message: StaticString, _ call: Call, _ session: Session,
-        _ output: OutputBytes
+        _ result: WriteResult, _ collection: Collection, _ message: StaticString, _ shape: DocumentShape?, _ call: Call,
+        _ session: Session, _ output: OutputBytes
     ) {
         let mark = begin(.success, call, lsn: result.lsn, output)
-        if (try? fields.returnsID()) == true {
-            output.writeID(key: result.document.key)
-        } else {
-            session.writer.writeStored(
-                result, in: collection, message, shape: (try? fields.shape(session)) ?? session.shape, output)
+        if let shape {
+            session.writer.writeStored(result, in: collection, message, shape: shape, output)
             // The write is committed and must not fail now: an oversized document is replaced by
             // its id.
             if session.writer.limitsDocumentSize, isTooLarge(mark, output) {
                 output.truncate(to: mark.payloadOffset)
                 PlainWriter.writeID(result.document.key, output)
             }
+        } else {
+            output.writeID(key: result.document.key)
         }
         end(mark, session, output)
     }
 }
 
 extension RequestFields {
+    /// The form of the document in the response to a write; nil: only its id. Read it before the
+    /// write, which must not fail once it is committed.
+    @inline(__always)
+    fileprivate func returnedShape(_ session: Session) throws(DocumentError) -> DocumentShape? {
+        try returnsID() ? nil : try shape(session)
+    }
+
     /// The field `updates`: a map, or the array of a pipeline.
     @inline(__always)
     func updates() throws(DocumentError) -> Bytes? {

@@ -13,8 +13,10 @@ extension Executor {
         let vectorOptions = try VectorOptions(fields, payload)
         if fields.has(.vector) || vectorOptions.hasTarget {
             try fields.refuseCollation(in: "a vector search")
+            try checkFields(payload, as: .vectorSearch)
             return try explainSearch(&call, vectorOptions, session)
         }
+        try checkFields(payload, as: .query)
         var spec = try querySpec(&call, session)
         spec.page = try fields.page()
         spec.isExplained = true

@@ -11,8 +11,6 @@ import NexaWire
 
 extension Executor {
     func materialize(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
-        // It would promise that a repeat is safe.
-        try fields.refuse([.opID], in: call.type)
         try call.applyWriteConcern(fields, node)
         var spec: AggregateSpec = try aggregateSpec(call, session)
         let found: Collection? = try collection(session, create: false, missing: "Missing 'collection' field")

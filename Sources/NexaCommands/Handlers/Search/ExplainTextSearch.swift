@@ -25,7 +25,10 @@ extension Executor {
     func explainTextSearch(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         let start: UInt64 = MonotonicClock.nanoseconds()
         let isHybrid: Bool = fields.raw(.vector) != nil
-        let (builder, collection) = try prepareSearch(isHybrid ? .hybridSearch : .textSearch, &call, payload, session)
+        let type: MessageType = isHybrid ? .hybridSearch : .textSearch
+        try fields.refuseCollation(in: "a text search")
+        try checkFields(payload, as: type)
+        let (builder, collection) = try prepareSearch(type, &call, payload, session)
         let hybrid: HybridSearch? = isHybrid ? try builder.make(collection, session).hybrid : nil
         let text: TextSearch = if let hybrid { hybrid.text } else { try builder.makeText(collection, session).search }
         let isFiltered: Bool = (fields.raw(.filters)?.count ?? 0) > 1

@@ -3,14 +3,12 @@ import NexaText
 import NexaTextSearch
 import NexaWire
 
-/// The fields of a text or hybrid search that `RequestFields` does not index. A field that the
-/// search does not take is refused by name, because a misspelled option would change the ranking
-/// unnoticed. `text` is a slice of the payload.
+/// The fields of a text or hybrid search that `RequestFields` does not index. `text` is a slice of
+/// the payload.
 struct SearchFields {
     /// The maximum of `limit`, `skip` and `candidates`.
     static let countMax: Int = TextSearchSpec.limitMax
     private static let weightMax: Int = 1_000_000
-    private static let indexedFields: [RequestField] = RequestField.allCases
     /// A search stage takes only these of the indexed fields: the others belong to the AGGREGATE.
     private static let stageFields: [RequestField] = [.limit, .skip, .filters, .vector, .field, .metric]
 
@@ -21,20 +19,21 @@ struct SearchFields {
     private(set) var fusion: RankFusion = RankFusion()
     private(set) var candidateCount: Int?
 
-    /// `type` is TEXT_SEARCH, HYBRID_SEARCH or, for a stage, VECTOR_SEARCH.
+    /// `type` is TEXT_SEARCH, HYBRID_SEARCH or, for a stage, VECTOR_SEARCH. The executor has
+    /// checked the field names of a request, but not those of a stage.
     init(_ fields: RequestFields, _ payload: Bytes, of type: MessageType, isStage: Bool = false) throws(DocumentError) {
-        for field in Self.indexedFields where fields.has(field) {
-            guard type.takes(field) || field == .traceparent, !isStage || Self.stageFields.contains(field) else {
-                throw Self.unknown("\(field.name)", in: type, isStage: isStage)
+        if isStage {
+            for field in RequestField.allCases where fields.has(field) && !(Self.stageFields.contains(field) && type.takes(field))
+            {
+                throw Self.unknown("\(field.name)", inStageOf: type)
             }
-        }
-        if fields.hasTwoFilters {
-            throw DocumentError.badField(.filters, "A search takes one of 'filters', 'filter' and 'query': join them with $and")
+            try RequestFields.reading { () throws(WireError) in try fields.check(payload, as: type) }
         }
         var hasText: Bool = false
         try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
             guard let option = Option(name), option.applies(to: type) else {
-                throw Self.unknown(String(decoding: name.prefix(64), as: UTF8.self), in: type, isStage: isStage)
+                if isStage { throw Self.unknown(String(decoding: name.prefix(64), as: UTF8.self), inStageOf: type) }
+                return
             }
             guard value[0] != 0xC0 else { return }
             hasText = hasText || option == .text
@@ -142,8 +141,8 @@ struct SearchFields {
         DocumentError(.badRequest, "'\(name)' must be \(expected)", details: [.init("field", .string(name))])
     }
 
-    private static func unknown(_ name: String, in type: MessageType, isStage: Bool) -> DocumentError {
-        let indexed: [RequestField] = (stageFields + (isStage ? [] : [.projection, .rev, .includeVector])).filter(type.takes)
+    private static func unknown(_ name: String, inStageOf type: MessageType) -> DocumentError {
+        let indexed: [RequestField] = stageFields.filter(type.takes)
         let known: [String] = Option.allCases.filter { $0.applies(to: type) }.map(\.rawValue) + indexed.map { "\($0.name)" }
         return DocumentError(
             .badRequest, "Unknown field '\(name)'; the fields of this search are \(known.sorted().joined(separator: ", "))",

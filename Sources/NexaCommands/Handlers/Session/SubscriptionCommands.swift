@@ -22,7 +22,8 @@ package struct SubscriptionRequest: Sendable {
 package enum SubscriptionTarget: Equatable, Sendable {
     case all
     case number(UInt64)
-    case collection(String)
+    /// Without a database, of any.
+    case collection(String, database: String?)
 }
 
 /// Parses and validates SUBSCRIBE_CHANGES and UNSUBSCRIBE_CHANGES. The connection carries them out.
@@ -45,8 +46,9 @@ struct SubscriptionCommands {
 
     func unsubscribe() throws(DocumentError) -> Outcome {
         if let number = try fields.count(.subscription) { return .unsubscribe(.number(UInt64(number))) }
-        if let name = try fields.text(.collection) { return .unsubscribe(.collection(String(decoding: name, as: UTF8.self))) }
-        return .unsubscribe(.all)
+        guard let name = try fields.text(.collection) else { return .unsubscribe(.all) }
+        let database: String? = try fields.text(.database).flatMap { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }
+        return .unsubscribe(.collection(String(decoding: name, as: UTF8.self), database: database))
     }
 
     private func changeFilter(_ session: Session) throws(DocumentError) -> ChangeFilter {

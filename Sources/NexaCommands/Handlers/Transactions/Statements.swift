@@ -23,6 +23,13 @@ extension Executor {
         }
         transactionNumber = number
         if !mayBlock, table.hasOffloaded(number) { throw .wouldBlock }
+        if fields.needsCheck, [.begin, .commit, .abort].contains(call.type) {
+            do throws(DocumentError) { try checkFields(payload, as: call.type) } catch {
+                table[number]?.abort(error)
+                table[number] = nil
+                throw error
+            }
+        }
         switch call.type {
         case .begin: return try begin(number, in: table, &call, payload, session, output)
         case .commit: return try commit(number, in: table, &call, session, output)
@@ -34,7 +41,7 @@ extension Executor {
         defer { call.concern = nil }
         let outcome: Outcome = try run(in: open, call.type) { () throws(DocumentError) in
             try checkStatement(call.type, payload)
-            try admit(&call, session, task, isStatement: true)
+            try admit(&call, payload, session, task, isStatement: true)
             return try dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }

@@ -25,6 +25,8 @@ bits. A `key` is a string, the `_id` of a document. `document`, `filter` and `ob
 string keys. `array<T>` and `map<T>` have values of type T."""
 #: The members that most HTTP responses have; the route table omits them.
 ENVELOPE = ("status", "database", "collection")
+#: The schemas that the route table describes in words.
+BODIES = {"NewDocument": "a document", "ExplainQuery": "that of a query or search"}
 PLACEHOLDERS = {"{collection}": "C", "{database}": "D", "{id}": "ID", "{name}": "NAME"}
 
 
@@ -84,6 +86,10 @@ def section(request: Request) -> str:
     parts = [f"### {request.name}", wrap(request.help), facts]
     if request.fields:
         parts.append(field_table("field", request.fields))
+    if request.tolerated:
+        groups = groupby(request.tolerated, request.tolerated.__getitem__)
+        rows = [(", ".join(f"`{name}`" for name in names), help) for help, names in groups]
+        parts.append(markdown_table(("also accepted", "description"), rows))
     if isinstance(request.response, Type):
         parts.append(f"Response: {type_text(request.response)}.")
     elif request.response:
@@ -120,8 +126,8 @@ def shape(content: Content, openapi: JSON, omitted: tuple[str, ...] = ()) -> str
     schemas = openapi["components"]["schemas"]
     if not names or names[0] not in schemas:
         return ""
-    if names[0] == "NewDocument":
-        return "a document"
+    if names[0] in BODIES:
+        return BODIES[names[0]]
     parts = [schemas[part["$ref"].rsplit("/")[-1]] for part in schemas[names[0]].get("allOf", [])] or [schemas[names[0]]]
     properties = [(name, part) for part in parts for name in part.get("properties", ()) if name not in omitted]
     members = [name + "?" * (name not in part.get("required", ())) for name, part in properties]

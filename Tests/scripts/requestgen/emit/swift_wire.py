@@ -46,19 +46,38 @@ def row(table: Table, request: Request) -> str:
         arguments += f", compact: [{', '.join(members(request.compact))}]"
     if named:
         arguments += f", fields: [\n{comma_lines(named, ' ' * 16)}\n{' ' * 12}]"
+    if tolerated := members(name for name in request.tolerated if name in table.indexed):
+        arguments += f", tolerated: [{', '.join(tolerated)}]"
+    if others := [name for name in (*names, *request.tolerated) if name not in table.indexed]:
+        arguments += f', others: "{" ".join(others)}"'
+    if request.open or request.strict:
+        arguments += f", leniency: .{'open' if request.open else 'strict'}"
     return f"        case .{swift_name(request.name)}:\n            MessageRow({arguments})"
 
 
 def rows(table: Table) -> str:
     cases = [row(table, request) for request in table.requests]
     for messages, properties in (
-        (table.snapshot_requests, ".replication, .pool"),
-        (table.peer_requests, ".replication, .peers"),
-        (table.responses + table.peer_responses, ".never, .peers"),
+        (table.snapshot_requests, ".replication, .pool, leniency: .open"),
+        (table.peer_requests, ".replication, .peers, leniency: .open"),
+        (table.responses + table.peer_responses, ".never, .peers, leniency: .open"),
     ):
         cases += [f'        case .{swift_name(each.name)}: MessageRow("{each.name}", {properties})' for each in messages]
     body = "\n".join(cases)
+    always = table.tolerated["always"]
     return f"""{SWIFT_HEADER}
+extension MessageRow {{
+    /// The fields that every request accepts.
+    static var always: [RequestField] {{ [{', '.join(members(name for name in always if name in table.indexed))}] }}
+    static var alwaysOthers: StaticString {{ "{' '.join(name for name in always if name not in table.indexed)}" }}
+    /// The defaults of clients, which all but strict requests accept.
+    static var defaults: [RequestField] {{
+        [
+{comma_lines(members(table.tolerated["defaults"]), ' ' * 12)}
+        ]
+    }}
+}}
+
 extension MessageType {{
     /// Called once for each type, to fill the table.
     func makeRow() -> MessageRow {{
