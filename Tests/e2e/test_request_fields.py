@@ -188,6 +188,21 @@ def test_unsubscribe_keeps_the_collection_of_another_database(link, name):
     assert event["ns"] == {"db": "other", "coll": name}
 
 
+def test_a_null_id_is_not_replaced_by_a_generated_one(node, link, name):
+    null = {"_id": None}
+    for kind, fields in [
+            (wire.CREATE, {"data": null}),
+            (wire.BATCH_WRITE, {"documents": [null]}),
+            (wire.BATCH_WRITE, {"operations": [{"op": "put", "data": null}]}),
+            (wire.UPDATE_BY_FILTER, {"filters": {"n": 1}, "data": null, "upsert": True})]:
+        error = link.ask(kind, {"collection": name, **fields}).value
+        assert (error["code"], error["path"]) == ("BAD_REQUEST", "_id"), fields
+    api = Http(node)
+    assert api("POST", f"/collections/{name}", null)[1]["path"] == "_id"
+    assert api("PUT", f"/collections/{name}/named", null)[0] == 201
+    assert [each["_id"] for each in link.ask(wire.QUERY, {"collection": name}).value] == ["named"]
+
+
 def test_a_refused_field_of_commit_ends_the_transaction(link, name):
     assert link.ask(wire.BEGIN, {"txn": 1}).type == link.ask(wire.CREATE, {"collection": "users", "data": {"_id": name}, "txn": 1}).type == wire.SUCCESS
     assert link.ask(wire.COMMIT, {"txn": 1, "writeConcern": "majority"}).value["field"] == "writeConcern"

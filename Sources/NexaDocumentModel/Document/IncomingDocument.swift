@@ -10,6 +10,7 @@ package struct IncomingDocument {
     let bodyStart: Int
     /// Value of `_id`, unless nil.
     package private(set) var idValue = UnsafeRawBufferPointer.none
+    private var hasNullID = false
     /// Value of `id`; where `id` may be the key, unless nil.
     private(set) var ownIDValue = UnsafeRawBufferPointer.none
     package private(set) var vectorValue = UnsafeRawBufferPointer.none
@@ -67,7 +68,7 @@ package struct IncomingDocument {
     private mutating func visitReserved(_ walk: FieldWalk) {
         if walk.isNamed("_id") {
             drop(walk)
-            if walk.value[0] != 0xC0 { idValue = walk.value }
+            if walk.value[0] != 0xC0 { idValue = walk.value } else { hasNullID = true }
         } else if walk.isNamed("_created_at") {
             drop(walk)
             creationTimeValue = walk.value
@@ -89,11 +90,16 @@ package struct IncomingDocument {
     }
 
     /// The key that the document brings along: `_id`, else, where the dialect says so, `id`. No bytes if it brings none.
-    /// `scratch`: as for `DocumentKey.key`.
-    package func givenKey(_ scratch: UnsafeMutableRawPointer) throws(DocumentError) -> UnsafeRawBufferPointer {
+    /// `scratch`: as for `DocumentKey.key`. `_id: null` is refused where a generated id would take its place.
+    package func givenKey(_ scratch: UnsafeMutableRawPointer, hasOtherKey: Bool = false) throws(DocumentError)
+        -> UnsafeRawBufferPointer
+    {
         let fromID = idValue.count == 0
         let value = fromID ? (usesIDField ? ownIDValue : .none) : idValue
-        guard value.count > 0 else { return .none }
+        guard value.count > 0 else {
+            if hasNullID, !hasOtherKey { throw Self.nullID }
+            return .none
+        }
         guard let key = DocumentKey.key(of: value, scratch: scratch) else { throw Self.notAnID(fromID ? "id" : "_id", value) }
         try Self.checkKey(key)
         return key
@@ -106,6 +112,12 @@ package struct IncomingDocument {
             let key: UnsafeRawBufferPointer = try givenKey(scratch.baseAddress!)
             return key.isEmpty ? nil : Array(key)
         }
+    }
+
+    private static var nullID: DocumentError {
+        DocumentError(
+            .badRequest, "'_id' is the document key and cannot be null: omit it to have one generated",
+            details: [.init("path", "_id")])
     }
 
     package static func notAnID(_ name: String, _ value: UnsafeRawBufferPointer = .none) -> DocumentError {

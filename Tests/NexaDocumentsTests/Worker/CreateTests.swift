@@ -61,13 +61,14 @@ struct CreateTests {
         #expect(both["id"] == "x")
     }
 
-    @Test func treatsNilAsNoID() throws {
+    @Test func takesNilAsNoIDOnlyInTheFieldID() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let stored = try test.create(["_id": nil, "id": nil, "a": 1], in: things) { $0.usesIDField = true }
+        let stored = try test.create(["id": nil, "a": 1], in: things) { $0.usesIDField = true }
         #expect(stored.id.count == 16)
         #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "a"])
-        let envelope = try test.create(["_id": nil, "id": nil], in: things)
+        let envelope = try test.create(["id": nil], in: things)
+        #expect(throws: DocumentError.self) { try test.create(["_id": nil], in: things) }
         #expect(envelope.fieldNames == ["_id", "_created_at", "_updated_at", "id"])
     }
 
