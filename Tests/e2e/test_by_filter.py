@@ -259,7 +259,7 @@ def test_a_repeat_is_answered_from_memory(people):
     assert list(ages(people)) == ["zoe"]
 
 
-def count_up(connect, request, interrupt, rounds):
+def count_up(connect, request, count, interrupt, rounds):
     """Sends one `many` after the other, each until it is answered, while `interrupt` does its worst; answers how many there were."""
     done = 0
     stop = threading.Event()
@@ -278,7 +278,7 @@ def count_up(connect, request, interrupt, rounds):
                     time.sleep(0.02)
                     continue
                 if answer.type == wire.SUCCESS and answer.value["done"]:
-                    if answer.value["matched"] != request["count"]:
+                    if answer.value["matched"] != count:
                         failures.append(answer.value)
                     break
                 if answer.type == wire.ERROR and "leadership changed" in answer.value["error"]:
@@ -313,8 +313,8 @@ def test_many_repeated_through_kills_changes_each_document_once(make_node, rng, 
         time.sleep(rng.random() * 0.05)
         node.kill()
         node.start()
-    request = {"collection": "t", "filters": {}, "updates": {"$inc": {"n": 1}}, "many": True, "count": count}
-    done = count_up(lambda: wire.Wire(node.port, timeout=20), request, kill, 6)
+    request = {"collection": "t", "filters": {}, "updates": {"$inc": {"n": 1}}, "many": True}
+    done = count_up(lambda: wire.Wire(node.port, timeout=20), request, count, kill, 6)
     with node.wire() as link:
         assert link.ask(wire.COUNT, {"collection": "t", "filters": {"n": done}}).value["count"] == count
     report(f"by filter: {done} updates of {count} documents each, 6 SIGKILLs, every document changed once by each")
@@ -325,8 +325,8 @@ def test_many_repeated_on_a_promoted_follower_goes_on_there(cluster):
     c = cluster(3)
     with c.wait_leader().wire() as link:
         fill(link, "t", count)
-    request = {"collection": "t", "filters": {}, "updates": {"$inc": {"n": 1}}, "many": True, "count": count, "w": "majority"}
-    done = count_up(c.leader_wire, request, c.failover, 2)
+    request = {"collection": "t", "filters": {}, "updates": {"$inc": {"n": 1}}, "many": True, "w": "majority"}
+    done = count_up(c.leader_wire, request, count, c.failover, 2)
     leader = c.wait_leader()
     c.settle(leader)
     for node in c.nodes:
