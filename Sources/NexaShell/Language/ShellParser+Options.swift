@@ -1,6 +1,6 @@
 import NexaWire
 
-/// Checks the options of methods and the fields of messages. The node ignores unknown fields, so a
+/// Checks the options of methods and the fields of messages. Earlier nodes ignore unknown fields, so a
 /// misspelt name would drop a condition or a write concern without an error.
 extension ShellParser {
     /// Options of every write. `comment` is accepted for scripts from MongoDB and has no effect.
