@@ -5,7 +5,7 @@ import Testing
 @Suite struct MongoTypesTests {
     private func parse(_ text: String, _ extensions: JSONExtensions = .mongoTypes) throws -> MessagePackValue? {
         let output = OutputBytes()
-        try Array("{\"v\":\(text)}".utf8).withUnsafeBytes { try JSONParser.parse($0, into: output, extensions: extensions) }
+        try Array("{\"v\":\(text)}".utf8).withUnsafeBytes { _ = try JSONParser.parse($0, into: output, extensions: extensions) }
         return try MessagePackValue(decoding: output.bytes)["v"]
     }
 
