@@ -188,11 +188,9 @@ def test_unsubscribe_keeps_the_collection_of_another_database(link, name):
     assert event["ns"] == {"db": "other", "coll": name}
 
 
-def test_a_null_id_is_not_replaced_by_a_generated_one(node, link, name):
+def test_a_null_id_asks_for_a_generated_one_only_in_a_client_insert(node, link, name):
     null = {"_id": None}
     for kind, fields in [
-            (wire.CREATE, {"data": null}),
-            (wire.BATCH_WRITE, {"documents": [null]}),
             (wire.BATCH_WRITE, {"operations": [{"op": "put", "data": null}]}),
             (wire.UPDATE_BY_FILTER, {"filters": {"n": 1}, "data": null, "upsert": True})]:
         error = link.ask(kind, {"collection": name, **fields}).value
@@ -201,6 +199,10 @@ def test_a_null_id_is_not_replaced_by_a_generated_one(node, link, name):
     assert api("POST", f"/collections/{name}", null)[1]["path"] == "_id"
     assert api("PUT", f"/collections/{name}/named", null)[0] == 201
     assert [each["_id"] for each in link.ask(wire.QUERY, {"collection": name}).value] == ["named"]
+    # The Go client sends this for a struct with a nil pointer as its id.
+    for kind, fields in [(wire.CREATE, {"data": null}), (wire.BATCH_WRITE, {"documents": [null]})]:
+        assert link.ask(kind, {"collection": name, **fields}).type == wire.SUCCESS
+    assert [len(each["_id"]) for each in link.ask(wire.QUERY, {"collection": name}).value if each["_id"] != "named"] == [16, 16]
 
 
 def test_a_refused_field_of_commit_ends_the_transaction(link, name):

@@ -88,7 +88,8 @@ extension RequestFields {
     func returnsID() throws(DocumentError) -> Bool {
         guard has(.returning), let text = try text(.returning) else { return false }
         if text.isEqual(to: "id") { return true }
-        if text.isEqual(to: "document") || text.isEqual(to: "after") { return false }
+        // Released shells pass on `count` from `updateOne`.
+        if text.isEqual(to: "document") || text.isEqual(to: "after") || text.isEqual(to: "count") { return false }
         throw DocumentError(.badRequest, "'return' must be \"id\" or \"document\"", details: [.init("field", "return")])
     }
 

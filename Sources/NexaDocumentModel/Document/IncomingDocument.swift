@@ -90,14 +90,15 @@ package struct IncomingDocument {
     }
 
     /// The key that the document brings along: `_id`, else, where the dialect says so, `id`. No bytes if it brings none.
-    /// `scratch`: as for `DocumentKey.key`. `_id: null` is refused where a generated id would take its place.
-    package func givenKey(_ scratch: UnsafeMutableRawPointer, hasOtherKey: Bool = false) throws(DocumentError)
+    /// `scratch`: as for `DocumentKey.key`. `_id: null` is refused unless `allowsNull`: the request
+    /// names the key elsewhere, or is an insert of the plain dialect, whose object mappers send it.
+    package func givenKey(_ scratch: UnsafeMutableRawPointer, allowsNull: Bool = false) throws(DocumentError)
         -> UnsafeRawBufferPointer
     {
         let fromID = idValue.count == 0
         let value = fromID ? (usesIDField ? ownIDValue : .none) : idValue
         guard value.count > 0 else {
-            if hasNullID, !hasOtherKey { throw Self.nullID }
+            if hasNullID, !allowsNull { throw Self.nullID }
             return .none
         }
         guard let key = DocumentKey.key(of: value, scratch: scratch) else { throw Self.notAnID(fromID ? "id" : "_id", value) }

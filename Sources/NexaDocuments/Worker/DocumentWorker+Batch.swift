@@ -164,7 +164,8 @@ extension DocumentWorker {
         _ collection: Collection?, _ index: Int, _ options: WriteOptions
     ) throws(DocumentError) {
         guard let collection else { throw Self.withoutCollection }
-        var given = try incoming.givenKey(idScratch, hasOtherKey: key?.isEmpty == false)
+        let allowsNull = key?.isEmpty == false || (operation == .create && options.usesIDField)
+        var given = try incoming.givenKey(idScratch, allowsNull: allowsNull)
         if operation == .put, given.count == 0, let key, key.count == 0, key.baseAddress != nil {
             throw BatchOperation.bad("key", "'key' is empty: a put names its document, or leaves 'key' out for a new one")
         }

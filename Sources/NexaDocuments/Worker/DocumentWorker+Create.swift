@@ -28,7 +28,7 @@ extension DocumentWorker {
         _ collection: Collection, _ document: UnsafeRawBufferPointer, _ options: WriteOptions, _ note: OperationNote?
     ) throws(DocumentError) -> WriteResult {
         let incoming = try IncomingDocument(document, usesIDField: options.usesIDField)
-        let given = try incoming.givenKey(idScratch)
+        let given = try incoming.givenKey(idScratch, allowsNull: options.usesIDField)
         let engineKey: UnsafeRawBufferPointer
         if given.count > 0 {
             engineKey = self.engineKey(collection, given)

@@ -61,10 +61,10 @@ struct CreateTests {
         #expect(both["id"] == "x")
     }
 
-    @Test func takesNilAsNoIDOnlyInTheFieldID() throws {
+    @Test func takesNilAsNoIDOnlyInThePlainDialect() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let stored = try test.create(["id": nil, "a": 1], in: things) { $0.usesIDField = true }
+        let stored = try test.create(["_id": nil, "id": nil, "a": 1], in: things) { $0.usesIDField = true }
         #expect(stored.id.count == 16)
         #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "a"])
         let envelope = try test.create(["id": nil], in: things)

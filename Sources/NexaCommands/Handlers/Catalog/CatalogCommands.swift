@@ -139,7 +139,10 @@ extension Executor {
     }
 
     func dropCollection(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        if fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true { return try dropDatabase(&call, session, output) }
+        if fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true {
+            if fields.has(.collection) { try refuse(.collection, "with 'drop_database'") }
+            return try dropDatabase(&call, session, output)
+        }
         // Elsewhere an empty name means the connection's database. Here it would drop a collection that nobody named.
         if try fields.text(.database)?.isEmpty == true {
             throw DocumentError(.badRequest, "The 'database' of the collection is empty", details: [.init("field", "database")])
