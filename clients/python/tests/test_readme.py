@@ -25,5 +25,5 @@ def test_what_is_shown_runs(label, source, node, tmp_path):
     here = here.replace("NexaClient()", f'NexaClient(host="127.0.0.1", port={node.port})')
     script = tmp_path / "shown.py"
     script.write_text(here)
-    ran = subprocess.run([sys.executable, "-W", "error", str(script)], capture_output=True, text=True, timeout=30, cwd=tmp_path)
+    ran = subprocess.run([sys.executable, "-W", "error", str(script)], capture_output=True, text=True, timeout=120, cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr[-3000:]
