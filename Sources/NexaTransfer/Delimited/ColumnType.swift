@@ -46,7 +46,9 @@ package enum ColumnType: String, CaseIterable, Sendable {
             guard let number = Decimal128(text: try number(text, column, forms)) else { throw problem(column, text) }
             TypedValue.decimal(number).value.encode(into: output)
         case .uuid, .objectID:
-            let word: String = String(decoding: text, as: UTF8.self)
+            // mongoexport writes ObjectId(57e193d7a9cc81b4027498b5).
+            let isCall = self == .objectID && text.starts(with: "ObjectId(".utf8) && text.last == UInt8(ascii: ")")
+            let word = String(decoding: isCall ? text.dropFirst(9).dropLast() : text[...], as: UTF8.self)
             guard let id = self == .uuid ? TypedValue(uuid: word) : TypedValue(objectID: word) else {
                 throw problem(column, text)
             }
