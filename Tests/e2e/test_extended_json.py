@@ -5,6 +5,7 @@ from decimal import Decimal
 from urllib.parse import quote
 
 import pytest
+from msgpack import Timestamp
 from test_http import Http
 from test_types import own
 
@@ -108,6 +109,19 @@ def test_a_condition_matches_a_value_however_it_is_stored(node, db, name, rng, k
     assert ([int(line) for line in counted.stdout.split()], counted.stderr) == ([len(keys) for keys in expected], "")
     exported = run(node, "export", name, "-", "--filter", json.dumps(cases[0][0])).stdout
     assert sorted(json.loads(line)["_id"] for line in exported.splitlines()) == expected[0]
+
+
+def test_ne_from_a_client_excludes_the_value_that_its_object_spells(node, db, name):
+    """A program parses what HTTP printed, and passes it on."""
+    values = [TYPED, decimal("19.90"), b"bytes", Timestamp(5, 1000), OID]
+    for key, value in enumerate(values):
+        db.create(name, {"_id": key, "v": value})
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": {"v": 1}})
+    for query in ("", "?keep_types=true"):
+        for each in Http(node)("GET", f"/collections/{name}{query}")[1]["documents"]:
+            spared = {0, 4} if each["v"] == OID else {each["_id"]}
+            assert {found["_id"] for found in db.query(name, {"v": {"$ne": each["v"]}})} == set(range(5)) - spared, each
+    assert [each["_id"] for each in db.query(name, {"v": {"$eq": OID}})] == [4]
 
 
 def test_a_printed_regular_expression_is_compared_or_applied(node, db, name):
@@ -230,3 +244,9 @@ def test_printed_statements_and_floats_are_read_back(node, db, name, tmp_path):
     run(node, "import", name, tmp_path / "in.msgpack")
     printed = json.loads(shell(node, f"db.{name}.findOne({{}})").stdout)["v"]
     assert shell(node, f"db.{name}.count({{v: {printed}}})").stdout == "1\n"
+
+
+def test_an_object_id_in_the_csv_of_mongoexport_is_read(node, db, name, tmp_path):
+    (tmp_path / "in.csv").write_text(f"_id,ref\nObjectId({TEXT}),{TEXT}\n")
+    run(node, "import", name, tmp_path / "in.csv", "--types", "_id=objectId,ref=objectId")
+    assert own(db.get(name, TYPED)) == {"ref": TYPED}

@@ -34,6 +34,32 @@ extension FilterCompiler {
         }
     }
 
+    /// `$ne`. A program may pass on an object such as `{"$oid": ...}` as it has parsed it from the
+    /// output of HTTP or a tool. That differs from every stored value, so the value that it spells is
+    /// excluded too.
+    mutating func compileExclusion(_ path: FilterPath, _ operand: UnsafeRawBufferPointer) throws(DocumentError) {
+        try compileInequality(path, operand)
+        guard limits.takesReadings, Self.beginsWithOperator(operand), let spelled = Self.value(spelledBy: operand) else { return }
+        try spelled.span.withUnsafeBytes { value throws(DocumentError) in try compileInequality(path, value) }
+    }
+
+    private mutating func compileInequality(_ path: FilterPath, _ operand: UnsafeRawBufferPointer) throws(DocumentError) {
+        let node = begin(NEXA_FILTER_NOT)
+        try compileComparison(NEXA_FILTER_EQ, path, operand, bindsKey: false)
+        end(node)
+    }
+
+    /// Nil unless the object is Extended JSON.
+    private static func value(spelledBy object: UnsafeRawBufferPointer) -> [UInt8]? {
+        guard var walk = FieldWalk(object), walk.next(), MongoTypes.isTypeName(walk.name),
+            let text = try? JSONText.write(object),
+            // In an array, because the parser takes a map at the top level for a document.
+            let array = try? JSONParser.parse("[\(String(decoding: text, as: UTF8.self))]", extensions: .keptTypes)
+        else { return nil }
+        let value = Array(array.dropFirst())
+        return value.withUnsafeBytes { $0.kind == .map } ? nil : value
+    }
+
     private static let comparisons: [String: nexa_filter_op] = [
         "$eq": NEXA_FILTER_EQ, "$gt": NEXA_FILTER_GT, "$gte": NEXA_FILTER_GTE, "$lt": NEXA_FILTER_LT, "$lte": NEXA_FILTER_LTE,
     ]

@@ -148,9 +148,7 @@ package struct FilterCompiler {
             case .lte: try compileComparison(NEXA_FILTER_LTE, path, try value(&reader), bindsKey: bindsKey)
             case .ne:
                 try refuseRegex(name, path, reader)
-                let node = begin(NEXA_FILTER_NOT)
-                try compileComparison(NEXA_FILTER_EQ, path, try value(&reader), bindsKey: false)
-                end(node)
+                try compileExclusion(path, try value(&reader))
             case .in: try compileMembers(name, path, &reader, bindsKey: bindsKey)
             case .nin:
                 let node = begin(NEXA_FILTER_NOT)

@@ -15,7 +15,8 @@ package struct FilterLimits: Sendable {
     var refusesOperatorsInLists = true
     /// Whether such a map may follow the typed value whose Extended JSON it is (`TypedForm`), and
     /// `$readings` is known. Older versions refuse both, so a stored filter must not have them.
-    package var takesReadings = true
+    /// There `$ne` also keeps their meaning, and excludes only its operand.
+    var takesReadings = true
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10
     /// Patterns of one filter. Each may take `patternMemoryMax`.
@@ -29,6 +30,13 @@ package struct FilterLimits: Sendable {
     let mayBlock: Bool
 
     package init(mayBlock: Bool = true) { self.mayBlock = mayBlock }
+
+    /// For the filter of a partial index.
+    package static let storedFilter: FilterLimits = {
+        var limits = FilterLimits()
+        limits.takesReadings = false
+        return limits
+    }()
 
     /// For a filter whose lists hold what is stored in a document.
     package static let storedValues: FilterLimits = {

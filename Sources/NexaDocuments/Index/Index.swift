@@ -59,7 +59,7 @@ package final class Index: Sendable {
         self.start = start
         filter = try definition.filter.map { filter throws(DocumentError) in
             try filter.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, collation: definition.collation)
+                try CompiledFilter.compile(bytes, collation: definition.collation, limits: .storedFilter)
             }
         }
         filterBounds = filter?.bounds()

@@ -25,9 +25,7 @@ package struct IndexDefinition: Sendable {
         collation: Collation = .binary
     ) throws(DocumentError) {
         let keys = try Self.keys(keys)
-        var limits = FilterLimits()
-        limits.takesReadings = false
-        let filter = try CompiledFilter.compile(filter, limits: limits).matchesEverything ? nil : Array(filter)
+        let filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
         if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
         if isUnique, keys.contains(where: \.isSpherical) { throw Self.refusal("unique", "A 2dsphere index cannot be 'unique'") }
         if let name { try Self.check(name) }
