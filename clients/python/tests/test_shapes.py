@@ -10,6 +10,7 @@ import msgpack
 import pydantic
 import pytest
 
+from nexadb import NexaClient, ReplaceOne
 from nexadb._core import codec
 from nexadb._core.typed import Shape
 
@@ -87,3 +88,43 @@ def test_a_model_keeps_nanoseconds():
 
     packed = msgpack.packb({"at": msgpack.Timestamp(1_700_000_000, 123_456_789)})
     assert codec.encode(Shape(Event).of(codec.decode(packed))) == packed
+
+
+@dataclass
+class City:
+    name: str
+    id: str | None = None
+
+
+class Town(pydantic.BaseModel):
+    name: str
+    id: str | None = None
+
+
+def put_in_bulk(db, places, place):
+    with places.bulk_writer() as writer:
+        writer.put(place.id, place)
+
+
+REPLACEMENTS = {
+    "put": lambda db, places, place: places.put(place.id, place),
+    "bulk_writer": put_in_bulk,
+    "transaction": lambda db, places, place: db.transaction(lambda tx: tx.collection(places.name).put(place.id, place)),
+    "replace_one": lambda db, places, place: places.replace_one({"_id": place.id}, place, upsert=True),
+    "find_one_and_replace": lambda db, places, place: places.find_one_and_replace({"_id": place.id}, place, upsert=True),
+    "bulk_write": lambda db, places, place: places.bulk_write([ReplaceOne({"_id": place.id}, place, upsert=True)]),
+}
+
+
+@pytest.mark.parametrize("method", REPLACEMENTS)
+@pytest.mark.parametrize("shape", [City, Town])
+def test_writing_back_stores_no_computed_id(node, name, shape, method):
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        places = db.collection(name, shape)
+        db.collection(name).insert_many([{"_id": "computed", "name": "a"}, {"name": "b", "id": "stored"}])
+        for place in [*places.find(), shape(name="c", id="new")]:
+            REPLACEMENTS[method](db, places, place)
+        # A response has a computed `id` first, and a stored one in its place.
+        server = ["_id", "_created_at", "_updated_at"]
+        expected = {"computed": ["id", *server, "name"], "stored": [*server, "name", "id"], "new": [*server, "name", "id"]}
+        assert {each["_id"]: list(each) for each in db.find(name)} == expected

@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.arguments import checked_key, packed_document, packed_key
+from .._core.arguments import checked_key, packed_document, packed_key, packed_replacement
 from .._core.batching import FRAME_OVERHEAD, Batcher, BulkResult
 from .._core.calls import array_header
 from .._core.codec import encode
@@ -74,7 +74,7 @@ class AsyncBulkWriter(Generic[T]):
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
         """
-        fields = _PUT + packed_key(key) + _DATA + packed_document(document)
+        fields = _PUT + packed_key(key) + _DATA + packed_replacement(document)
         await self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
     async def update(

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterable
 from typing import Any, Literal, TypeVar
 
 from .._core import requests
-from .._core.arguments import document_of, packed_document, packed_filter, packed_update, row_of
+from .._core.arguments import document_of, packed_filter, packed_replacement, packed_update, row_of
 from .._core.by_filter import Progress, no_pages, packed_target, page_of, returned
 from .._core.calls import array_header
 from .._core.codec import decode, encode
@@ -55,7 +55,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     ) -> UpdateResult:
         """Replaces the first matching document; its key stays the same."""
         options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
-        return await self._change_one(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
+        return await self._change_one(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
 
     async def delete_one(
         self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None, collation: Collation | None = None
@@ -94,7 +94,7 @@ class AsyncByFilter(AsyncCollectionBase[T]):
     ) -> T | None:
         """Same as `replace_one`, but returns the document before or after the change; None if there is none."""
         options = _find_options(return_document, sort, projection, upsert, hint, collation)
-        return await self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
+        return await self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
 
     async def find_one_and_delete(
         self,

@@ -16,7 +16,7 @@ from ..types import Key
 from ..uri import ipv6_host, parse_uri
 from . import requests
 from .calls import Call
-from .codec import encode
+from .codec import encode, replacement
 from .conditions import check_operations, packed_conditions
 
 log = logging.getLogger("nexadb")
@@ -28,6 +28,10 @@ def packed_document(data: object) -> bytes:
     if not (0x80 <= packed[0] <= 0x8F or packed[0] in (0xDE, 0xDF)):
         raise invalid(f"a document is a map, not a {type(data).__name__}", "data")
     return packed
+
+
+def packed_replacement(data: object) -> bytes:
+    return packed_document(replacement(data))
 
 
 def packed_update(updates: object) -> bytes:
@@ -139,6 +143,7 @@ def batch_call(
         return engine.call(requests.batch_write(encode(list(documents)), options), collection, database=database)
     items = list(operations or ())
     has_guards = check_operations(items)
+    items = [{**each, "data": replacement(each["data"])} if each.get("op") == "put" and "data" in each else each for each in items]
     call = engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)
     call.has_guards = has_guards
     return call

@@ -107,6 +107,22 @@ def _plain(value: object) -> object:
     raise TypeError(f"a document cannot hold a {type(value).__name__}")
 
 
+def replacement(document: object) -> object:
+    """A document for a put or replacement.
+
+    A dataclass or model that was read may have a computed `id`, but lacks the server's other fields.
+    Beside one of those, which it drops, the node omits that `id` if the replaced document has none.
+    """
+    if isinstance(document, dict) or not (dataclasses.is_dataclass(document) or hasattr(document, "model_dump")):
+        return cast("object", document)
+    try:
+        fields: Any = _plain(document)
+    except _UNSTORABLE:
+        return document  # Encoding it reports the error.
+    has_id = isinstance(fields, dict) and "id" in fields
+    return cast("object", {**fields, "_updated_at": None} if has_id else fields)
+
+
 def _plain_array(value: Any) -> object:
     """Converts a numpy array or scalar. Only a one-dimensional array of floats is a vector."""
     dtype = getattr(value, "dtype", None)

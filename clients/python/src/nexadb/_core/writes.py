@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Union
 from ..errors import BulkWriteError, IncompleteWriteError, NexaError, ServerError, invalid
 from ..types import Collation, Filter, Sort, Update, UpdateResult
 from . import requests
-from .arguments import packed_document, packed_update
+from .arguments import packed_document, packed_replacement, packed_update
 from .batching import BulkItemError, BulkResult
 from .by_filter import packed_target
 
@@ -105,7 +105,7 @@ def _change_of(write: object) -> Change:
     sort = None if isinstance(write, UpdateMany) else write.sort
     options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint, "collation": write.collation}
     if isinstance(write, ReplaceOne):
-        return Change(requests.update_by_filter_data(packed_target(write.filters), packed_document(write.document), options))
+        return Change(requests.update_by_filter_data(packed_target(write.filters), packed_replacement(write.document), options))
     message = requests.update_by_filter(packed_target(write.filters), packed_update(write.updates), options)
     return Change(message, isinstance(write, UpdateMany))
 

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.arguments import checked_key, packed_document, packed_key
+from .._core.arguments import checked_key, packed_document, packed_key, packed_replacement
 from .._core.batching import FRAME_OVERHEAD, Batcher, BulkResult
 from .._core.calls import array_header
 from .._core.codec import encode
@@ -75,7 +75,7 @@ class BulkWriter(Generic[T]):
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
         """
-        fields = _PUT + packed_key(key) + _DATA + packed_document(document)
+        fields = _PUT + packed_key(key) + _DATA + packed_replacement(document)
         self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
     def update(self, key: Key, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Literal, TypeVar
 
 from .._core import requests
-from .._core.arguments import document_of, packed_document, packed_filter, packed_update, row_of
+from .._core.arguments import document_of, packed_filter, packed_replacement, packed_update, row_of
 from .._core.by_filter import Progress, no_pages, packed_target, page_of, returned
 from .._core.calls import array_header
 from .._core.codec import decode, encode
@@ -56,7 +56,7 @@ class ByFilter(CollectionBase[T]):
     ) -> UpdateResult:
         """Replaces the first matching document; its key stays the same."""
         options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
-        return self._change_one(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
+        return self._change_one(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
 
     def delete_one(self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None, collation: Collation | None = None) -> bool:
         """Deletes the first matching document. Returns whether there was one."""
@@ -93,7 +93,7 @@ class ByFilter(CollectionBase[T]):
     ) -> T | None:
         """Same as `replace_one`, but returns the document before or after the change; None if there is none."""
         options = _find_options(return_document, sort, projection, upsert, hint, collation)
-        return self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_document(document), options))
+        return self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
 
     def find_one_and_delete(
         self,
