@@ -14,6 +14,7 @@ KEYS = {
     "unsigned": [7, 2**64 - 1],
     "uuid": [uuid.UUID(int=1), uuid.UUID(int=2**128 - 1)],
     "objectid": [ObjectId(bytes(12)), ObjectId("57e193d7a9cc81b4027498b5")],
+    "mixed": ["a", ObjectId(bytes(12))],
 }
 VALUES = {
     "price": [Decimal("19.90"), Decimal("0.00")],
@@ -31,6 +32,7 @@ VALUES = {
     "distant": [Timestamp(-(2**63), 1), Timestamp(2**63 - 1, 0)],
     "binary": [b"\xff", b""],
     "unsigned": [2**64 - 1, 0],
+    "mixed": [Decimal("19.90"), 0],
 }
 
 
@@ -41,6 +43,11 @@ def documents(key):
         {"_id": each, **row, "object": row, "arrays": {name: [row[name], None] for name in row}}
         for each, row in zip(KEYS[key], rows, strict=True)
     ]
+
+
+def insert_ids(collection, keys):
+    """A key that is an integer is also stored as `id`."""
+    collection.insert_many({"id" if type(each) is int else "_id": each, "n": 1} for each in keys)
 
 
 def exact(collection):

@@ -7,7 +7,7 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 from msgpack import Timestamp
-from stored_values import KEYS, documents, exact
+from stored_values import KEYS, VALUES, documents, exact, insert_ids
 
 from nexadb import ConversionWarning, NexaClient, ObjectId, ValidationError, arrow
 
@@ -34,6 +34,76 @@ def test_a_frame_that_was_read_is_written_back_unchanged(items, kind, key):
     items.delete_many({})
     items.insert_frame(frame)
     assert exact(items) == before
+
+
+def stored_ids(collection):
+    """The keys of the documents that store `id`. A response has a computed one first."""
+    return [each["_id"] for each in collection.find() if next(iter(each)) != "id"]
+
+
+@pytest.mark.parametrize("projection", [None, ["id", "n"]], ids=["all", "projected"])
+@pytest.mark.parametrize("keys", [[1, 2], ["a", "b"], [1, "a", OID]], ids=["stored", "computed", "both"])
+@pytest.mark.parametrize("kind", FRAMES)
+def test_writing_back_keeps_a_stored_id_and_stores_no_computed_one(items, kind, keys, projection):
+    insert_ids(items, keys)
+    items.put_frame(FRAMES[kind](items.find(projection=projection)))
+    assert stored_ids(items) == [each for each in keys if type(each) is int]
+    assert [each["id"] for each in items.find()] == keys
+
+
+@pytest.mark.parametrize("method", ["insert_frame", "put_frame"])
+@pytest.mark.parametrize(("keys", "expected"), [([1, 2], [1, 2]), (["a", "b"], []), ([1, "a"], [])], ids=str)
+@pytest.mark.parametrize("kind", FRAMES)
+def test_a_copy_stores_an_id_that_equals_the_key_if_none_was_computed(items, kind, keys, expected, method):
+    insert_ids(items, keys)
+    frame = FRAMES[kind](items.find())
+    items.delete_many({})
+    getattr(items, method)(frame)
+    assert stored_ids(items) == expected
+
+
+def test_a_copy_of_a_pipeline_stores_no_computed_id(items):
+    items.insert_many([{"_id": "a"}, {"_id": "b", "id": 5}])
+    table = items.aggregate([{"$sort": {"id": -1}}]).to_arrow()
+    assert table["id"].to_pylist() == [None, 5]
+    table = items.aggregate([{"$match": {"_id": "a"}}, {"$project": {"id": 1}}]).to_arrow()
+    items.delete_many({})
+    items.insert_frame(table)
+    assert (table["id"].to_pylist(), stored_ids(items)) == (["a"], [])
+
+
+@pytest.mark.parametrize("kind", FRAMES)
+def test_stored_ids_of_several_types_are_written_back(items, kind):
+    items.insert_many([{"_id": 1, "id": 1}, {"_id": 2, "id": "own"}, {"_id": 3}])
+    before = exact(items)
+    items.put_frame(FRAMES[kind](items.find()))
+    assert exact(items) == before
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        [each for pair in VALUES.values() for each in pair] + ["", "integer:1", True, False, -0.0, [], {}],
+        ["a", float("nan")],
+        ["a", {"b": [Decimal("1.10"), UUID, None]}],
+    ],
+    ids=["all", "nan", "nested"],
+)
+@pytest.mark.parametrize("kind", FRAMES)
+def test_a_column_of_mixed_types_is_written_back_unchanged(items, kind, values):
+    items.insert_many({"_id": n, "v": each} for n, each in enumerate(values))
+    before = exact(items)
+    items.put_frame(FRAMES[kind](items.find()))
+    assert exact(items) == before
+
+
+def test_the_values_and_the_text_of_a_mixed_column(items):
+    items.insert_many([{"_id": "a", "price": Decimal("19.90")}, {"_id": OID, "price": 0}])
+    table = items.find().to_arrow()
+    assert [table[name].type for name in ("_id", "id", "price")] == [arrow.MIXED] * 3
+    assert table["price"].cast(pa.string()).to_pylist() == ["decimal:19.90", "integer:0"]
+    frame = items.find(projection=["price"]).to_pandas()
+    assert (frame["_id"].tolist(), str(frame["price"].sum())) == (["a", OID], "19.90")
 
 
 def test_the_inferred_types_and_their_values(items):
@@ -66,7 +136,7 @@ def test_a_timestamp_as_text_is_iso_8601(items):
     assert texts == ["2000-02-29T00:00:00.000000001Z", "-000001-12-31T23:59:59.000000000Z", "+010000-01-01T00:00:00.000000000Z"]
 
 
-@pytest.mark.parametrize("name", ["DECIMAL", "EXT", "OBJECT_ID", "REGEX", "TIMESTAMP", "UUID"])
+@pytest.mark.parametrize("name", ["DECIMAL", "EXT", "MIXED", "OBJECT_ID", "REGEX", "TIMESTAMP", "UUID"])
 def test_invalid_text_in_a_typed_column_is_refused(items, name):
     with pytest.raises(ValidationError, match=r"column 'v' .* 'x' is not a valid"):
         items.insert_frame(pa.table({"v": pa.ExtensionArray.from_storage(getattr(arrow, name), pa.array(["x"]))}))

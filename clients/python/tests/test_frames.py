@@ -319,8 +319,7 @@ def test_numbers_fit_by_value():
     ids=str,
 )
 def test_inference_does_not_coerce_mixed_types(first, second):
-    with pytest.raises(SchemaError, match="of document 'bad'"):
-        reading.table([[{"_id": "good", "v": first}], [{"_id": "bad", "v": second}]])
+    assert repr(reading.table([[{"v": first}], [{"v": second}]])["v"].to_pylist()) == repr([first, second])
 
 
 def test_inference_bounds_the_number_of_fields():

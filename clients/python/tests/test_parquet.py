@@ -12,7 +12,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 from rig.node import BINARY
-from stored_values import documents, exact
+from stored_values import documents, exact, insert_ids
 
 from nexadb import NexaClient
 
@@ -81,6 +81,21 @@ def test_a_file_that_was_read_from_a_collection_imports_with_all_its_types(node,
         assert converted.stderr == b""
         subprocess.run([BINARY, "import", copy.name, "-", "--format", "msgpack", "--port", str(node.port)], input=converted.stdout, check=True)
         assert exact(copy) == exact(original)
+
+
+@pytest.mark.parametrize(("keys", "is_copy"), [([1, "a"], False), (["a"], False), (["a"], True), ([1, 2], True)], ids=str)
+def test_an_import_stores_only_a_stored_id(node, name, tmp_path, keys, is_copy):
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        items = db.collection(name)
+        insert_ids(items, keys)
+        before = [list(each) for each in items.find()]
+        pq.write_table(items.find().to_arrow(), tmp_path / "a")
+        if is_copy:
+            items.delete_many({})
+        converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a"], capture_output=True, check=True)
+        command = [BINARY, "import", name, "-", "--format", "msgpack", "--mode", "replace", "--port", str(node.port)]
+        subprocess.run(command, input=converted.stdout, check=True)
+        assert [list(each) for each in items.find()] == before
 
 
 def test_timestamps_are_exact_before_1970_and_at_the_end_of_9999(node, name, tmp_path):

@@ -7,9 +7,10 @@ from ._frames.stored_type import StoredType
 
 DECIMAL = StoredType("decimal")
 EXT = StoredType("ext")
+MIXED = StoredType("mixed")
 OBJECT_ID = StoredType("objectid")
 REGEX = StoredType("regex")
 TIMESTAMP = StoredType("timestamp")
 UUID = StoredType("uuid")
 
-__all__ = ["DECIMAL", "EXT", "OBJECT_ID", "REGEX", "TIMESTAMP", "UUID"]
+__all__ = ["DECIMAL", "EXT", "MIXED", "OBJECT_ID", "REGEX", "TIMESTAMP", "UUID"]

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 from driver import batches, read, source, struct, writer
 from pyspark.sql import types as T
-from stored_values import KEYS, documents, exact
+from stored_values import KEYS, documents, exact, insert_ids
 
 from nexadb import ConfigurationError, ConversionWarning, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
 
@@ -80,6 +80,14 @@ def test_rows_that_were_read_are_written_back_with_their_types(items, target, ke
     items.delete_many({})
     writer(schema, **target).write_partition(0, table.slice(1).to_batches() + table.slice(0, 1).to_batches())
     assert exact(items) == before
+
+
+def test_writing_back_keeps_a_stored_id_and_stores_no_computed_one(items, target):
+    insert_ids(items, [1])
+    items.insert_one({"_id": 2, "n": 1})
+    writer(source(target).schema(), **target).write_partition(0, read(**target).to_batches())
+    server = ["_id", "_created_at", "_updated_at"]
+    assert [list(each) for each in items.find()] == [[*server, "id", "n"], ["id", *server, "n"]]
 
 
 def test_keep_types_keeps_decimals_and_replaces_the_documents_of_a_write_without_it(items, target):

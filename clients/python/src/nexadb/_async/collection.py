@@ -138,7 +138,7 @@ class AsyncCollection(AsyncText[T]):
                     warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=3)
                 for given, fields in rows:
                     key = aliases.get(given, given)
-                    document = cast(T, {"_id": key, **fields})
+                    document = cast(T, layout.document((given, fields), key, replaces=replaces))
                     if replaces:
                         await writer.put(key, document)
                     else:

@@ -11,7 +11,7 @@ from .._core.calls import Call
 from .._core.codec import decode, decode_exactly
 from .._core.engine import clock
 from .._core.link import Reply
-from .._core.messages import ERROR, SUCCESS
+from .._core.messages import ERROR, SUCCESS, Request
 from .._core.retry import Sent, midway
 from .._core.typed import Shape
 from .._frames import require
@@ -89,7 +89,7 @@ class AsyncCursor(Generic[T]):
             sources: set[type] = set()
             while chunk := await self._next_exact_chunk():
                 parts.append(chunk if schema is None else reading.record_batch(chunk, schema, sources))
-        return reading.table(parts) if schema is None else reading.joined(parts, schema)
+        return reading.table(parts, is_pipeline=self._call.type != Request.QUERY) if schema is None else reading.joined(parts, schema)
 
     async def to_pandas(self, schema: Any = None) -> Any:
         """Like `to_arrow`, as a `pandas.DataFrame` with Arrow-backed columns. Needs the extra `pandas`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 import struct
 from collections.abc import Callable, Iterator, Sequence
@@ -9,9 +10,11 @@ from typing import Any
 
 from .._core.codec import encode_portably
 from ..errors import ValidationError
+from ..types import Document
 from . import require
+from .computed_id import as_response, repeats_key
 from .scalars import pa
-from .stored_type import is_marked
+from .stored_type import STORED_ID, is_marked
 from .values import Conversion, describe_changes, objects
 
 _OPTION = "--keep-types"
@@ -47,36 +50,43 @@ def records(path: str, vectors: Sequence[str], keep_types: bool, warn: Callable[
                 raise ValueError(f"{names.count(name)} columns are named '{name}'; it has {', '.join(names)}")
         keep_types = keep_types or is_marked(file.schema_arrow)
         columns = {name: _Conversion(omit_nulls=False, keep_types=keep_types or name in vectors, option=_OPTION) for name in names}
+        # A file with the node's times was read from a collection.
+        may_compute_id = {"_id", "id", "_created_at"} <= set(names) and not is_marked(file.schema_arrow, STORED_ID)
+        encode = functools.partial(_encoded, columns, vectors, may_compute_id)
         count = 0
         for batch in file.iter_batches(batch_size=1024):
-            yield from _located(batch, columns, vectors, count)
+            yield from _located(batch, encode, count)
             if count == 0 and (changes := [(name, change) for name in names for change in sorted(columns[name].changes)]):
                 warn(describe_changes(changes, _OPTION))
             count += len(batch)
 
 
-def _located(batch: Any, columns: dict[str, _Conversion], vectors: Sequence[str], start: int) -> list[bytes]:
+def _located(batch: Any, encode: Callable[[Any], list[bytes]], start: int) -> list[bytes]:
     """Columns are converted as a whole, so the row of an error is found by bisection."""
     try:
-        return _encoded(batch, columns, vectors)
+        return encode(batch)
     except (ValueError, OverflowError, ValidationError) as error:
         if len(batch) <= 1:
             raise ValueError(f"row {start + 1}: {error}") from None
     half = len(batch) // 2
-    return _located(batch[:half], columns, vectors, start) + _located(batch[half:], columns, vectors, start + half)
+    return _located(batch[:half], encode, start) + _located(batch[half:], encode, start + half)
 
 
-def _encoded(batch: Any, columns: dict[str, _Conversion], vectors: Sequence[str]) -> list[bytes]:
+def _encoded(columns: dict[str, _Conversion], vectors: Sequence[str], may_compute_id: bool, batch: Any) -> list[bytes]:
     values = {name: conversion.values(batch.column(name)) for name, conversion in columns.items()}
     for name in dict.fromkeys(vectors):
         values[name] = [None if each is None else _vector(name, each) for each in values[name]]
     rows = objects(values, len(batch), omit_nulls=False)
-    if {"_id", "id", "_created_at"} <= values.keys():
-        # The file was read from a collection, which shows `_id` as the `id` of a document that has none.
-        for row in rows:
-            if row["id"] == row["_id"]:
-                del row["id"]
+    if may_compute_id:
+        rows = list(map(_with_possibly_computed_id, rows))
     return list(map(encode_portably, rows))
+
+
+def _with_possibly_computed_id(row: Document) -> Document:
+    """A computed `id` is null if its column cannot hold it."""
+    if row["id"] is None:
+        del row["id"]
+    return as_response(row["_id"], row) if repeats_key(row) else row
 
 
 def _vector(name: str, numbers: Any) -> bytes:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import bisect
 import itertools
+import math
 import reprlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -23,8 +24,9 @@ from ..objectid import ObjectId
 from ..types import Document
 from ..vector import Vector
 from . import require
+from .computed_id import may_be_computed, repeats_key
 from .scalars import SECOND, converter, is_uuid, native_type, pa, scale_of
-from .stored_type import KEEP_TYPES, StoredType, is_marked
+from .stored_type import KEEP_TYPES, STORED_ID, StoredType, is_marked
 from .text_forms import FORMS
 
 #: The node returns these fields as ISO 8601 strings in UTC, and ignores them in a write.
@@ -35,6 +37,7 @@ INFERRED_FIELDS_MAX = 10_000
 _INFERRED = {str: pa.string(), bytes: pa.binary(), bool: pa.bool_(), UUID: StoredType("uuid"), ObjectId: StoredType("objectid")}
 #: The lower precision leaves room for arithmetic, whose results have at most 38 digits in Arrow.
 _DECIMAL_PRECISIONS = (18, 38)
+_MIXED = StoredType("mixed")
 
 
 @dataclass(frozen=True)
@@ -72,9 +75,12 @@ def checked_schema(schema: Any) -> Any:
     return schema
 
 
-def table(chunks: Sequence[list[Document]]) -> Any:
+def table(chunks: Sequence[list[Document]], *, is_pipeline: bool = False) -> Any:
     """A table of all fields of these documents."""
-    schema = infer_schema([document for chunk in chunks for document in chunk])
+    documents = [document for chunk in chunks for document in chunk]
+    schema = infer_schema(documents, is_pipeline=is_pipeline)
+    if not any(may_be_computed(each, is_pipeline) for each in documents) and any(map(repeats_key, documents)):
+        schema = schema.with_metadata({STORED_ID: "true"})
     sources: set[type] = set()
     return joined([record_batch(chunk, schema, sources) for chunk in chunks], schema)
 
@@ -90,20 +96,23 @@ def data_frame(source: Any) -> Any:
     frame = source.to_pandas(types_mapper=pandas.ArrowDtype)
     for index, column in enumerate(source.columns):
         if isinstance(column.type, pa.BaseExtensionType):
-            frame.isetitem(index, pandas.Series(column.to_pylist(), dtype=object))
-    if is_marked(source.schema):
-        frame.attrs[KEEP_TYPES] = True
+            values = column.to_pylist()
+            # Among objects, NaN would be written back as a missing value.
+            if not any(type(each) is float and math.isnan(each) for each in values):
+                frame.isetitem(index, pandas.Series(values, dtype=object))
+    frame.attrs.update({mark: True for mark in (KEEP_TYPES, STORED_ID) if is_marked(source.schema, mark)})
     return frame
 
 
-def infer_schema(documents: list[Document]) -> Any:
+def infer_schema(documents: list[Document], *, is_pipeline: bool = False) -> Any:
     """The schema of all fields, in the order of their first appearance."""
     top = _Place("", documents.__getitem__, set())
     fields: list[Any] = []
     for name in _names(documents, top):
         values = [each.get(name) for each in documents]
         if name == "id" and len(set(map(type, values)) - {NoneType}) > 1:
-            values = _ids(documents, lambda key: False)
+            stored = [None if may_be_computed(each, is_pipeline) else each.get("id") for each in documents]
+            values = stored if any(each is not None for each in stored) else values
         elif name in SERVER_TIMES:
             values = _server_times(values)
         fields.append(pa.field(name, _infer(values, top.field(name))))
@@ -135,12 +144,13 @@ def record_batch(
 
 def _ids(documents: list[Document], fits: Callable[[Any], bool]) -> list[Any]:
     """The values of `id`. The copy of `_id` that the node shows in a document without one is left out unless it fits."""
-    pairs = ((each.get("id"), each.get("_id")) for each in documents)
-    return [None if type(shown) is type(key) and shown == key and not fits(key) else shown for shown, key in pairs]
+    return [None if repeats_key(each) and not fits(each["id"]) else each.get("id") for each in documents]
 
 
 def _fits(kind: Any) -> Callable[[Any], bool]:
     scalar = kind.value_type if pa.types.is_dictionary(kind) else kind
+    if scalar == _MIXED:
+        return lambda key: True
     convert = converter(scalar)
     return lambda key: native_type(scalar) is str if type(key) is str else convert is not None and convert(key) is not None
 
@@ -170,9 +180,9 @@ def _infer(values: list[Any], place: _Place) -> Any:
     if not kinds:
         return pa.null()
     if kinds == {int}:
-        return pa.int64() if max(present) < 1 << 63 else pa.uint64()
+        return pa.int64() if max(present) < 1 << 63 else pa.uint64() if min(present) >= 0 else _MIXED
     if kinds <= {int, float}:
-        return pa.float64()
+        return pa.float64() if int not in kinds or all(float(each) == each for each in present if type(each) is int) else _MIXED
     if kinds == {Timestamp}:
         return _timestamp_type(present)
     if kinds == {Decimal}:
@@ -183,12 +193,7 @@ def _infer(values: list[Any], place: _Place) -> Any:
         return pa.struct([(name, _infer(_members(values, name), place.field(name))) for name in _names(values, place)])
     if kinds == {list}:
         return pa.list_(_infer([element for each in present for element in each], place.elements(_offsets(values))))
-    first: Any = present[0]
-    if len(kinds) == 1:
-        return _INFERRED[type(first)]
-    alike: tuple[Any, ...] = (int, float, NoneType) if type(first) in (int, float) else (first.__class__, NoneType)
-    index = next(index for index, each in enumerate(values) if type(each) not in alike)
-    raise place.error(index, f"is {reprlib.repr(values[index])}, but an earlier value is {reprlib.repr(first)}: a column has one type")
+    return _INFERRED[kinds.pop()] if len(kinds) == 1 else _MIXED
 
 
 def _timestamp_type(values: list[Any]) -> Any:
@@ -297,6 +302,12 @@ def _nested(values: list[Any], kind: Any, offsets: list[int] | None, children: l
     return pa.Array.from_buffers(kind, len(values), buffers, children=children)
 
 
+def _leaf_types(value: Any) -> set[type]:
+    if value.__class__ not in (dict, list):
+        return {value.__class__}
+    return {kind for each in (value.values() if value.__class__ is dict else value) for kind in _leaf_types(each)}
+
+
 def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
     if {native_type(kind), NoneType}.issuperset(map(type, values)) and native_type(kind) is not None:
         try:
@@ -312,6 +323,8 @@ def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
             raise place.mismatch(index, values[index], kind)
     if pa.types.is_decimal(kind) or is_uuid(kind) or kind in (StoredType("decimal"), StoredType("uuid")):
         place.sources.update({each.__class__ for each in values} - {NoneType})
+    elif kind == _MIXED:
+        place.sources.update(_leaf_types(values) & {Decimal, UUID})
     if isinstance(kind, pa.BaseExtensionType):
         return pa.ExtensionArray.from_storage(kind, pa.array(converted, kind.storage_type))
     return pa.array(converted, kind)

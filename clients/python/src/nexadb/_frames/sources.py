@@ -19,7 +19,7 @@ from ..errors import invalid
 from ..types import Document, Key
 from . import require
 from .scalars import pa, seconds
-from .stored_type import KEEP_TYPES, is_marked
+from .stored_type import KEEP_TYPES, STORED_ID, is_marked
 from .values import Conversion
 from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
 
@@ -31,14 +31,17 @@ def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: 
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
         columns = _with_index(frame)
-        layout = Layout(list(columns.columns), key, vectors, omit_nulls, keep_types, is_marked=KEEP_TYPES in frame.attrs)
+        layout = Layout(
+            list(columns.columns), key, vectors, omit_nulls, keep_types, is_marked=KEEP_TYPES in frame.attrs, stores_id=STORED_ID in frame.attrs
+        )
         return layout, _pandas_slices(columns, layout)
     try:
         reader = pa.RecordBatchReader.from_stream(frame)
     except (TypeError, pa.ArrowInvalid) as error:
         raise invalid(f"a frame is a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
-    layout = Layout(reader.schema.names, key, vectors, omit_nulls, keep_types, is_marked=is_marked(reader.schema))
-    layout.check_types(reader.schema)
+    schema = reader.schema
+    layout = Layout(schema.names, key, vectors, omit_nulls, keep_types, is_marked=is_marked(schema), stores_id=is_marked(schema, STORED_ID))
+    layout.check_types(schema)
     return layout, (rows for batch in reader for rows in layout.arrow_rows(batch))
 
 

@@ -16,10 +16,12 @@ pa = require("pyarrow", "arrow")
 
 #: A key of a schema's metadata, or of the `attrs` of a pandas DataFrame.
 KEEP_TYPES = "nexadb.keep_types"
+#: Another such key: every `id` that equals `_id` was stored, so a copy stores it too.
+STORED_ID = "nexadb.stored_id"
 
 
 class StoredType(pa.ExtensionType):  # type: ignore[misc,name-defined]
-    """Stored values of one type, in a text form. In Spark, decimals and integers can also have a decimal as storage."""
+    """Stored values in a text form. In Spark, decimals and integers can also have a decimal as storage."""
 
     def __init__(self, name: str, storage: Any = None):
         self.name = name
@@ -56,10 +58,10 @@ class _Scalar(pa.ExtensionScalar):  # type: ignore[misc,name-defined]
         return None if scalar.value is None else decode(encode(scalar.type.stored(scalar.value.as_py())))
 
 
-def is_marked(schema: Any) -> bool:
+def is_marked(schema: Any, mark: str = KEEP_TYPES) -> bool:
     """Whether an Arrow schema has the mark, also by way of `DataFrame.to_parquet`."""
     metadata: dict[bytes, bytes] = schema.metadata or {}
-    return KEEP_TYPES.encode() in metadata or KEEP_TYPES.encode() in metadata.get(b"PANDAS_ATTRS", b"")
+    return mark.encode() in metadata or mark.encode() in metadata.get(b"PANDAS_ATTRS", b"")
 
 
 for _name in (*FORMS, "integer"):

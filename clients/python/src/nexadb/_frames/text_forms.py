@@ -12,8 +12,9 @@ from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from .._core.codec import ExtType, Timestamp, opaque
+from .._core.codec import ExtType, Timestamp, decode_exactly, encode_portably, opaque
 from .._core.extensions import REGEX
+from ..errors import ProtocolError
 from ..objectid import ObjectId
 
 _EPOCH = datetime(1970, 1, 1)  # noqa: DTZ001
@@ -32,6 +33,10 @@ class TextForm(NamedTuple):
 
 def _is(kind: type) -> Callable[[object], bool]:
     return lambda value: type(value) is kind
+
+
+def _is_any(value: object) -> bool:
+    return True
 
 
 def _format_timestamp(value: Any) -> str:
@@ -82,7 +87,38 @@ def _parse_ext(text: str) -> Any:
     return opaque(int(code), bytes.fromhex(data))
 
 
-FORMS = {
+def _format_boolean(value: bool) -> str:
+    return "true" if value else "false"
+
+
+def _parse_boolean(text: str) -> bool:
+    return bool(("false", "true").index(text))
+
+
+def _format_packed(value: object) -> str:
+    return encode_portably(value).hex()
+
+
+def _parse_packed(text: str) -> Any:
+    try:
+        return decode_exactly(bytes.fromhex(text))
+    except ProtocolError:
+        raise ValueError(text) from None
+
+
+def _format_mixed(value: Any) -> str:
+    name, form = next(each for each in _MEMBERS.items() if each[1].holds(value))
+    return f"{name}:{form.format(value)}"
+
+
+def _parse_mixed(text: str) -> Any:
+    name, member = text.split(":", 1)
+    if name not in _MEMBERS:
+        raise ValueError(text)
+    return _MEMBERS[name].parse(member)
+
+
+_SINGLE = {
     "decimal": TextForm(_is(Decimal), str, Decimal),
     "uuid": TextForm(_is(UUID), str, UUID),
     "objectid": TextForm(_is(ObjectId), str, ObjectId),
@@ -90,6 +126,17 @@ FORMS = {
     "regex": TextForm(_is_regex, _format_regex, _parse_regex),
     "ext": TextForm(_is(ExtType), _format_ext, _parse_ext),
 }
+#: The forms within a column of mixed types. A value has the first that holds it.
+_MEMBERS = {
+    "string": TextForm(_is(str), str, str),
+    "integer": TextForm(_is(int), str, int),
+    "double": TextForm(_is(float), repr, float),
+    "boolean": TextForm(_is(bool), _format_boolean, _parse_boolean),
+    "binary": TextForm(_is(bytes), bytes.hex, bytes.fromhex),
+    **_SINGLE,
+    "msgpack": TextForm(_is_any, _format_packed, _parse_packed),
+}
+FORMS = {**_SINGLE, "mixed": TextForm(_is_any, _format_mixed, _parse_mixed)}
 
 
 def parse(name: str, text: str) -> Any:

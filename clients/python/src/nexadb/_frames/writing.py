@@ -13,6 +13,7 @@ from ..errors import invalid, suggestion
 from ..objectid import ObjectId
 from ..types import Document, Key
 from ..vector import Vector
+from .computed_id import as_response
 from .keys import integer_of
 from .reading import SERVER_TIMES
 from .scalars import pa
@@ -45,11 +46,13 @@ class Layout:
         keep_types: bool,
         *,
         is_marked: bool = False,
+        stores_id: bool = False,
         option: str = "keep_types=True",
     ):
         """Checks the arguments against the column names. The key is `_id` by default.
 
-        `is_marked`: the frame's decimals and UUIDs were read from stored ones.
+        `is_marked`: the frame's decimals and UUIDs were read from stored ones. `stores_id`: so was
+        every `id` that equals `_id`.
         """
         for name, count in Counter(names).items():
             if not isinstance(name, str):
@@ -71,7 +74,7 @@ class Layout:
             if name not in SERVER_TIMES or name == key
         }
         self._vectors = [name for name in vectors if name in self.columns]
-        self._omit_nulls, self._option = omit_nulls, option
+        self._omit_nulls, self._stores_id, self._option = omit_nulls, stores_id, option
         self._keeps_integers = keep_types or self.key == "_id"
         self._reported: set[tuple[str, str]] = set()
 
@@ -107,13 +110,19 @@ class Layout:
             columns[name] = [None if each is None else _vector(name, each) for each in columns[name]]
         keys: list[Key | None] = [None] * count if self.key is None else [self._key(self.key, each) for each in columns[self.key]]
         columns.pop("_id", None)
-        documents = objects(columns, count, self._omit_nulls)
-        if self.key == "_id" and "id" in columns:
-            # A read shows `_id` as the `id` of a document that has none. A copy must not store it.
-            for key, document in zip(keys, documents, strict=True):
-                if document.get("id") == key:
-                    del document["id"]
-        return list(zip(keys, documents, strict=True))
+        return list(zip(keys, objects(columns, count, self._omit_nulls), strict=True))
+
+    def document(self, row: Row, key: Key, *, replaces: bool) -> Document:
+        """What is sent for a row. `key` is its own, the alias of that, or a generated one."""
+        given, fields = row
+        shown = fields.get("id")
+        if self.key != "_id" or shown != given or isinstance(shown, bool):
+            return {"_id": key, **fields}
+        if self._stores_id:
+            return {"_id": key, **fields, "id": shown if key == given else key}
+        if replaces:
+            return as_response(key, fields)
+        return {"_id": key, **{name: value for name, value in fields.items() if name != "id"}}
 
     def _key(self, column: str, value: object) -> Key:
         if isinstance(value, str | UUID | ObjectId) and value != "":

@@ -137,7 +137,7 @@ class Collection(Text[T]):
                     warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=3)
                 for given, fields in rows:
                     key = aliases.get(given, given)
-                    document = cast(T, {"_id": key, **fields})
+                    document = cast(T, layout.document((given, fields), key, replaces=replaces))
                     if replaces:
                         writer.put(key, document)
                     else:

@@ -111,12 +111,12 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
                 if aliases and not has_aliases:
                     has_aliases = True
                     warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=1)
-                for key, document in rows:
+                for given, document in rows:
                     data = encode_portably(document)
-                    key = keys.next(data) if key is None else aliases.get(key, key)
+                    key = keys.next(data) if given is None else aliases.get(given, given)
                     if "id" in document:
                         # Without `_id`, the node takes `id` for the key.
-                        data = encode_portably({"_id": key, **document})
+                        data = encode_portably(self._layout.document((given, document), key, replaces=True))
                     if full := batcher.add(_PUT + encode(key) + _DATA + data, 0):
                         yield full
         if len(batcher):
