@@ -23,7 +23,8 @@ enum JSONRecord {
         throws(RecordProblem)
     {
         do throws(JSONError) {
-            return _ = try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
+            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
+            return
         } catch {}
         do throws(JSONError) {
             try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips])
