@@ -140,12 +140,18 @@ def test_a_line_that_breaks_again_and_again_under_load_is_taken_up_again(proxied
 def test_a_follower_of_a_follower_counts_reads_its_writes_and_finds_another_way(proxied, rng, report):
     c = proxied()
     leader, middle, last = c.nodes
-    last.kill()
     last.follows = middle.advertised
-    last.start()
+
+    def restarts_behind_the_middle() -> bool:
+        """A node whose first handshake times out turns to the leader, and stays there."""
+        last.kill()
+        last.start()
+        c.wait(lambda: last.replication().get("staleness_seconds") is not None, "an upstream")
+        return [peer["name"] for peer in middle.replication()["followers"]] == [last.name]
+
+    c.wait(restarts_behind_the_middle, "a chain")
     direct = c.proxy.way(leader.name, last.name)
     c.settle(leader)
-    c.wait(lambda: [peer["name"] for peer in middle.replication()["followers"]] == [last.name], "a chain")
     direct_before = direct.record_bytes
     with Crew(c, rng) as crew:
         crew.wait(100)

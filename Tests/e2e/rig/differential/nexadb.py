@@ -38,6 +38,10 @@ def refusal(response: wire.Answer) -> dict:
     return {"error": f"{response.code}: {response.value.get('error')}"}
 
 
+def fields_of(operation: dict) -> dict:
+    return {name: value for name, value in operation.items() if name != "op"}
+
+
 class NexaDB:
     def __init__(self, node: Node):
         self.node, self.link = node, node.wire(timeout=120)
@@ -118,7 +122,7 @@ class NexaDB:
         if operation["op"] in READS:
             kind, result = READS[operation["op"]]
             for database, hint in ways.values():
-                self.send(kind, database, **operation, **hint)
+                self.send(kind, database, **fields_of(operation), **hint)
             outcomes = {way: self.outcome(self.link.recv(), lambda value: cleaned(value[result])) for way in ways}
             if operation.get("sort") and not operation.keys() & {"skip", "limit"}:
                 outcomes |= {f"{way}, in pages": self.pages(case, *ways[way]) for way in ("scan", "hint i0") if way in ways}
@@ -136,7 +140,7 @@ class NexaDB:
     def pages(self, case: Case, database: str, hint: dict) -> dict | None:
         rows, page = [], True
         while page and len(rows) <= len(case.documents):
-            response = self.ask(wire.QUERY, database, **case.operation, **hint, page=page, limit=len(case.documents) // 3 + 1)
+            response = self.ask(wire.QUERY, database, **fields_of(case.operation), **hint, page=page, limit=len(case.documents) // 3 + 1)
             if response.type != wire.SUCCESS:
                 return self.outcome(response, None)
             rows, page = rows + response.value["documents"], response.value["next"]
