@@ -49,6 +49,12 @@ extension FilterCompiler {
         end(node)
     }
 
+    /// Whether the third of the next values is a map, as the last reading of a `TypedForm` is.
+    static func beginsWithReadings(_ reader: MessagePackReader) -> Bool {
+        var reader = reader
+        return (try? reader.skipValue()) != nil && (try? reader.skipValue()) != nil && reader.nextKind == .map
+    }
+
     /// Nil unless the object is Extended JSON.
     private static func value(spelledBy object: UnsafeRawBufferPointer) -> [UInt8]? {
         guard var walk = FieldWalk(object), walk.next(), MongoTypes.isTypeName(walk.name),

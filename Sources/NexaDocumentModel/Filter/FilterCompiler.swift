@@ -214,8 +214,9 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else {
             throw refuse(name, at: path, "needs an array of values")
         }
-        // The three readings of a `TypedForm` count as one value.
-        try checkMemberCount(adding: count / 3 - extraReadingCount)
+        // The three readings of a `TypedForm` count as one value. A long list without them is refused unread.
+        let hasReadings = count > limits.memberCountMax / 3 && Self.beginsWithReadings(reader)
+        try checkMemberCount(adding: (hasReadings ? count / 3 : count) - extraReadingCount)
         var members: [UnsafeRawBufferPointer] = []
         var patterns: [UnsafeRawBufferPointer] = []
         members.reserveCapacity(count)

@@ -68,16 +68,19 @@ export function idParameters(id) {
 }
 
 /**
- * Returns a UUID or an ObjectId that HTTP has printed as `$ext` in Extended JSON, and other values as they are.
+ * Returns a UUID or an ObjectId that is given as `$ext` or `$binary` as `$uuid` or `$oid`, and other
+ * values as they are.
  * @param {Json} value
  * @returns {Json}
  */
 function namedId(value) {
-  const ext = value instanceof Map && value.size === 1 ? value.get("$ext") : undefined;
-  const [type, data] = ext instanceof Map ? [ext.get("type"), ext.get("data")] : [];
-  if (!(type instanceof JsonNumber) || typeof data !== "string" || !["96", "97"].includes(type.text)) return value;
+  const inner = value instanceof Map && value.size === 1 ? value.get("$ext") ?? value.get("$binary") : undefined;
+  if (!(inner instanceof Map)) return value;
+  const type = inner.get("type"), data = inner.get("data") ?? inner.get("base64");
+  const code = type instanceof JsonNumber ? type.text : Number(inner.get("subType")) === 4 ? "96" : "";
+  if (typeof data !== "string" || !["96", "97"].includes(code)) return value;
   const digits = [...atob(data)].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-  return new Map([[type.text === "96" ? "$uuid" : "$oid", digits]]);
+  return new Map([[code === "96" ? "$uuid" : "$oid", digits]]);
 }
 
 /**

@@ -39,7 +39,8 @@ def refusal(response: wire.Answer) -> dict:
 
 
 def fields_of(operation: dict) -> dict:
-    return {name: value for name, value in operation.items() if name != "op"}
+    """Without the keys that only tell the runner what to send and how to compare."""
+    return {name: value for name, value in operation.items() if name not in ("op", "ordered")}
 
 
 class NexaDB:
