@@ -90,9 +90,11 @@ extension ReplicaNode {
         yield(to: target.node, "its disk takes \(own) ms for a sync, the follower's \(theirs) ms", &leading, into: &effects)
     }
 
+    /// A refused write waits for this decision only once, so it must not depend on whether a follower
+    /// happens to be in the middle of a sync.
     func yieldForSpace(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
         guard setup.rules.contains(.yieldsWhenFull),
-            let target = successor(leading, where: { $0.durable >= log.committed || $0.idleTime(at: now) > 0 })
+            let target = successor(leading, where: { $0.phase == .streaming && $0.stallTime(at: now) <= diskStallTimeout })
         else { return }
         yield(to: target.node, "its disk is full", &leading, into: &effects)
     }

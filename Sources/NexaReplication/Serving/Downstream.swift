@@ -93,6 +93,8 @@ struct Downstream: Sendable {
 
     /// For how long it has been waiting for records.
     func idleTime(at now: Microseconds) -> Microseconds { now - (idleSince ?? now) }
+    /// For how long it has had records to sync and synced none.
+    func stallTime(at now: Microseconds) -> Microseconds { idleSince == nil ? now - max(syncedAt, busySince) : 0 }
     /// How long it took to receive and sync the last ones.
     var syncTime: Microseconds { (idleSince ?? busySince) - busySince }
     /// How long a single sync takes it. Under load `syncTime` covers many.
