@@ -66,7 +66,10 @@ typedef enum {
     NEXA_FILTER_TYPE_DECIMAL = 1 << 11,
     NEXA_FILTER_TYPE_UUID = 1 << 12,
     NEXA_FILTER_TYPE_OBJECT_ID = 1 << 13,
-    NEXA_FILTER_TYPE_REGEX = 1 << 14
+    NEXA_FILTER_TYPE_REGEX = 1 << 14,
+    /* Strings that are the text of a UUID or an ObjectId. Only for `types` of a node. */
+    NEXA_FILTER_TYPE_UUID_TEXT = 1 << 15,
+    NEXA_FILTER_TYPE_OBJECT_ID_TEXT = 1 << 16
 } nexa_filter_type;
 
 /* What $mod compares: value % divisor == remainder, where the value is cut to an integer and the remainder has its sign. */
@@ -82,6 +85,7 @@ typedef struct {
     uint32_t segment_count; /* leaves: 0 for the value itself that the filter is held against */
     uint32_t operand;       /* offset in the pool; IN: index of the first member; TYPE, SIZE: the operand itself */
     uint32_t operand_len;   /* bytes; IN: number of members */
+    uint32_t types;         /* EQ to LTE: unless 0, only values of these types match */
 } nexa_filter_node;
 
 /* A member of $in: a value in the pool. */

@@ -91,7 +91,7 @@ int main(void) {
     uint8_t pool[] = "agecity\xce\x00\x01\x11\xa2\xa4Rome";
     nexa_segment segments[] = {{0, 3, NEXA_NO_INDEX}, {3, 4, NEXA_NO_INDEX}};
     nexa_filter_node nodes[] = {
-        {NEXA_FILTER_AND, 3, 0, 0, 0, 0}, {NEXA_FILTER_GTE, 2, 0, 1, 7, 5}, {NEXA_FILTER_EQ, 3, 1, 1, 12, 5}};
+        {NEXA_FILTER_AND, 3, 0, 0, 0, 0, 0}, {NEXA_FILTER_GTE, 2, 0, 1, 7, 5, 0}, {NEXA_FILTER_EQ, 3, 1, 1, 12, 5, 0}};
     const nexa_filter filter = {nodes, segments, NULL, pool, 3, 2, 0, sizeof pool - 1};
     if (!nexa_filter_check(&filter)) return 1;
     for (int round = 0; round < ROUNDS; round++) {

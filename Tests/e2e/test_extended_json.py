@@ -111,6 +111,36 @@ def test_a_condition_matches_a_value_however_it_is_stored(node, db, name, rng, k
     assert sorted(json.loads(line)["_id"] for line in exported.splitlines()) == expected[0]
 
 
+@pytest.mark.parametrize("kind", ["oid", "uuid"])
+def test_a_range_of_ids_matches_no_other_string(node, db, name, kind):
+    (_, low, low_text), (form, middle, _), _, (_, high, high_text) = KINDS[kind]
+    others = ["0", "zebra", low_text[:-1] + "g", high_text + "0", KINDS["uuid" if kind == "oid" else "oid"][0][2]]
+    for key in [low, low_text, middle, high, high_text, 7, *others]:
+        db.create(name, {"_id": key, "v": key, "list": [key, "zebra", "0"]})
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": {"v": 1}})
+    api, path = Http(node), f"/collections/{name}"
+    for field in ("_id", "v", "list"):
+        for condition, count in [({"$lt": form}, 2), ({"$gte": form}, 3), ({"$not": {"$gt": form}}, 9)]:
+            assert api("POST", f"{path}/count", {"filter": {field: condition}})[1]["count"] == count, (field, condition)
+    # In an expression, numbers and all other strings are below the ids of either type.
+    assert api("POST", f"{path}/count", {"filter": {"$expr": {"$gt": ["$_id", form]}}})[1]["count"] == 2
+    shell(node, f"db.{name}.deleteMany({json.dumps({'_id': {'$lte': form}})})")
+    assert {each["_id"] for each in db.query(name)} == {high, high_text, 7, *others}
+
+
+@pytest.mark.parametrize("text", ["0.1", "19.90"])
+def test_a_decimal_bound_is_exact_for_decimals(node, db, name, text):
+    """Each bound has its nearest double on another side, and a stored decimal in between."""
+    exact = [Decimal(text) + step * Decimal("1e-19") for step in (-1, 0, 1)]
+    db.batch(name, documents=[{"v": decimal(str(each))} for each in exact] + [{"v": float(text)}])
+    for _ in ("scan", "index"):
+        for bound, holds in RANGES.items():
+            expected = sum(holds(each, Decimal(text)) for each in [*exact, Decimal(text)])
+            condition = {"v": {bound: {"$numberDecimal": text}}}
+            assert Http(node)("POST", f"/collections/{name}/count", {"filter": condition})[1]["count"] == expected, bound
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": {"v": 1}})
+
+
 def test_ne_from_a_client_excludes_the_value_that_its_object_spells(node, db, name):
     """A program parses what HTTP printed, and passes it on."""
     values = [TYPED, decimal("19.90"), b"bytes", Timestamp(5, 1000), OID]

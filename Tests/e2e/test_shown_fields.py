@@ -231,6 +231,13 @@ def test_an_id_of_the_programs_own_is_stored(db, name):
     assert [dict(one)["id"] for one in stored_fields(db, name)] == ["a", "b", "c", "x"]
 
 
+@pytest.mark.parametrize("update", [{"id": "k"}, {"$set": {"id": "k"}}, [{"$set": {"id": "k"}}]])
+def test_an_update_sets_a_stored_id_to_the_key(db, name, update):
+    db.create(name, {"_id": "k", "id": "other"})
+    db.update(name, "k", update)
+    assert db.get(name, "k")["id"] == "k"
+
+
 def test_projections_and_restored_documents(db, name):
     db.create(name, {"_id": "a", "n": 0})
     revision = db.get(name, "a", rev=True)["_rev"]

@@ -15,9 +15,9 @@ extension ExpressionProgram {
     }
 
     /// The targets of `$convert`, by name and by BSON's number.
-    private static let conversions: [(name: String, number: Int64, op: ExpressionOperator)] = [
+    private static let conversions: [(name: String, number: Int64?, op: ExpressionOperator)] = [
         ("double", 1, .toDouble), ("string", 2, .toText), ("bool", 8, .toBool), ("date", 9, .toDate), ("int", 16, .toInt),
-        ("long", 18, .toLong), ("decimal", 19, .toDecimal), ("objectId", 7, .toObjectID),
+        ("long", 18, .toLong), ("decimal", 19, .toDecimal), ("objectId", 7, .toObjectID), ("uuid", nil, .toUUID),
     ]
 
     /// `$convert`. `onError` replaces a failed conversion, but neither a failed operand nor an unknown target.
@@ -25,7 +25,7 @@ extension ExpressionProgram {
         var target = try operand(1, node, row)
         if FieldWalk(target)?.fieldCount == 1 { target = findValue("type", in: target) ?? target }
         let (name, number): (String?, Int64?) = (target.textBytes?.text, target.wholeNumber)
-        let op: ExpressionOperator? = Self.conversions.first { $0.name == name || $0.number == number }?.op
+        let op: ExpressionOperator? = Self.conversions.first { $0.name == name || (number != nil && $0.number == number) }?.op
         guard op != nil || target.isNullOrMissing else {
             let names: String = Self.conversions.map { "'\($0.name)'" }.joined(separator: ", ")
             let given: String = name.map { "'\($0.prefix(64))'" } ?? ValueString.scalar(target) ?? "\(target.typeName)"
@@ -35,9 +35,9 @@ extension ExpressionProgram {
         if value.isNullOrMissing { return hasOperand(3, node) ? try operand(3, node, row) : single.null }
         guard let op else { return single.null }
         do throws(DocumentError) { return try convert(value, by: op) } catch {
-            guard error.code == .badRequest else { throw error }
+            guard [.badRequest, .badFilter].contains(error.code) else { throw error }
             if hasOperand(2, node) { return try operand(2, node, row) }
-            let cause = error.message.drop { $0 != "$" }
+            let cause = error.message.replacing("'$expr'", with: "").drop { $0 != "$" }
             throw failure(.convert, "has no 'onError', and \(cause)")
         }
     }

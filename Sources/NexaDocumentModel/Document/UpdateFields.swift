@@ -15,6 +15,8 @@ package struct UpdateFields {
         /// What is added to the stored number; no bytes: the entry replaces the stored one.
         var increment = UnsafeRawBufferPointer.none
         var isUsed = false
+        /// A computed field that is written back: it replaces a stored one, but is not added.
+        var isEcho = false
     }
 
     static let linearCountMax = 8
@@ -94,7 +96,10 @@ package struct UpdateFields {
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
             case UInt8(ascii: "i") where walk.isNamed("id"):
                 // A document read in the plain dialect carries `id`; writing it back must not make it a field of its own.
-                if usesIDField && DocumentKey.isKey(key, of: walk.value) { continue }
+                if usesIDField && DocumentKey.isKey(key, of: walk.value) {
+                    fields.append(Field(name: walk.name, entry: walk.entry, isEcho: true))
+                    continue
+                }
                 setsOwnID = true
             default: break
             }
@@ -155,7 +160,7 @@ package struct UpdateFields {
         }
         guard walk.isWhole else { throw StoredLayout.damage(document) }
         appendKept(upTo: walk.position)
-        for index in fields.indices where !fields[index].isUsed {
+        for index in fields.indices where !fields[index].isUsed && !fields[index].isEcho {
             if fields[index].increment.isEmpty {
                 if ComputedFields.isRevision(fields[index].entry, of: document) { continue }
                 splice.append(fields[index].entry, fieldCount: 1)
@@ -176,7 +181,7 @@ package struct UpdateFields {
         }
         if usesOperators { return try program.apply(to: nil, isNew: true, at: microseconds, splice: &splice, note: &note) }
         splice.begin()
-        for field in fields { splice.append(field.entry, fieldCount: 1) }
+        for field in fields where !field.isEcho { splice.append(field.entry, fieldCount: 1) }
     }
 
     package func flags(merging flags: DocumentFlags) -> DocumentFlags {

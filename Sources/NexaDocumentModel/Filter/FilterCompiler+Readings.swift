@@ -30,7 +30,22 @@ extension FilterCompiler {
                 if op != NEXA_FILTER_EQ { bounds.append((op, operand)) }
             }
             end(node)
-            if bindsKey, path.isKey, count == 2, bounds.count == 2 { bindKey(string: bounds[0], typed: bounds[1]) }
+            guard count == 2, bounds.count == 2 else { continue }
+            if program.nodes.count == node + 3, let converted = Self.convertedTypes(of: bounds[1].operand) {
+                (program.nodes[node + 1].types, program.nodes[node + 2].types) = (converted, ~converted)
+            }
+            if bindsKey, path.isKey { bindKey(string: bounds[0], typed: bounds[1]) }
+        }
+    }
+
+    /// The values that can be conversions of this type. Only they are compared with a converted bound:
+    /// a range of ObjectIds must not match every string, nor a rounded bound a decimal.
+    private static func convertedTypes(of bound: UnsafeRawBufferPointer) -> UInt32? {
+        switch TypedValue(bound) {
+        case .objectID: NEXA_FILTER_TYPE_OBJECT_ID_TEXT.rawValue
+        case .uuid: NEXA_FILTER_TYPE_UUID_TEXT.rawValue
+        case .decimal: NEXA_FILTER_TYPE_DOUBLE.rawValue
+        default: nil
         }
     }
 

@@ -28,8 +28,10 @@ extension UpdateProgram {
                     details: [.init("operator", .string("\(operation.name)"))])
             }
             while fields.next() {
-                if try isOwnField(operation, fields.name, fields.value, key, usesIDField) { continue }
-                try add(operation, at: fields.name, fields.value, key)
+                let isEcho = usesIDField && Self.isNamed(fields.name, "id") && DocumentKey.isKey(key, of: fields.value)
+                if isEcho, operation == .setOnInsert { continue }
+                if try isOwnField(operation, fields.name, fields.value, key) { continue }
+                try add(operation, at: fields.name, fields.value, isEcho: isEcho)
             }
         }
         guard operators.isWhole else { throw UpdateFields.malformed }
@@ -53,14 +55,9 @@ extension UpdateProgram {
     /// changes nothing.
     private mutating func isOwnField(
         _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer,
-        _ key: UnsafeRawBufferPointer,
-        _ usesIDField: Bool
+        _ key: UnsafeRawBufferPointer
     ) throws(DocumentError) -> Bool {
-        let sets = operation == .set || operation == .setOnInsert
-        if path.first == UInt8(ascii: "i") {
-            return sets && usesIDField && Self.isNamed(path, "id") && DocumentKey.isKey(key, of: value)
-        }
-        guard path.first == UInt8(ascii: "_"), sets else { return false }
+        guard path.first == UInt8(ascii: "_"), operation == .set || operation == .setOnInsert else { return false }
         if Self.isNamed(path, "_id") {
             if operation == .set { try UpdateFields.checkID(value, key) }
             if !DocumentKey.isKey(key, of: value) { insertsOtherID = true }
@@ -76,11 +73,10 @@ extension UpdateProgram {
     // MARK: Operators
 
     private mutating func add(
-        _ operation: UpdateOperator, at path: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer,
-        _ key: UnsafeRawBufferPointer
+        _ operation: UpdateOperator, at path: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer, isEcho: Bool
     ) throws(DocumentError) {
         let (node, depth) = try addPath(path, operation)
-        nodes[node].operand = operand
+        (nodes[node].operand, nodes[node].isEcho) = (operand, isEcho)
         switch operation {
         case .set, .setOnInsert, .min, .max:
             try checkDepth(operand, depth, operation, path)

@@ -29,6 +29,8 @@ struct UpdateProgram {
         var detail = 0
         /// The last map in which the field was found: see `visits`.
         var visit: UInt64 = 0
+        /// `$set` of the computed `id`: it replaces a stored one, but does not create the field.
+        var isEcho = false
     }
 
     /// What a segment means in an array.

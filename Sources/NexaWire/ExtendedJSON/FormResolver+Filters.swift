@@ -1,8 +1,7 @@
 // Filters in which a form matches each of its readings:
 //
 //     {a: F}, {a: {$eq: F}}     {a: {$in: [converted, typed, F]}}, and $ne likewise with $nin
-//     {a: {$gt: F}}             one bound for a decimal; otherwise both, because a bound matches only
-//                               values of its own type: {a: {$readings: [[{$gt: converted}, {$gt: typed}]]}}
+//     {a: {$gt: F}}             {a: {$readings: [[{$gt: converted}, {$gt: typed}]]}}
 
 extension FormResolver {
     private typealias Entry = MessagePackValue.Entry
@@ -53,7 +52,9 @@ extension FormResolver {
                 clauses += TypedForm.readings(of: operand).map { [Entry("$not", ["$eq": $0])] }
                 continue
             case "$gt", "$gte", "$lt", "$lte":
-                guard let bound = form?.bound(isLower: name == "$gte" || name == "$lt") else {
+                guard let form, storesFilters || form.equalsConversion,
+                    let bound = form.bound(isLower: name == "$gte" || name == "$lt")
+                else {
                     clauses.append([.converted, .typed].map { Entry(name, TypedForm.resolving(operand, as: $0)) })
                     continue
                 }

@@ -126,8 +126,7 @@ package struct FormResolver: Sendable {
         var readings = TypedForm.readings(of: value)
         guard readings.count == 3 else { return readings }
         if convertsData { readings.removeLast() }
-        let (converted, typed) = (readings[0].encoded(), readings[1].encoded())
-        if converted.withUnsafeBytes({ left in typed.withUnsafeBytes { valuesAreEqual(left, $0) } }) { readings.remove(at: 1) }
+        if TypedForm.compare(readings[0], readings[1]) == 0 { readings.remove(at: 1) }
         return readings
     }
 
@@ -184,11 +183,17 @@ package struct FormResolver: Sendable {
         case "$in": result = call("$or", literals(value).map { call(name, [$0, other]) })
         default:
             guard let form = TypedForm(value) else { return .none }
-            let branches = [TypedForm.Reading.typed, .converted].map { reading in
+            func compare(_ operand: MessagePackValue, with reading: TypedForm.Reading) -> MessagePackValue {
                 let bound: MessagePackValue = ["$literal": form.value(reading)]
-                return call(name, side == 0 ? [bound, other] : [other, bound])
+                return call(name, side == 0 ? [bound, operand] : [operand, bound])
             }
-            result = call("$cond", [call("$eq", [["$type": [other]], .string("\(form.typed.typeName)")])] + branches)
+            let type: MessagePackValue = if case .uuid = form.typed { "uuid" } else { .string("\(form.typed.typeName)") }
+            if form.key != nil {
+                result = compare(["$convert": ["input": other, "to": type, "onError": other, "onNull": other]], with: .typed)
+            } else {
+                let isTyped = call("$eq", [["$type": [other]], type])
+                result = call("$cond", [isTyped, compare(other, with: .typed), compare(other, with: .converted)])
+            }
         }
         return ["$let": ["vars": ["operand": try expression(operands[1 - side])], "in": result]]
     }

@@ -40,12 +40,20 @@ package struct TypedForm {
     }
 
     /// The bound that treats a decimal and its double as equal: the smaller of the two for `>=` and
-    /// `<`, the larger for `>` and `<=`. No other double lies between them. Nil for other types.
+    /// `<`, the larger for `>` and `<=`. No other double lies between them. Nil for other types. For
+    /// what is stored and so cannot have a bound for each type: validators and index filters.
     func bound(isLower: Bool) -> MessagePackValue? {
         guard case .decimal = typed else { return nil }
         let (converted, exact) = (value(.converted), value(.typed))
-        let order = converted.encoded().withUnsafeBytes { left in exact.encoded().withUnsafeBytes { compareValues(left, $0) } }
+        let order = Self.compare(converted, exact)
         return order == 0 || (order < 0) == isLower ? converted : exact
+    }
+
+    /// True for a decimal such as 2.5, which a double holds exactly.
+    var equalsConversion: Bool { Self.compare(value(.converted), typed.value) == 0 }
+
+    static func compare(_ left: MessagePackValue, _ right: MessagePackValue) -> Int {
+        Int(left.encoded().withUnsafeBytes { bytes in right.encoded().withUnsafeBytes { compareValues(bytes, $0) } })
     }
 
     // MARK: Values that contain forms

@@ -162,7 +162,7 @@ private struct FilterBoundsReader {
             return (ValueRanges(union: known.flatMap(\.0.ranges)), known.allSatisfy { $0.1 == .always } ? .always : .perhaps)
         case NEXA_FILTER_EQ, NEXA_FILTER_GT, NEXA_FILTER_GTE, NEXA_FILTER_LT, NEXA_FILTER_LTE:
             let value = EncodedValue(operand(node.operand, node.operand_len), collation)
-            return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut ? .perhaps : .always)
+            return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut || node.types != 0 ? .perhaps : .always)
         case NEXA_FILTER_IN:
             let members = UnsafeBufferPointer(start: program.members + Int(node.operand), count: Int(node.operand_len))
             let values = members.map { EncodedValue(operand($0.offset, $0.len), collation) }
