@@ -6,9 +6,9 @@ import Synchronization
 enum ClientNode {
     /// Starts a node, runs `body`, stops both and removes the data.
     static func run<Result>(
-        options: String = "", _ body: (NexaClient, NodeProcess) async throws -> Result
+        options: String = "", arguments: [String] = [], _ body: (NexaClient, NodeProcess) async throws -> Result
     ) async throws -> Result {
-        let node = try NodeProcess()
+        let node = try NodeProcess(arguments: arguments)
         defer { node.remove() }
         // The client's time is not for a node that starts.
         try await node.waitUntilListening()

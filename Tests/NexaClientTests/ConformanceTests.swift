@@ -34,6 +34,16 @@ private final class CaseRunner {
                 for _ in 0..<(raw["times"]?.intValue ?? 0) { await run(raw["steps"]?.arrayValue ?? [], name) }
                 continue
             }
+            if raw["op"] == "withCursors" {
+                let collection = spelled(raw["collection"] ?? .null, saved, names).stringValue ?? ""
+                let cursor = client.collection(collection).find([:], QueryOptions(batchSize: 1))
+                var held = (0..<(raw["count"]?.intValue ?? 0)).map { _ in cursor.makeAsyncIterator() }
+                for step in [raw["steps"]?.arrayValue ?? [], []] {
+                    for index in held.indices { #expect((try? await held[index].next()) != nil, name) }
+                    await run(step, name)
+                }
+                continue
+            }
             if raw["op"] == "concurrently" {
                 await withDiscardingTaskGroup { [client, names] group in
                     for _ in 0..<(raw["times"]?.intValue ?? 0) {

@@ -2,8 +2,8 @@ import NexaClient
 import Testing
 
 struct StreamLimitTests {
-    @Test func aCursorBeyondTheLimitWaitsUntilItsTimeoutOrItsCancellation() async throws {
-        try await ClientNode.run { patient, node in
+    @Test func aCursorWithoutAnOverflowConnectionWaitsUntilItsTimeoutOrItsCancellation() async throws {
+        try await ClientNode.run(arguments: ["--max-connections", "2"]) { patient, node in
             for n in 0..<10 { try await patient.collection("c").create(["n": .int(Int64(n))]) }
             let hasty = try NexaClient("nexadb://127.0.0.1:\(node.port)/?timeoutMS=1000")
             defer { hasty.close() }

@@ -422,6 +422,17 @@ func (r runner) perform(written M) (any, error) {
 			runner{r.t, r.client, tx, r.saved}.steps(written["steps"])
 			return nil
 		})
+	case "withCursors":
+		var held []*Cursor[M]
+		for len(held) < integer(step["count"]) {
+			cursor := c.Find(ctx, nil, WithBatchSize(1))
+			defer cursor.Close()
+			if held = append(held, cursor); !cursor.Next() {
+				return nil, fmt.Errorf("cursor %d: %w", len(held), cursor.Err())
+			}
+		}
+		r.steps(written["steps"])
+		return nil, nil
 	case "concurrently":
 		var running sync.WaitGroup
 		for i := 0; i < integer(step["times"]); i++ {

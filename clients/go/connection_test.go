@@ -139,29 +139,34 @@ func TestAFullQueueAndClose(t *testing.T) {
 	fails(t, c.client.Transact(ctx, func(*Tx) error { return nil }), ErrClosed)
 }
 
-func TestThePoolGrowsWithItsLoadUpToItsSize(t *testing.T) {
+func TestThePoolGrowsWithItsLoad(t *testing.T) {
 	c := fresh[item](t, func(config *Config) { config.PoolSize = 2 })
 	fill(t, c, 100)
 	_, conns := ticketsInUse(c.client)
 	equal(t, conns, 1)
-	var cursors []*Cursor[item]
-	eventually(t, "two connections with 16 cursors each", func() bool {
-		if cursor := c.Find(ctx, nil, WithBatchSize(1)); cursor.Err() == nil {
-			cursors = append(cursors, cursor)
-		}
-		return len(cursors) == 32
-	})
-	fails(t, c.Find(within(t, 300*time.Millisecond), nil, WithBatchSize(1)).Err(), ErrOverloaded, "max-streams")
-	_, conns = ticketsInUse(c.client)
-	equal(t, conns, 2)
-	for _, cursor := range cursors {
-		equal(t, cursor.Next(), true)
-		cursor.Close()
+	for i := 0; i < 16; i++ {
+		defer c.Find(ctx, nil, WithBatchSize(1)).Close()
 	}
+	eventually(t, "a second connection", func() bool {
+		ok(t, c.client.Ping(ctx))
+		_, conns = ticketsInUse(c.client)
+		return conns == 2
+	})
 }
 
-func TestReadsQueueForAStreamUntilTheirContextEnds(t *testing.T) {
-	client := open(t, "nexadb://"+startNode(t, "--max-streams", "1").address())
+func TestATransactionWithoutAStreamIsRetriedOnAnOverflowConnection(t *testing.T) {
+	c := fresh[item](t)
+	fill(t, c, 10)
+	for i := 0; i < 16; i++ {
+		defer c.Find(ctx, nil, WithBatchSize(1)).Close()
+	}
+	ok(t, c.client.View(ctx, func(tx *Tx) error {
+		return errOf(c.In(tx).Find(ctx, nil, WithBatchSize(1)).Collect())
+	}))
+}
+
+func TestReadsWithoutAnOverflowConnectionQueueUntilTheirContextEnds(t *testing.T) {
+	client := open(t, "nexadb://"+startNode(t, "--max-streams", "1", "--max-connections", "1").address())
 	c := NewCollection[item](client, "c")
 	fill(t, c, 10)
 	held := c.Find(ctx, nil, WithBatchSize(1))

@@ -59,6 +59,9 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 		} else if r.isInDoubt && !r.isDeduplicated(c.info) {
 			return r.outcome(newError(ErrConnection, "the node would not recognize a retry"))
 		}
+		if r.place != nil || r.command == commandBegin {
+			c = client.topology.leastLoadedBeside(c)
+		}
 		r.attempts++
 		r.isSent, r.after = false, position{}
 		if err = attempt(c); err == nil || err == errNoDocument {
@@ -69,7 +72,7 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 			if r.place == nil {
 				r.place = c.streamQueue.join(e)
 			}
-			if err := r.place.wait(ctx, r.deadline); err != nil {
+			if err := r.place.wait(ctx, r.deadline, func() { client.topology.overflow(c.node) }); err != nil {
 				return r.outcome(err)
 			}
 			continue

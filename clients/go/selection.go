@@ -11,11 +11,12 @@ type node struct {
 	address string
 	isSeed  bool
 
-	isReplica bool // known only from the list of read replicas; no operation waits for it
-	conns     []*conn
+	isReplica bool      // known only from the list of read replicas; no operation waits for it
+	conns     []*conn   // the pool, and behind its first PoolSize the overflow connections
 	info      *nodeInfo // of the latest CONNECT
 	isReady   bool      // it has a connection, and nothing has contradicted info
 	isProbing bool
+	overflows bool // the running probe adds its connection even to a full pool
 	isShared  bool // the address leads to several nodes, so the pool does not grow
 	roundTrip time.Duration
 	failures  int
@@ -65,15 +66,23 @@ func choose(nodes []*node, preference ReadPreference, threshold time.Duration) *
 	}
 	// The less loaded of two random choices.
 	first, second := near[rand.Intn(len(near))], near[rand.Intn(len(near))]
-	if second.leastLoaded().load.Load() < first.leastLoaded().load.Load() {
+	if leastLoaded(second.conns).load.Load() < leastLoaded(first.conns).load.Load() {
 		return second
 	}
 	return first
 }
 
-func (n *node) leastLoaded() *conn {
-	best := n.conns[0]
-	for _, c := range n.conns[1:] {
+// pool returns the connections that serve any request.
+func (n *node) pool(size int) []*conn {
+	if len(n.conns) > size {
+		return n.conns[:size]
+	}
+	return n.conns
+}
+
+func leastLoaded(conns []*conn) *conn {
+	best := conns[0]
+	for _, c := range conns[1:] {
 		if c.load.Load() < best.load.Load() {
 			best = c
 		}

@@ -12,8 +12,9 @@ import (
 // max-streams open streams.
 //
 // Only the first is retried, because the node runs a query up to its first chunk before it refuses
-// it. That happens when a stream ends, when its predecessor leaves, and after a backoff, which
-// finds room on other connections too.
+// it: at once, then whenever a stream ends or a backoff has passed. The streams may belong to calls
+// that wait here, so after two refused retries it asks for an overflow connection. See "Streams"
+// in clients/conformance/README.md.
 type streamQueue struct {
 	mu     sync.Mutex
 	places []*streamPlace
@@ -21,10 +22,10 @@ type streamQueue struct {
 
 // A streamPlace is the place of one read in a streamQueue.
 type streamPlace struct {
-	queue    *streamQueue
-	wake     chan struct{}
-	refusal  *Error
-	refusals int
+	queue   *streamQueue
+	wake    chan struct{}
+	refusal *Error
+	retries int
 }
 
 func isStreamLimit(e *Error) bool {
@@ -67,13 +68,17 @@ func (p *streamPlace) isFirst() bool {
 }
 
 // wait returns nil when the read should be sent again.
-func (p *streamPlace) wait(ctx context.Context, deadline time.Time) error {
-	delay := time.Duration(math.MaxInt64)
-	if p.isFirst() {
-		p.refusals++
-		delay = backoff(p.refusals, 50*time.Millisecond, time.Second)
+func (p *streamPlace) wait(ctx context.Context, deadline time.Time, overflow func()) error {
+	retries := p.retries
+	p.retries++
+	if !p.isFirst() {
+		return pause(ctx, deadline, math.MaxInt64, p.wake)
+	} else if retries == 0 {
+		return nil
+	} else if retries > 1 {
+		overflow()
 	}
-	return pause(ctx, deadline, delay, p.wake)
+	return pause(ctx, deadline, backoff(retries, 20*time.Millisecond, time.Second), p.wake)
 }
 
 // leaveStreamQueue returns the error for a read that ends with err. A timeout in the queue becomes

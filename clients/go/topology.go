@@ -20,6 +20,8 @@ const (
 	// growthLoad is the number of requests on each connection at which the pool grows.
 	growthLoad  = 16
 	replicasMax = 64
+	// overflowMax limits the connections to a node beyond its pool.
+	overflowMax = 64
 
 	// A silent connection gets a PING after 2 s. It is closed after 3 s if another node has taken
 	// over its leadership, and otherwise after 8 s. Counting ticks instead of reading a clock keeps
@@ -97,7 +99,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 		t.mu.Lock()
 		n := t.choose(preference)
 		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
-			c := n.leastLoaded()
+			c := leastLoaded(n.pool(t.config.PoolSize))
 			if len(n.conns) < t.config.PoolSize && c.load.Load() >= growthLoad && !n.isShared &&
 				!n.refusesLogin() && n.isDue(time.Now()) {
 				t.probe(n)
@@ -125,6 +127,26 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 		} else if err != nil {
 			return nil, err
 		}
+	}
+}
+
+// leastLoadedBeside returns a connection to the node of c, which may be an overflow connection.
+func (t *topology) leastLoadedBeside(c *conn) *conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(c.node.conns) == 0 {
+		return c
+	}
+	return leastLoaded(c.node.conns)
+}
+
+// overflow opens another connection in the background, unless the limit is reached.
+func (t *topology) overflow(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(n.conns) < t.config.PoolSize+overflowMax && !n.refusesLogin() {
+		n.overflows = true
+		t.probe(n)
 	}
 }
 
@@ -263,6 +285,7 @@ func (t *topology) probe(n *node) {
 				t.nodes = without(t.nodes, n)
 			}
 		}
+		n.overflows = false
 		t.settle()
 		close(t.changed)
 		t.changed = make(chan struct{})
@@ -291,7 +314,7 @@ func (t *topology) admit(c *conn, elapsed time.Duration) bool {
 	if !c.info.leads() {
 		t.discover(c.info.Leader, false)
 	}
-	if len(n.conns) >= t.config.PoolSize {
+	if len(n.conns) >= t.config.PoolSize && !n.overflows {
 		return false
 	}
 	n.conns = append(n.conns, c)

@@ -196,6 +196,9 @@ func (tx *Tx) run(ctx context.Context, r *request, attempt func(*conn) error) (e
 	r.deadline = tx.deadline
 	if err = attempt(tx.conn); err != nil {
 		r.observe(tx.conn, asError(err))
+		if isStreamLimit(asError(err)) {
+			tx.client.topology.overflow(tx.conn.node)
+		}
 	}
 	return err
 }

@@ -98,7 +98,7 @@ final class ChunkSource: @unchecked Sendable {
         while true {
             if case .idle = phase {
                 try request.checkNames()
-                try await open()
+                try await open(isQueued: place != nil)
                 continue
             }
             guard case .streaming(let connection, let stream, let ticket, let id) = phase else { return nil }
@@ -137,7 +137,7 @@ final class ChunkSource: @unchecked Sendable {
                     }
                     if refusal.isStreamLimit, scope == nil, !hasDelivered {
                         place = place ?? StreamQueue.Place(on: connection, refusal: refusal, deadline: deadline(from: began))
-                        try await place?.wait()
+                        try await place?.wait { client.topology.overflow(connection.host) }
                         phase = .idle
                         continue
                     }
@@ -191,12 +191,13 @@ final class ChunkSource: @unchecked Sendable {
     }
 
     /// Finds a node and sends the query. `phase` stays `idle` if the connection ended before it accepted the query.
-    private func open() async throws(NexaError) {
+    private func open(isQueued: Bool) async throws(NexaError) {
         let configuration = client.configuration
         let deadline = deadline(from: NIODeadline.now().uptimeNanoseconds)
         var request: Request = if let scope { try scope.statement(request) } else { request }
-        let connection =
+        var connection =
             if let scope { try await scope.connect() } else { try await client.topology.acquire(need, deadline: deadline) }
+        if isQueued { connection = client.topology.leastLoaded(beside: connection) }
         if let error: NexaError = request.refusal(by: connection) { throw error }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()

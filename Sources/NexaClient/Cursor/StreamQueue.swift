@@ -4,8 +4,9 @@ import NIOCore
 /// The reads that a node refused because a connection has `max-streams` open streams, in FIFO order.
 ///
 /// Only the first is retried, because the node runs a query up to its first chunk before it refuses
-/// it. That happens when a stream ends, when its predecessor leaves, and after a backoff, which
-/// finds room on other connections too.
+/// it: at once, then whenever a stream ends or a backoff has passed. The streams may belong to tasks
+/// that wait here, so after two refused retries it asks for an overflow connection. See "Streams"
+/// in clients/conformance/README.md.
 final class StreamQueue: Sendable {
     private let waiters = NIOLockedValueBox<[(id: ObjectIdentifier, wake: AsyncStream<Void>.Continuation)]>([])
 
@@ -20,7 +21,7 @@ final class StreamQueue: Sendable {
         private let queue: StreamQueue
         private let loop: any EventLoop
         private let wake = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
-        private var refusalCount = 0
+        private var retryCount = 0
 
         init(on connection: Connection, refusal: NexaError, deadline: UInt64) {
             self.refusal = refusal
@@ -41,11 +42,13 @@ final class StreamQueue: Sendable {
         }
 
         /// Returns when the read should be sent again. Throws the refusal at the deadline.
-        func wait() async throws(NexaError) {
+        func wait(overflow: () -> Void) async throws(NexaError) {
+            defer { retryCount += 1 }
             var limit = deadline
             if queue.waiters.withLockedValue({ $0.first?.id }) == ObjectIdentifier(self) {
-                refusalCount += 1
-                let pause = BackOff.streams.delay(failures: refusalCount, random: .random(in: 0.5..<1))
+                if retryCount == 0 { return }
+                if retryCount > 1 { overflow() }
+                let pause = BackOff.streams.delay(failures: retryCount, random: .random(in: 0.5..<1))
                 limit = min(limit, NIODeadline.now().uptimeNanoseconds + UInt64(pause.nanoseconds))
             }
             let signal = wake.continuation

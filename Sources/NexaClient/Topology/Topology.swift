@@ -26,6 +26,9 @@ package final class Topology: Sendable {
         var latency = LatencyAverage()
         var failures = 0
         var lastError: NexaError?
+
+        /// The connections that serve any request. Those behind them are overflow connections.
+        func pool(size: Int) -> ArraySlice<Connection> { connections.prefix(size + furtherCount) }
     }
 
     struct State {
@@ -49,6 +52,8 @@ package final class Topology: Sendable {
 
     /// Limit of known nodes, because nodes name others.
     private static let nodeCountMax = 128
+    /// Limit of connections to a node beyond its pool.
+    private static let overflowCountMax = 64
     /// A connection that ends sooner than this counts as a failure to connect.
     private static let shortLife = TimeAmount.seconds(1)
     /// A node that was named by another node is removed after this many failures.
@@ -80,7 +85,8 @@ package final class Topology: Sendable {
         state.withLockedValue { state in
             if need.acceptsFollower { state.usesReplicas = true }
             // The usual case, handled without allocating a list: one known node with one connection.
-            if state.nodes.count == 1, state.nodes[0].connections.count == 1, state.nodes[0].role == .primary, need.acceptsPrimary
+            if state.nodes.count == 1, state.nodes[0].role == .primary, need.acceptsPrimary,
+                min(state.nodes[0].connections.count, configuration.poolSize + state.nodes[0].furtherCount) == 1
             {
                 return state.nodes[0].connections[0]
             }
@@ -100,7 +106,14 @@ package final class Topology: Sendable {
         let eligible = ServerSelection.eligible(views, for: need, threshold: configuration.localThreshold)
         state.rotation &+= 0x9E37_79B9_7F4A_7C15
         guard let picked = ServerSelection.pick(eligible, views, random: state.rotation >> 17) else { return nil }
-        return state.nodes[connected[picked]].connections.min { $0.inFlightCount < $1.inFlightCount }
+        return state.nodes[connected[picked]].pool(size: configuration.poolSize).min { $0.inFlightCount < $1.inFlightCount }
+    }
+
+    /// The least loaded connection to the node of `connection`, including its overflow connections.
+    func leastLoaded(beside connection: Connection) -> Connection {
+        state.withLockedValue { state in
+            state.nodes.first { $0.host == connection.host }?.connections.min { $0.inFlightCount < $1.inFlightCount }
+        } ?? connection
     }
 
     /// Waits for a connection that may serve `need`, until `deadline` or the end of `serverSelectionTimeout`.
@@ -227,7 +240,29 @@ package final class Topology: Sendable {
             state.nodes[index].connecting += missing.count
             return missing
         }
-        for number in missing {
+        open(missing, to: host)
+    }
+
+    /// Opens an overflow connection, unless one is being opened or the limit is reached. It is not
+    /// replaced when it ends.
+    func overflow(_ host: HostAddress) {
+        let numbers = state.withLockedValue { state -> Range<Int> in
+            guard !state.isClosed, let index = state.nodes.firstIndex(where: { $0.host == host }) else { return 0..<0 }
+            let node = state.nodes[index]
+            let count = node.connections.count
+            // Nodes count failed logins.
+            guard node.connecting == 0, node.lastError?.kind != .authentication,
+                count < configuration.poolSize + node.furtherCount + Self.overflowCountMax
+            else { return 0..<0 }
+            state.nodes[index].connecting += 1
+            return count..<count + 1
+        }
+        open(numbers, to: host)
+    }
+
+    /// `numbers`: their places among the node's connections.
+    private func open(_ numbers: Range<Int>, to host: HostAddress) {
+        for number in numbers {
             let loop = number == 0 ? home : group.next()
             let began = NIODeadline.now()
             opener.open(
@@ -255,7 +290,9 @@ package final class Topology: Sendable {
     func widen(_ host: HostAddress) {
         let isUseful = state.withLockedValue { state -> Bool in
             guard let index = state.nodes.firstIndex(where: { $0.host == host }), state.nodes[index].connecting == 0,
-                state.nodes[index].connections.allSatisfy({ $0.subscriptionCount.load(ordering: .relaxed) > 0 })
+                state.nodes[index].pool(size: configuration.poolSize).allSatisfy({
+                    $0.subscriptionCount.load(ordering: .relaxed) > 0
+                })
             else { return false }
             state.nodes[index].furtherCount += 1
             return true

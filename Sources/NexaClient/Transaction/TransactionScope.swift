@@ -109,7 +109,7 @@ final class TransactionScope: Sendable {
         if let connection = state.withLockedValue({ $0.connection }) { return connection }
         let chosen: Connection
         do throws(NexaError) {
-            chosen = try await client.topology.acquire(plan.need, deadline: plan.deadline)
+            chosen = client.topology.leastLoaded(beside: try await client.topology.acquire(plan.need, deadline: plan.deadline))
             guard chosen.hello.hasTransactions else {
                 throw NexaError(.server, "The node \(chosen.host) is too old for transactions", code: "UNSUPPORTED")
             }
@@ -183,6 +183,7 @@ final class TransactionScope: Sendable {
             client.topology.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
         case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": client.topology.refreshRoles()
         case "UNAUTHENTICATED" where client.configuration.hasCredentials: client.topology.logInAgain(connection)
+        case "OVERLOADED" where error.isStreamLimit: client.topology.overflow(connection.host)
         case "TOKEN_LOST": client.position.forget(state.withLockedValue { $0.after })
         default: break
         }

@@ -84,9 +84,6 @@ class Connection {
     this.fullReceivers = new Set();
     this.frameByteCount = 0;
     this.repetitionMS = Infinity;
-    /** The open streams, and the operations that wait for one of them to end. Kept by the dispatcher. */
-    this.streamCount = 0;
-    this.streamWaiters = [];
   }
 
   get isOpen() {

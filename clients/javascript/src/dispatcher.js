@@ -17,6 +17,7 @@ const { Deadlines } = require('./deadlines');
 const { Aborts } = require('./aborts');
 const { copyBytes } = require('./request');
 const { afterLoss, afterRefusal, isDeposed } = require('./retry');
+const { isStreamLimit } = require('./streamqueue');
 const { Type, Flag } = require('./wire/protocol');
 const { STRICT } = require('./wire/messages');
 const { commandChannel } = require('./diagnostics');
@@ -91,7 +92,7 @@ class Dispatcher {
   route(operation) {
     const { attempt } = operation;
     const host = attempt?.host ?? this.topology.choose(operation);
-    const connection = attempt?.connection ?? host?.pick() ?? null;
+    const connection = attempt?.connection ?? host?.pick(attempt !== null || operation.streamQueue !== null) ?? null;
     if (connection === null) return this.wait(operation);
     if (operation.isWrite && host.slowUntil !== 0 && this.isSlowed(operation, host)) return;
     if (connection.unsentByteCount > this.settings.maxQueueBytes) {
@@ -306,7 +307,7 @@ class Dispatcher {
     }
     if (operation.stream === null) operation.stream = new Collector(this.settings.maxResultBytes);
     if (type === Type.STREAM_START) {
-      if (!operation.hasBegun) connection.streamCount++;
+      this.leaveStreamQueue(operation);
       operation.hasBegun = true;
       operation.stream.start(connection, value.stream);
     } else if (type === Type.STREAM_CHUNK) {
@@ -358,11 +359,13 @@ class Dispatcher {
       if (isLost(this.session)) this.session = this.required;
     } else if (operation.isClustered && (error.code === 'STALE_READ' || error.code === 'CORRUPTION')) {
       this.topology.ask();
+    } else if (operation.attempt !== null && isStreamLimit(error)) {
+      operation.host.overflow();
     } else if (error.code === 'UNKNOWN_TYPE') {
       error.message = `The node is too old for ${operation.name}: ${error.message}`;
     }
     if (!this.startsOver(operation)) return this.fail(operation, error);
-    if (this.waitsForStream(operation, connection, error)) return;
+    if (isStreamLimit(error)) return this.waitForStream(operation, error);
     this.decide(operation, afterRefusal(operation, error, this.settings), error);
   }
 
@@ -375,33 +378,21 @@ class Dispatcher {
     if (!(operation.stream instanceof Collector)) return false;
     operation.stream = null;
     operation.hasBegun = false;
-    this.streamEnded(operation.connection);
+    operation.host.streamQueue.admit();
     return true;
   }
 
-  /**
-   * Lets an operation wait if the node refused it because its connection has too many streams (`max-streams`). Returns whether it
-   * waits. Without an open stream, nothing would end the wait.
-   */
-  waitsForStream(operation, connection, error) {
-    if (error.code !== 'OVERLOADED' || !error.message.includes('max-streams') || connection.streamCount === 0) return false;
+  waitForStream(operation, error) {
     operation.connection = null;
     operation.refusal = error;
-    connection.streamWaiters.push(operation);
-    return true;
+    operation.streamQueue ??= operation.host.streamQueue;
+    operation.streamQueue.wait(operation);
   }
 
-  /** Sends the next operation that waits for a stream to end; after the last stream, all of them. */
-  streamEnded(connection) {
-    connection.streamCount--;
-    const waiters = connection.streamWaiters;
-    while (waiters.length > 0) {
-      const operation = waiters.shift();
-      if (operation.isSettled) continue;
-      operation.refusal = null;
-      this.route(operation);
-      if (connection.streamCount > 0) break;
-    }
+  leaveStreamQueue(operation) {
+    if (operation.streamQueue === null) return;
+    operation.streamQueue.leave(operation);
+    operation.streamQueue = operation.refusal = null;
   }
 
   lost(operation, error) {
@@ -478,7 +469,8 @@ class Dispatcher {
     this.deadlines.remove(operation);
     if (operation.pause !== null) clearTimeout(operation.pause);
     if (operation.signal !== undefined) this.aborts.remove(operation);
-    if (operation.hasBegun) this.streamEnded(operation.connection);
+    this.leaveStreamQueue(operation);
+    if (operation.hasBegun) operation.host.streamQueue.admit();
     if (this.isClosed && this.deadlines.count === 0) this.onDrained?.();
   }
 

@@ -78,9 +78,10 @@ class Operation {
     /** The position that the last attempt required. */
     this.after = null;
     this.pause = null;
-    /** Whether a stream has begun. It counts for its connection until the operation settles or starts over. */
+    /** Whether a stream has begun. */
     this.hasBegun = false;
-    /** Why the operation waits for another stream to end, or null. */
+    /** The `StreamQueue` in which it waits and the refusal that put it there, or null. */
+    this.streamQueue = null;
     this.refusal = null;
 
     this.previous = null;

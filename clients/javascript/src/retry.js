@@ -11,7 +11,7 @@
  * | NOT_LEADER, SHUTTING_DOWN: not executed | again | again |
  * | UNAUTHENTICATED: not executed | again, on a new connection that logs in | the same |
  * | OVERLOADED: not executed | twice more, after a pause | twice more, after a pause |
- * | OVERLOADED because of `max-streams` | when a stream of the connection has ended, see `Dispatcher.waitsForStream` | - |
+ * | OVERLOADED because of `max-streams` | when a stream is free, see `StreamQueue` | - |
  * | STALE_READ | once more (in a cluster three times), from the primary if the preference allows it | - |
  * | WRITE_CONCERN_TIMEOUT because the leadership changed | - | again with its `op_id`, and it waits for `w` again |
  * | CORRUPTION in a cluster | again after pauses, in which the node hands over its leadership | the same, with its `op_id` |

@@ -62,6 +62,13 @@ describe('cases', () => {
 
 async function run(db, steps, saved) {
   for (const step of steps) {
+    if (step.op === 'withCursors') {
+      const held = Array.from({ length: step.count }, () => db.find(plain(step.collection, saved), {}, { batchSize: 1 }));
+      for (const cursor of held) await cursor.next();
+      await run(db, step.steps, saved);
+      for (const cursor of held) await cursor.close();
+      continue;
+    }
     if (step.op === 'concurrently') {
       await Promise.all(Array.from({ length: step.times }, () => run(db, step.steps, saved)));
       continue;

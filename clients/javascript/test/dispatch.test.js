@@ -119,11 +119,11 @@ describe('requests', () => {
 
   it('with large results wait while the node allows no more streams, and all get their result', async () => {
     const open = new Set();
-    let refusalCount = 0;
+    const refused = new Set();
     const node = await scripted((request, self) => {
       if (request.type !== Type.QUERY) return undefined;
       if (open.size === 4) {
-        refusalCount++;
+        refused.add(request.value.collection);
         return self.error(request, 'OVERLOADED', { error: 'A connection has at most 4 streams (max-streams)', retry_after_ms: 1 });
       }
       open.add(request);
@@ -135,19 +135,18 @@ describe('requests', () => {
       node.reply(request, Type.STREAM_END, { stream: request.id });
     };
     const db = client(node);
-    const results = Promise.all(Array.from({ length: 20 }, () => db.query('c')));
+    const results = Promise.all(Array.from({ length: 20 }, (_, index) => db.query(`c${index}`)));
     results.catch(() => {});
-    await until(() => refusalCount === 16);
-    // Enough time for the repetitions after an ordinary OVERLOADED.
-    await sleep(100);
-    assert.equal(refusalCount, 16);
+    await until(() => refused.size === 16);
+    // More retries than an ordinary OVERLOADED gets, all of the first read.
+    await until(() => node.requests.filter(({ value }) => value?.collection === 'c4').length > 3);
+    assert.equal(node.requests.filter(({ value }) => value?.collection === 'c5').length, 1);
     await assert.rejects(db.query('c', {}, { timeoutMS: 50 }), { code: 'TIMEOUT' });
     for (let ended = 0; ended < 20; ended++) {
       await until(() => open.size > 0);
       end([...open][0]);
     }
     assert.deepEqual((await results).map((documents) => documents.length), Array(20).fill(1));
-    assert.equal(node.accepted, 1);
   });
 
   it('that wait for a stream to end go on when the connection is lost', async () => {

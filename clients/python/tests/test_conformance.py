@@ -47,6 +47,12 @@ class Runner:
                 for each in step["steps"]:
                     await self.do(each)
             return
+        if op == "withCursors":
+            held = [self.db.find(self.collection(step["collection"]), batch_size=1) for _ in range(step["count"])]
+            for cursor in held:
+                await cursor.next()
+            await self.do({**step, "op": "repeat", "times": 1})
+            return
         if op == "concurrently":
             tasks = [self.do({**step, "op": "repeat", "times": 1}) for _ in range(step["times"])]
             if isinstance(self.db, Blocking):

@@ -1,4 +1,4 @@
-"""Reads beyond the node's `max-streams` wait for a free stream."""
+"""Reads beyond the node's `max-streams` wait for a free stream, or get an overflow connection."""
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
@@ -8,9 +8,8 @@ from faces import FLAVOURS, client, finish
 from rig.node import Node
 
 from nexadb import ClosedError, NexaClient, OverloadedError
-from nexadb._async import connection as async_connection
-from nexadb._core.stream_queue import StreamQueue
-from nexadb._sync import connection as sync_connection
+from nexadb._async import pool as async_pool
+from nexadb._sync import pool as sync_pool
 
 COUNT = 100
 
@@ -45,16 +44,21 @@ async def read(db):
     return len(await db.find("rows", batch_size=5).to_list())
 
 
-async def hold_all_streams(db):
-    cursors = [db.find("rows", batch_size=5) for _ in range(2)]
+@pytest.fixture(autouse=True)
+def one_overflow_connection(monkeypatch):
+    for module in (async_pool, sync_pool):
+        monkeypatch.setattr(module, "OVERFLOW_MAX", 1)
+
+
+async def hold_all_streams(db, connections=2):
+    cursors = [db.find("rows", batch_size=5) for _ in range(2 * connections)]
     for each in cursors:
         await each.next()
     return cursors
 
 
 async def until_waiting(db, count):
-    queue = db._runner.pool.ready("primary").link.streams
-    while len(queue.waiting) < count:  # noqa: ASYNC110
+    while len(db._runner.pool.stream_queue.places) < count:  # noqa: ASYNC110
         await asyncio.sleep(0.002)
 
 
@@ -75,33 +79,24 @@ def test_one_stream_that_ends_serves_all_waiting_reads(run, ending):
     run(scenario)
 
 
-def test_a_wait_for_the_callers_own_cursors_is_logged_and_ends_at_the_time_limit(run, caplog, monkeypatch):
-    for module in (async_connection, sync_connection):
-        monkeypatch.setattr(module, "WARNING_SECONDS", 0.01)
-
+def test_a_wait_at_the_limit_of_overflow_connections_ends_with_the_settings(run):
     async def scenario(db, start):
         cursors = await hold_all_streams(db)
-        with pytest.raises(OverloadedError, match=r"timed out .* 2 streams \(max-streams\)"):
+        with pytest.raises(OverloadedError, match=r"timed out .* 2 streams \(max-streams\).* poolSize"):
             await db.collection("rows").with_options(timeout_ms=400).find(batch_size=5).to_list()
         await cursors[0].close()
         assert await read(db) == COUNT
 
     run(scenario)
-    assert caplog.text.count("max-streams)") == 1
 
 
-def test_a_transaction_waits_without_starting_again(run):
+def test_a_transaction_is_retried_on_an_overflow_connection_and_other_requests_stay_in_the_pool(run):
     async def scenario(db, start):
-        cursors, attempts = await hold_all_streams(db), []
-
-        async def body(tx):
-            attempts.append(tx)
-            return await read(tx)
-
-        reading = start(db.transaction(body))
-        await until_waiting(db, 1)
-        await cursors[0].close()
-        assert (await reading, len(attempts)) == (COUNT, 1)
+        cursors = await hold_all_streams(db, connections=1)
+        pooled = db._runner.pool.ready("primary")
+        assert await db.transaction(read) == COUNT
+        assert db._runner.pool.ready("primary") is pooled
+        assert len(await cursors[0].to_list()) == COUNT - 1
 
     run(scenario)
 
@@ -114,6 +109,8 @@ def test_waiting_reads_outlive_their_connection_but_not_their_client(run):
         db._runner.pool.ready("primary").close()
         assert await asyncio.gather(*reads) == [COUNT] * 5
 
+        for each in cursors:
+            await each.close()
         cursors += await hold_all_streams(db)
         reads = [start(read(db)) for _ in range(5)]
         await until_waiting(db, 5)
@@ -121,22 +118,3 @@ def test_waiting_reads_outlive_their_connection_but_not_their_client(run):
         assert [type(each) for each in await asyncio.gather(*reads, return_exceptions=True)] == [ClosedError] * 5
 
     run(scenario)
-
-
-def test_a_slot_is_passed_on_in_order_and_a_call_that_lost_it_keeps_its_place():
-    pending = {1}
-    queue = StreamQueue(pending)
-    queue.started(1)
-    for waiter in "abc":
-        queue.join(waiter, 1, is_first=False)
-    assert queue.admit() == []
-    pending.clear()
-    assert (queue.admit(), queue.admit()) == (["a"], [])
-    queue.leave("a")
-    assert queue.admit() == ["b"]
-    pending.add(2)
-    queue.started(2)
-    queue.leave("b")
-    queue.join("b", 1, is_first=True)
-    pending.clear()
-    assert queue.admit() == ["b"]

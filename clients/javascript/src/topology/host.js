@@ -8,6 +8,7 @@
  */
 
 const { Connection } = require('../connection');
+const { StreamQueue } = require('../streamqueue');
 const { Type } = require('../wire/protocol');
 const { ConnectionError, AuthenticationError, ClosedError, OverloadedError, errorFromAnswer } = require('../errors');
 const { formatHost } = require('../address');
@@ -19,6 +20,8 @@ const SILENCE_MS = 5_000;
 /** The pause after a failed login, because the node counts failed logins. */
 const REFUSED_PAUSE_MS = 1_000;
 const REPLICAS_MAX = 64;
+/** The limit of connections beyond `poolSize`. */
+const OVERFLOW_MAX = 64;
 
 class Host {
   /** @param {{host: string, port: number}} target @param {object} owner the topology */
@@ -26,7 +29,9 @@ class Host {
     this.target = target;
     this.address = formatHost(target);
     this.owner = owner;
+    /** The first `poolSize` serve any request. The others are overflow connections. */
     this.connections = [];
+    this.streamQueue = new StreamQueue(() => this.overflow());
     this.opening = 0;
     this.role = 'unknown';
     this.epoch = 0;
@@ -69,12 +74,19 @@ class Host {
   }
 
   /** The open connection with the fewest requests in flight, or null. */
-  pick() {
+  pick(includesOverflow = false) {
     const connections = this.connections;
     if (connections.length < 2) return connections[0] ?? null;
     let best = connections[0];
-    for (const connection of connections) if (connection.pending.size < best.pending.size) best = connection;
+    const count = includesOverflow ? connections.length : Math.min(connections.length, this.owner.settings.poolSize);
+    for (let i = 1; i < count; i++) if (connections[i].pending.size < best.pending.size) best = connections[i];
     return best;
+  }
+
+  /** Opens another connection, unless the limit is reached or the last attempt has just failed. */
+  overflow() {
+    if (this.isStopped || this.opening > 0 || this.timer !== null || this.lastError instanceof AuthenticationError) return;
+    if (this.connections.length < this.owner.settings.poolSize + OVERFLOW_MAX) this.open();
   }
 
   /** Opens missing connections. */

@@ -13,6 +13,7 @@ use super::executor::Executor;
 use super::retry::{is_redirect, retry_after, Failure, SentAt};
 use crate::net::cluster::Route;
 use crate::net::connection::Pending;
+use crate::net::stream_queue::is_stream_limit;
 use crate::net::time::{backoff, millis, timed_out, Deadline};
 use crate::wire::fields::Fields;
 use crate::{doc, lock, Binary, Error, ErrorKind, Position, ReadPreference, RequestType, Result};
@@ -69,7 +70,8 @@ impl Attempt {
         if !plan.read_only {
             executor.pace(plan.deadline).await;
         }
-        let route = executor.cluster.select(plan.preference, plan.deadline).await?;
+        let mut route = executor.cluster.select(plan.preference, plan.deadline).await?;
+        executor.cluster.reroute_to_least_loaded(&mut route);
         if !route.connection.greeting.grants("transactions") {
             return Err(Error::with_code("UNSUPPORTED", "the node is too old for transactions"));
         }
@@ -112,6 +114,9 @@ impl Attempt {
     /// Records an error if it ends the attempt, and returns the error to report. A read may fail on
     /// its own; a write may not.
     pub fn fail(&self, error: Error, is_fatal: bool) -> Error {
+        if is_stream_limit(&error) {
+            self.executor.cluster.overflow(&self.route);
+        }
         let (error, is_fatal, is_retried) = self.classify(error, is_fatal);
         let mut state = lock(&self.state);
         // Once COMMIT may have been sent, only its outcome can allow another attempt. A cursor on

@@ -122,7 +122,10 @@ impl Executor {
             } else {
                 preference
             };
-            let route = self.cluster.select(preference, deadline).await?;
+            let mut route = self.cluster.select(preference, deadline).await?;
+            if place.is_some() {
+                self.cluster.reroute_to_least_loaded(&mut route);
+            }
             let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
             if retry.in_doubt_since.is_some_and(|since| !since.is_within(window)) {
                 return Err(lost("the node would not recognize a retry"));
@@ -136,7 +139,7 @@ impl Executor {
                 Err(Failure::Refused(error)) if is_stream_limit(&error) => {
                     let queue = &route.connection.stream_queue;
                     let place = place.get_or_insert_with(|| Box::new(queue.join(error)));
-                    Box::pin(place.wait(deadline)).await?;
+                    Box::pin(place.wait(deadline, || self.cluster.overflow(&route))).await?;
                     continue;
                 }
                 Err(failure) => failure,

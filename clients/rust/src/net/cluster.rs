@@ -32,6 +32,8 @@ const REPLACED_TICKS: u32 = 12;
 const LOST_TICKS: u32 = 40;
 /// Bounds what a faulty member list can make the client connect to.
 const NODES_MAX: usize = 256;
+/// Bounds the connections to a node beyond its pool.
+const OVERFLOW_MAX: usize = 64;
 
 pub struct Cluster {
     pub options: Options,
@@ -125,6 +127,35 @@ impl Cluster {
         }
     }
 
+    /// Moves `route` to its node's least loaded connection, which may be an overflow connection.
+    pub fn reroute_to_least_loaded(&self, route: &mut Route) {
+        let mut topology = lock(&self.topology);
+        let node = topology.node(&route.address);
+        if let Some((_, connection)) = node.and_then(|node| node.least_loaded(usize::MAX)) {
+            route.connection = connection.clone();
+        }
+    }
+
+    /// Opens another connection in the background, unless the limit is reached.
+    pub fn overflow(self: &Arc<Self>, route: &Route) {
+        let mut topology = lock(&self.topology);
+        let Some(node) = topology.node(&route.address) else { return };
+        if node.is_overflow_blocked || node.connections.len() >= node.pool_size + OVERFLOW_MAX {
+            return;
+        }
+        node.is_overflow_blocked = true;
+        let (cluster, address) = (self.clone(), route.address.clone());
+        let beside = route.connection.clone();
+        self.runtime.spawn(async move {
+            let error = cluster.add_connection(&address, &beside).await.err();
+            if let Some(node) = lock(&cluster.topology).node(&address) {
+                // Nodes count failed logins.
+                node.is_overflow_blocked =
+                    error.is_some_and(|error| error.kind() == ErrorKind::Authentication);
+            }
+        });
+    }
+
     /// Opens a socket, unless the address leads outside the pinned cluster.
     pub async fn connect(&self, address: &Address) -> Result<Socket> {
         let socket = self.connector.connect(address).await?;
@@ -164,6 +195,8 @@ impl Cluster {
             monitor: self.runtime.spawn(self.clone().monitor(address.clone(), wake.clone())),
             address,
             connections: Vec::new(),
+            pool_size: self.options.pool_size,
+            is_overflow_blocked: false,
             status: Err(Error::new(ErrorKind::Connection, "no response yet")),
             is_replica,
             is_draining: false,
@@ -257,21 +290,24 @@ impl Cluster {
         let first = open.first().filter(|first| Arc::as_ptr(first) != refused_beside.as_ptr());
         let Some(first) = first else { return };
         for _ in open.len()..self.options.pool_size {
-            let socket = match self.connect(address).await {
-                Ok(socket) => socket,
-                Err(error) if error.kind() == ErrorKind::Authentication => {
+            if let Err(error) = self.add_connection(address, first).await {
+                if error.kind() == ErrorKind::Authentication {
                     log::warn!("cannot add a connection to {address}: {error}");
                     *refused_beside = Arc::downgrade(first);
-                    return;
                 }
-                Err(_) => return,
-            };
-            // Behind a load balancer, another connection may lead to another node.
-            if socket.greeting.fields["node_id"] != first.greeting.fields["node_id"] {
                 return;
             }
-            self.adopt(address, &Connection::spawn(socket));
         }
+    }
+
+    async fn add_connection(&self, address: &Address, beside: &Connection) -> Result<()> {
+        let socket = self.connect(address).await?;
+        // Behind a load balancer, another connection may lead to another node.
+        if socket.greeting.fields["node_id"] != beside.greeting.fields["node_id"] {
+            return Err(lost("the address leads to another node"));
+        }
+        self.adopt(address, &Connection::spawn(socket));
+        Ok(())
     }
 
     fn open_connections(&self, address: &Address) -> Vec<Arc<Connection>> {

@@ -1,8 +1,9 @@
 //! The reads that a node refused because a connection has `max-streams` open streams.
 //!
 //! Only the first is retried, because the node runs a query up to its first chunk before it refuses
-//! it. That happens when a stream ends, when its predecessor leaves, and after a backoff, which
-//! finds room on other connections too.
+//! it: at once, then whenever a stream ends or a backoff has passed. The streams may belong to tasks
+//! that wait here, so after two refused retries it asks for an overflow connection. See "Streams"
+//! in clients/conformance/README.md.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -32,7 +33,7 @@ impl StreamQueue {
     pub fn join(self: &Arc<Self>, refusal: Error) -> Place {
         let wake = Arc::<Notify>::default();
         lock(&self.0).push_back(wake.clone());
-        Place { refusal, queue: self.clone(), wake, refusals: 0 }
+        Place { refusal, queue: self.clone(), wake, retries: 0 }
     }
 }
 
@@ -41,16 +42,21 @@ pub struct Place {
     pub refusal: Error,
     queue: Arc<StreamQueue>,
     wake: Arc<Notify>,
-    refusals: u32,
+    retries: u32,
 }
 
 impl Place {
     /// Returns when the read should be sent again. Fails with the refusal at the deadline.
-    pub async fn wait(&mut self, deadline: Deadline) -> Result<()> {
-        let mut limit = deadline;
+    pub async fn wait(&mut self, deadline: Deadline, overflow: impl FnOnce()) -> Result<()> {
+        let (mut limit, retries) = (deadline, self.retries);
+        self.retries += 1;
         if lock(&self.queue.0).front().is_some_and(|first| Arc::ptr_eq(first, &self.wake)) {
-            self.refusals += 1;
-            limit = limit.min(Deadline::after(backoff(self.refusals, 50, 1000)));
+            match retries {
+                0 => return Ok(()),
+                1 => {}
+                _ => overflow(),
+            }
+            limit = limit.min(Deadline::after(backoff(retries, 20, 1000)));
         }
         match limit.0 {
             Some(end) => _ = tokio::time::timeout_at(end, self.wake.notified()).await,

@@ -73,7 +73,11 @@ impl Status {
 
 pub struct Node {
     pub address: Arc<Address>,
+    /// The first `pool_size` open ones serve any request. The others are overflow connections.
     pub connections: Vec<Arc<Connection>>,
+    pub pool_size: usize,
+    /// Set while an overflow connection is being opened, and after its login was refused.
+    pub is_overflow_blocked: bool,
     /// The result of the last probe. A node is used only while this is `Ok`.
     pub status: Result<Status, Error>,
     /// Known only from the list of read replicas. No operation waits for it.
@@ -106,15 +110,15 @@ impl Node {
         }
     }
 
-    /// The open connection with the fewest waiters, and their number.
-    fn best_connection(&self) -> Option<(usize, &Arc<Connection>)> {
+    /// Of the first `count` open connections, that with the fewest waiters, and their number.
+    pub fn least_loaded(&self, count: usize) -> Option<(usize, &Arc<Connection>)> {
         let open = self.connections.iter().filter_map(|each| Some((each.load()?, each)));
-        open.min_by_key(|(load, _)| *load)
+        open.take(count).min_by_key(|(load, _)| *load)
     }
 
     fn route(&self) -> Option<Route> {
         let is_clustered = self.role()? != Role::Single;
-        let connection = self.best_connection()?.1.clone();
+        let connection = self.least_loaded(self.pool_size)?.1.clone();
         Some(Route { address: self.address.clone(), connection, is_clustered })
     }
 }
@@ -190,8 +194,9 @@ impl Topology {
             .nodes
             .iter()
             .filter(|node| !node.is_draining && node.role().is_some_and(is_eligible));
-        let mut near =
-            Vec::from_iter(eligible.filter_map(|node| Some((node.best_connection()?.0, node))));
+        let mut near = Vec::from_iter(
+            eligible.filter_map(|node| Some((node.least_loaded(node.pool_size)?.0, node))),
+        );
         let limit = near.iter().map(|(_, node)| node.round_trip).min()?.saturating_add(threshold);
         near.retain(|(_, node)| node.round_trip <= limit);
         let pair = [random(), random()].map(|number| near[number as usize % near.len()]);

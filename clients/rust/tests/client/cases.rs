@@ -234,6 +234,16 @@ fn run<'a>(
                     }
                     continue;
                 }
+                "withCursors" => {
+                    let name = expand(&step["collection"], saved);
+                    let c = client.collection::<Document>(name.as_str().unwrap());
+                    let mut held = Vec::new();
+                    for _ in 0..step["count"].as_u64().unwrap() {
+                        held.push(c.find(doc! {}).batch_size(1).await.unwrap());
+                    }
+                    run(client, tx, &step["steps"], saved).await;
+                    continue;
+                }
                 "concurrently" => {
                     let tasks = tokio::task::LocalSet::new();
                     let spawn = |_| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use nexadb::model::ChangeType;
 use nexadb::{doc, Document, ErrorKind, OperationType, RequestType};
 
-use crate::support::{client_of, collection, fails, unique, NODE};
+use crate::support::{client_of, collection, fails, unique, Node, NODE};
 
 #[tokio::test]
 async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
@@ -27,8 +27,10 @@ async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
 }
 
 #[tokio::test]
-async fn a_cursor_beyond_the_limit_waits_for_a_stream_until_its_timeout() {
-    let c = collection::<Document>();
+async fn a_cursor_without_an_overflow_connection_waits_until_its_timeout() {
+    let mut node = Node::new(0, &["--max-connections", "1"]);
+    node.start();
+    let c = client_of(&node.address(), "").collection::<Document>("c");
     c.insert_many((0..10).map(|n| doc! {"n": n})).await.unwrap();
     let mut held = Vec::new();
     while held.len() < 16 {

@@ -11,7 +11,6 @@ import builtins
 import socket
 import ssl
 from collections.abc import Callable
-from contextlib import suppress
 from typing import cast
 
 from .._core.calls import Call
@@ -20,7 +19,6 @@ from .._core.keepalive import keep_alive
 from .._core.link import Link, Reply
 from .._core.retry import Interrupted, Sent
 from .._core.stream import StreamState
-from .._core.stream_queue import WARNING_SECONDS, no_free_stream
 from .._core.tls import name_to_verify
 from .._core.topology import REPLACED_SECONDS, SILENT_SECONDS, Server
 from ..errors import ClosedError, ConnectionError, NexaError, TimeoutError
@@ -96,9 +94,6 @@ class Sink:
         """Like `close`, but for destructors: the connection cancels the request in its next turn."""
         if not self.state.is_complete and self.error is None:
             self.connection.link.orphans.append(self.request_id)
-            if self.connection.link.streams.waiting:
-                with suppress(RuntimeError):  # The event loop is closed.
-                    self.connection.loop.call_soon_threadsafe(self.connection.cancel_orphans)
 
     def close(self) -> None:
         """Cancels the stream and drops the frames that were not read."""
@@ -108,32 +103,6 @@ class Sink:
         if not self.state.is_complete and self.error is None:
             self.connection.abandon(self.request_id)
             self.fail(ClosedError("this stream was closed"))
-
-
-class Ticket:
-    """The place of a call in a connection's `StreamQueue`."""
-
-    def __init__(self, connection: Connection):
-        self._connection = connection
-        self.admitted: asyncio.Future[None] = connection.loop.create_future()
-
-    async def wait(self, limit: int, deadline: float, *, is_first: bool) -> None:
-        """Returns when a stream is free or the connection has ended."""
-        connection, queue = self._connection, self._connection.link.streams
-        queue.join(self, limit, is_first=is_first)
-        connection.cancel_orphans()
-        connection.admit()
-        while not self.admitted.done():
-            remaining = deadline - clock()
-            if remaining <= 0:
-                raise no_free_stream(limit)
-            await asyncio.wait({self.admitted}, timeout=min(remaining, WARNING_SECONDS))
-            if remaining > WARNING_SECONDS and not self.admitted.done():
-                queue.warn()
-
-    def leave(self) -> None:
-        self._connection.link.streams.leave(self)
-        self._connection.admit()
 
 
 Entry = tuple["asyncio.Future[Reply] | Sink", float]
@@ -232,7 +201,6 @@ class Connection(asyncio.Protocol):
                 waiter.fail(lost)
             elif not waiter.done():
                 waiter.set_exception(lost)
-        self.admit()
         if self._drained is not None and not self._drained.done():
             self._drained.set_result(None)
         if was_usable:
@@ -297,19 +265,10 @@ class Connection(asyncio.Protocol):
     def open_stream(self, call: Call, now: float, state: StreamState) -> Sink:
         sink = Sink(self, state)
         frame, sink.request_id = self.engine.submit(self.link, call, (sink, _NEVER), now)
-        self._send(frame)
+        self._send(self._abandon_orphans() + frame if self.link.orphans else frame)
         if self._timer is None:
             self._arm(now + PROBE_SECONDS, now)
         return sink
-
-    def admit(self) -> None:
-        """Wakes the calls for which a stream is free. After `_end` all streams are."""
-        for ticket in self.link.streams.admit():
-            ticket.admitted.set_result(None)
-
-    def cancel_orphans(self) -> None:
-        if self.link.orphans:
-            self._send(self._abandon_orphans())
 
     def abandon(self, request_id: int) -> None:
         self._send(self.link.abandon(request_id))
@@ -382,8 +341,6 @@ class Connection(asyncio.Protocol):
                 elif not waiter.done():
                     waiter.set_result(reply)
             self._is_busy = count - len(pending) > 1
-            if self.link.streams.waiting:
-                self.admit()
         except NexaError as error:
             self.close(error)
         except BaseException:
@@ -434,7 +391,8 @@ class Connection(asyncio.Protocol):
 
     def _tick(self) -> None:
         self._timer, self._timer_at = None, _NEVER
-        self.cancel_orphans()
+        if self.link.orphans:
+            self._send(self._abandon_orphans())
         now, earliest = clock(), _NEVER
         is_waiting, has_waited = self.is_full, False
         for request_id, entry in list(self.link.pending.items()):

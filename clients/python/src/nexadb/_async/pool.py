@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from threading import get_ident
 from typing import Any
 
@@ -15,6 +17,7 @@ from .._core.engine import Engine, clock
 from .._core.link import ServerInfo
 from .._core.messages import Request
 from .._core.retry import after_unsuccessful_selection, closed
+from .._core.stream_queue import OVERFLOW_MAX, Place, StreamQueue
 from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..events import ConnectionEvent
@@ -30,7 +33,9 @@ class Pool:
         self.topology = engine.topology
         self.is_closed = False
         self.loop, self.thread = asyncio.get_running_loop(), get_ident()
+        #: The first `pool_size` of a node serve any request. The others are overflow connections.
         self._connections: dict[Server, list[Connection]] = {}
+        self.stream_queue: StreamQueue[asyncio.Event] = StreamQueue()
         #: All connections that may still be open, including those of change streams.
         self._made: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._tls = tls.context(engine.options)
@@ -60,17 +65,40 @@ class Pool:
         usable = self._connections.get(server)
         if not usable:
             return None
-        connection = usable[0] if len(usable) == 1 else min(usable, key=lambda each: len(each.link.pending))
         options = self.engine.options
-        may_grow = len(usable) < options.pool_size and not server.is_connecting and not server.is_shared
-        if may_grow and len(connection.link.pending) >= GROW_AT:
-            server.is_connecting = True
-            self._spawn(self._grow(server))
+        connection = usable[0] if len(usable) == 1 else min(usable[: options.pool_size], key=lambda each: len(each.link.pending))
+        if len(connection.link.pending) >= GROW_AT:
+            self._grow_up_to(options.pool_size, server)
         if connection.is_full:
             return None
         if preference == "primary" and options.pool_size == 1:
             self.current = connection
         return connection
+
+    def least_loaded(self, beside: Connection) -> Connection:
+        """A connection to the same node, which may be an overflow connection."""
+        usable = self._connections.get(beside.server, ())
+        return beside if len(usable) < 2 else min(usable, key=lambda each: each.link.load)
+
+    def overflow(self, server: Server) -> None:
+        """Opens another connection in the background, unless the limit is reached."""
+        self._grow_up_to(self.engine.options.pool_size + OVERFLOW_MAX, server)
+
+    def _grow_up_to(self, count: int, server: Server) -> None:
+        if len(self._connections.get(server, ())) < count and server.may_grow and not self.is_closed:
+            server.is_connecting = True
+            self._spawn(self._grow(server))
+
+    async def wait_for_stream(self, place: Place[asyncio.Event], server: Server, deadline: float) -> None:
+        """Returns when a read that `server` refused should be sent again."""
+        if self.stream_queue.join(place):
+            if place.is_stalled:
+                self.overflow(server)
+            await asyncio.sleep(min(place.pause(self.engine.rng), deadline - clock()))
+        else:
+            with suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(place.became_first.wait(), None if deadline == math.inf else deadline - clock())
+        place.retry(clock(), deadline)
 
     async def select(self, call: Call, started: float) -> Connection:
         """Waits for a suitable node and opens connections as needed."""
@@ -211,6 +239,7 @@ class Pool:
             await self._add(server, is_further=True)
         except NexaError as error:
             log.debug("no further connection to %s: %s", text_of(server.address), error)
+            server.is_login_refused = isinstance(error, AuthenticationError)
         finally:
             server.is_connecting = False
             self._notify()

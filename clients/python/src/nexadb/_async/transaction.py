@@ -14,6 +14,7 @@ from .._core.engine import clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import WRITES, Request
 from .._core.retry import NotSent, backoff
+from .._core.stream_queue import is_stream_limit
 from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, reject_coroutine, unsupported
 from ..errors import AuthenticationError, ClosedError, NexaError, TransactionConflictError, TransactionLostError, UnknownOutcomeError
 from ..types import Document
@@ -156,6 +157,7 @@ class AttemptRunner(Runner):
         if not self._pinned:
             try:
                 connection = await self._client._connection(self._state.route, started)
+                connection = self._client.pool.least_loaded(connection)
                 self.attempt.prepare(connection.link.info)
             except NexaError as error:
                 self.attempt.failure = self.attempt.failure or error
@@ -174,6 +176,8 @@ class AttemptRunner(Runner):
             pool = self._client.pool
             if isinstance(error, AuthenticationError):
                 pool.log_in_again(connection, error)
+            elif is_stream_limit(error):
+                pool.overflow(connection.server)
 
             def observe() -> float:
                 self.engine.observe(self._state.route, connection.server, error, clock())

@@ -33,7 +33,6 @@ from .frames import (
 )
 from .messages import CHANGE_EVENT, DUPLICATE, ERROR, NOT_FOUND, STREAM_CHUNK, STREAM_START, SUCCESS, Request
 from .retry import too_large, too_old_for
-from .stream_queue import StreamQueue
 
 Reply = tuple[int, int, bytes | memoryview, Position | None]
 """Message type, flags, payload (still encoded), and the position that a write reached."""
@@ -136,7 +135,6 @@ class Link(Generic[W]):
         self.options = options
         self.framer = Framer(min(options.max_frame_bytes, 16 << 20))
         self.pending: dict[int, W | Tombstone | Bind | Begin] = {}
-        self.streams = StreamQueue(self.pending)
         self.info: ServerInfo | None = None
         self.has_ids = self.has_compact = self.has_lz4 = self.has_tokens = self.has_op_ids = self.has_streams = False
         self.has_traces = False
@@ -373,8 +371,6 @@ class Link(Generic[W]):
         self.is_slowed = flags & FLAG_SLOW_DOWN != 0
         if kind in _CONTINUES or (kind == SUCCESS and request_id in self._subscriptions):
             waiter = self.pending.get(request_id)
-            if kind == STREAM_START:
-                self.streams.started(request_id)
         else:
             waiter = self.pending.pop(request_id, None)
             self._subscriptions.discard(request_id)
@@ -418,6 +414,11 @@ class Link(Generic[W]):
         handle = decode(body)
         if kind == SUCCESS and isinstance(handle, int) and handle >= 0:
             self.prefixes[bind.key] = encode(handle)
+
+    @property
+    def load(self) -> int:
+        """The requests and streams that somebody still reads. Copies, because a caller may lack the connection's lock."""
+        return sum(type(each) not in _OWN for each in self.pending.copy().values()) - len(self.orphans)
 
     def waiters(self) -> list[W]:
         return [each for each in self.pending.values() if not isinstance(each, (Tombstone, Bind, Begin))]

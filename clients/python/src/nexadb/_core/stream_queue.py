@@ -1,71 +1,75 @@
-"""The calls that wait because their connection has `max-streams` open streams. Does no I/O.
+"""The reads that a node refused because a connection has `max-streams` open streams. Does no I/O.
 
-Only the node knows whether a result needs a stream, so every call is sent, and one that the node
-refuses joins the queue. When a stream ends, the first call is admitted and sent again. It holds the
-free slot until it leaves, so a call that fails or needs no stream passes the slot on.
+Only the first is retried, because the node runs a query up to its first chunk before it refuses it:
+at once, then with a backoff. The streams may belong to tasks that wait here, so after two refused
+retries it asks for an overflow connection. See "Streams" in clients/conformance/README.md.
 """
 
 from __future__ import annotations
 
-import logging
-import re
+import asyncio
+import random
+import threading
 from collections import OrderedDict
-from collections.abc import Container
-from typing import Any
+from typing import Generic, TypeVar
 
 from ..errors import NexaError, OverloadedError
+from .retry import backoff
 
-log = logging.getLogger("nexadb")
-#: A longer wait is logged, because the streams may belong to the very task that waits.
-WARNING_SECONDS = 5.0
-_REFUSAL = re.compile(r"at most ([0-9]+) streams \(max-streams\)")
-_ADVICE = "close cursors that are no longer read, or raise the node's max-streams"
+#: The limit of connections to a node beyond `pool_size`.
+OVERFLOW_MAX = 64
 
-
-def stream_limit(error: NexaError) -> int:
-    """The node's `max-streams` if that is why it refused a call, otherwise 0."""
-    found = _REFUSAL.search(str(error)) if isinstance(error, OverloadedError) else None
-    return int(found[1]) if found else 0
+E = TypeVar("E", asyncio.Event, threading.Event)
 
 
-def no_free_stream(limit: int) -> NexaError:
-    return OverloadedError("OVERLOADED", f"timed out waiting for one of the connection's {limit} streams (max-streams): {_ADVICE}")
+def is_stream_limit(error: NexaError) -> bool:
+    return isinstance(error, OverloadedError) and "max-streams" in str(error)
 
 
-class StreamQueue:
-    def __init__(self, pending: Container[int]):
-        #: Waiters in the order of their first refusal.
-        self.waiting: OrderedDict[Any, None] = OrderedDict()
-        self._admitted: set[Any] = set()
-        #: A stream is open, even if cancelled, for as long as the link has its request id pending.
-        self._pending = pending
-        self._streams: set[int] = set()
-        self._limit = 0
-        self._has_warned = False
+class StreamQueue(Generic[E]):
+    """FIFO. Safe for threads."""
 
-    def started(self, request_id: int) -> None:
-        self._streams = self._open_streams() | {request_id}
+    def __init__(self) -> None:
+        self.places: OrderedDict[Place[E], None] = OrderedDict()
+        self._lock = threading.RLock()
 
-    def join(self, waiter: object, limit: int, *, is_first: bool) -> None:
-        self._limit = limit
-        self.waiting[waiter] = None
-        self.waiting.move_to_end(waiter, last=not is_first)
+    def join(self, place: Place[E]) -> bool:
+        """Returns whether `place` is the first. If it is queued already, it keeps its position."""
+        with self._lock:
+            self.places[place] = None
+            return next(iter(self.places)) is place
 
-    def leave(self, waiter: object) -> None:
-        self.waiting.pop(waiter, None)
-        self._admitted.discard(waiter)
+    def leave(self, place: Place[E]) -> None:
+        with self._lock:
+            self.places.pop(place, None)
+            if self.places:
+                next(iter(self.places)).became_first.set()
 
-    def admit(self) -> list[Any]:
-        """Removes and returns the waiters for which a slot is free."""
-        free = self._limit - len(self._open_streams()) - len(self._admitted)
-        admitted = [self.waiting.popitem(last=False)[0] for _ in range(min(free, len(self.waiting)))]
-        self._admitted.update(admitted)
-        return admitted
 
-    def warn(self) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            log.warning("a read has waited %.0f s for one of %d streams (max-streams): %s", WARNING_SECONDS, self._limit, _ADVICE)
+class Place(Generic[E]):
+    """One read in a queue."""
 
-    def _open_streams(self) -> set[int]:
-        return {each for each in self._streams if each in self._pending}
+    def __init__(self, refusal: NexaError, became_first: E):
+        self.became_first: E = became_first
+        self._refusal, self._retries = str(refusal), 0
+
+    @property
+    def is_stalled(self) -> bool:
+        return self._retries > 1
+
+    def pause(self, rng: random.Random) -> float:
+        """The seconds until the next retry of the first read."""
+        return backoff(self._retries, 0.02, 1.0, rng) if self._retries else 0.0
+
+    def retry(self, now: float, deadline: float) -> None:
+        """Counts a retry, or raises if there is no time for it."""
+        if now >= deadline:
+            raise self.timed_out()
+        self._retries += 1
+
+    def timed_out(self) -> NexaError:
+        return OverloadedError(
+            "OVERLOADED",
+            f"timed out waiting for a stream: {self._refusal}, and a client at most {OVERFLOW_MAX} connections beyond poolSize."
+            " Close cursors that are no longer read, or raise either setting",
+        )

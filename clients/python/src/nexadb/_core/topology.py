@@ -69,6 +69,11 @@ class Server:
         return logging.WARNING if self.is_seed and self.last_error != _reason(error) else logging.DEBUG
 
     @property
+    def may_grow(self) -> bool:
+        """Whether a further connection may be opened. Nodes count failed logins."""
+        return not (self.is_connecting or self.is_shared or self.is_login_refused)
+
+    @property
     def leads(self) -> bool:
         return self.is_ready and self.info is not None and self.info.role in LEADING
 

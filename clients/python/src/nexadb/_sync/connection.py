@@ -20,7 +20,6 @@ from .._core.engine import Engine, clock
 from .._core.link import Link, Reply
 from .._core.retry import Interrupted, NotSent, Sent
 from .._core.stream import StreamState
-from .._core.stream_queue import WARNING_SECONDS, no_free_stream
 from .._core.tls import TlsStream
 from .._core.topology import REPLACED_SECONDS, Server
 from ..errors import ClosedError, ConnectionError, NexaError, TimeoutError
@@ -30,8 +29,6 @@ from .channel import TICK_SECONDS, Channel, is_foreign
 PROBE_SECONDS, LOST_SECONDS = 2.0, 8.0
 #: After this time without use, the connection is checked before the next request, because the node may have closed it.
 IDLE_SECONDS = 0.2
-#: How often a call that waits for a stream cancels those of dropped cursors.
-_ORPHAN_SECONDS = 0.1
 _NEVER = float("inf")
 
 
@@ -87,39 +84,6 @@ class Sink(Waiter):
         """Like `close`, but for destructors, which can run anywhere: the stream is cancelled with the next request."""
         if not self.state.is_complete and self.error is None:
             self.connection.link.orphans.append(self.request_id)
-
-
-class Ticket(Waiter):
-    """The place of a call in a connection's `StreamQueue`."""
-
-    def __init__(self, connection: Connection):
-        self._connection = connection
-
-    def wait(self, limit: int, deadline: float, *, is_first: bool) -> None:
-        """Returns when a stream is free or the connection has ended."""
-        connection, started = self._connection, clock()
-        with connection._lock:
-            connection.link.streams.join(self, limit, is_first=is_first)
-            connection._admit()
-        while not self.is_ready and connection.is_usable:
-            now = clock()
-            if now >= deadline:
-                raise no_free_stream(limit)
-            if now - started > WARNING_SECONDS:
-                connection.link.streams.warn()
-            try:
-                connection._cancel_orphans()
-                connection.wait(self, min(deadline, now + _ORPHAN_SECONDS))
-            except (Expired, NotSent):
-                pass
-            except BaseException:
-                connection.interrupted(self)
-                raise
-
-    def leave(self) -> None:
-        with self._connection._lock:
-            self._connection.link.streams.leave(self)
-            self._connection._admit()
 
 
 def _lost(error: NexaError) -> Sent:
@@ -317,12 +281,6 @@ class Connection:
     def abandon(self, request_id: int) -> None:
         with self._lock:
             frame = self.link.abandon(request_id)
-        if frame:
-            self._send_quietly(frame)
-
-    def _cancel_orphans(self) -> None:
-        with self._lock:
-            frame = self.link.abandon_orphans()
         if frame:
             self._send_quietly(frame)
 
@@ -559,14 +517,6 @@ class Connection:
             waiter.deliver(reply)
             if waiter.is_ready:
                 self._wake(waiter)
-        if self.link.streams.waiting:
-            self._admit()
-
-    def _admit(self) -> None:
-        """Wakes the calls for which a stream is free. The caller holds the lock."""
-        for ticket in self.link.streams.admit():
-            ticket.is_ready = True
-            self._wake(ticket)
 
     def _wake(self, waiter: Waiter) -> None:
         """Wakes the thread of a waiter if it sleeps. The caller holds the lock."""

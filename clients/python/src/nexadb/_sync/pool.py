@@ -19,6 +19,7 @@ from .._core.engine import Engine, clock
 from .._core.link import ServerInfo
 from .._core.messages import Request
 from .._core.retry import Interrupted, after_unsuccessful_selection, closed
+from .._core.stream_queue import OVERFLOW_MAX, Place, StreamQueue
 from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
 from ..errors import AuthenticationError, ClosedError, NexaError
 from ..events import ConnectionEvent
@@ -33,7 +34,9 @@ class Pool:
         self.engine = engine
         self.topology = engine.topology
         self.is_closed = False
+        #: The first `pool_size` of a node serve any request. The others are overflow connections.
         self._connections: dict[Server, list[Connection]] = {}
+        self.stream_queue: StreamQueue[threading.Event] = StreamQueue()
         #: All connections that may still be open, including those of change streams.
         self._made: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._tls = tls.context(engine.options)
@@ -55,15 +58,40 @@ class Pool:
             usable = self._connections.get(server) if server is not None else None
             if server is None or not usable:
                 return None
-            connection = usable[0] if len(usable) == 1 else min(usable, key=lambda each: len(each.link.pending))
             pool_size = self.engine.options.pool_size
-            may_grow = len(usable) < pool_size and not server.is_connecting and not server.is_shared
-            if may_grow and len(connection.link.pending) >= GROW_AT:
-                server.is_connecting = True
-                self._spawn(self._grow, server)
+            connection = usable[0] if len(usable) == 1 else min(usable[:pool_size], key=lambda each: len(each.link.pending))
+            if len(connection.link.pending) >= GROW_AT:
+                self._grow_up_to(pool_size, server)
             if preference == "primary" and pool_size == 1:
                 self.current = connection
             return connection
+
+    def least_loaded(self, beside: Connection) -> Connection:
+        """A connection to the same node, which may be an overflow connection."""
+        with self._lock:
+            usable = self._connections.get(beside.server, ())
+            return beside if len(usable) < 2 else min(usable, key=lambda each: each.link.load)
+
+    def overflow(self, server: Server) -> None:
+        """Opens another connection in the background, unless the limit is reached."""
+        with self._lock:
+            self._grow_up_to(self.engine.options.pool_size + OVERFLOW_MAX, server)
+
+    def _grow_up_to(self, count: int, server: Server) -> None:
+        """The caller holds the lock."""
+        if len(self._connections.get(server, ())) < count and server.may_grow and not self.is_closed:
+            server.is_connecting = True
+            self._spawn(self._grow, server)
+
+    def wait_for_stream(self, place: Place[threading.Event], server: Server, deadline: float) -> None:
+        """Returns when a read that `server` refused should be sent again."""
+        if self.stream_queue.join(place):
+            if place.is_stalled:
+                self.overflow(server)
+            time.sleep(max(0.0, min(place.pause(self.engine.rng), deadline - clock())))
+        else:
+            place.became_first.wait(min(deadline - clock(), threading.TIMEOUT_MAX))
+        place.retry(clock(), deadline)
 
     def select(self, call: Call, started: float) -> Connection:
         """Waits for a suitable node and opens connections as needed."""
@@ -205,6 +233,7 @@ class Pool:
             self._add(server, is_further=True)
         except NexaError as error:
             log.debug("no further connection to %s: %s", text_of(server.address), error)
+            server.is_login_refused = isinstance(error, AuthenticationError)
         finally:
             with self._lock:
                 server.is_connecting = False

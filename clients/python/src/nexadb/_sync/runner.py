@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Generator
 from contextlib import contextmanager
@@ -15,14 +16,14 @@ from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
-from .._core.stream_queue import stream_limit
+from .._core.stream_queue import Place, is_stream_limit
 from .._core.topology import Server
 from .._core.tracing import current_traceparent
-from ..errors import AuthenticationError, ClosedError, NexaError
+from ..errors import AuthenticationError, ClosedError, NexaError, TimeoutError
 from ..options import text_of
 from ..types import Document
 from .alone import read_alone
-from .connection import Connection, Expired, Sink, Ticket
+from .connection import Connection, Expired, Sink
 from .pool import Pool
 
 
@@ -188,11 +189,14 @@ class Runner:
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
-        ticket: Ticket | None = None
+        pool: Pool | None = None
+        place: Place[threading.Event] | None = None
         try:
             started = engine.begin(call, timeout_ms)
             while True:
                 connection = self._connection(call, started)
+                if pool is not None:
+                    connection = pool.least_loaded(connection)
                 server = connection.server
                 try:
                     sink = connection.open_stream(call, clock(), StreamState(excess_max))
@@ -208,18 +212,23 @@ class Runner:
                 except Expired:
                     raise engine.timed_out(call) from None
                 except NexaError as error:
-                    limit = stream_limit(error)
-                    pause = 0.0 if limit else self._after(call, connection, error)
+                    # A transaction has no pool, and is retried as a whole.
+                    if self._pool is not None and is_stream_limit(error):
+                        pool, place, pause = pool or self._pool, place or Place(error, threading.Event()), None
+                    else:
+                        pause = self._after(call, connection, error)
                     _forget_frames(error)
-                if ticket is not None:
-                    ticket.leave()
-                if limit:
+                if pause is not None:
+                    time.sleep(pause)
+                elif pool is not None and place is not None:
                     # Waiting uses up none of the call's retries.
                     call.attempts -= 1
-                    is_first, ticket = ticket is not None, Ticket(connection)
-                    ticket.wait(limit, call.deadline, is_first=is_first)
-                elif pause:
-                    time.sleep(pause)
+                    pool.wait_for_stream(place, server, call.deadline)
+        except TimeoutError as error:
+            failure = error if place is None else place.timed_out()
+            if failure is error:
+                raise
+            raise failure from None
         except BaseException as error:
             failure = error
             raise
@@ -229,8 +238,8 @@ class Runner:
                 engine.in_flight -= 1
                 call.is_counted = False
                 engine.end(call, server, started, failure)
-            if ticket is not None:
-                ticket.leave()
+            if pool is not None and place is not None:
+                pool.stream_queue.leave(place)
 
     def _after(self, call: Call, connection: Connection, error: NexaError) -> float:
         """The seconds until the next attempt. Raises the error if there is none."""

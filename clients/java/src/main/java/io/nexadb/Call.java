@@ -10,6 +10,7 @@ import io.nexadb.options.ReadPreference;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
@@ -126,7 +127,9 @@ final class Call<R> extends CompletableFuture<R> {
         }
     }
 
-    private void send(Connection chosen) {
+    private void send(Connection selected) {
+        Connection chosen = place != null || request.type == RequestType.BEGIN
+                ? Objects.requireNonNullElse(selected.node.leastLoaded(Integer.MAX_VALUE), selected) : selected;
         Exchange<R> attempt;
         try {
             synchronized (this) {
@@ -215,12 +218,14 @@ final class Call<R> extends CompletableFuture<R> {
             complete(value);
             return;
         }
-        if (retries && StreamQueue.isRefusal(error)) {
-            if (place == null) {
-                place = attempt.connection.streamQueue.join(this, error);
+        if (StreamQueue.isRefusal(error)) {
+            Runnable overflow = () -> session.topology.overflow(attempt.connection.node);
+            if (retries) {
+                place = place != null ? place : attempt.connection.streamQueue.join(this, error);
+                place.await(overflow, () -> schedule(0));
+                return;
             }
-            place.await(() -> schedule(0));
-            return;
+            overflow.run();
         }
         session.topology.observe(attempt.connection, error);
         long pause = pauseAfter(attempt.connection, error);

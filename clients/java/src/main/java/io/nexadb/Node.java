@@ -16,7 +16,7 @@ final class Node {
      */
     final boolean isSeed;
     final long addedAt = Scheduler.now();
-    /** The shared connections, up to {@code poolSize}. They all lead to the same process. */
+    /** The pool, followed by the overflow connections. They all lead to the same process. */
     final List<Connection> connections = new CopyOnWriteArrayList<>();
     /** The latest greeting; null before the first. */
     volatile ServerInfo info;
@@ -36,11 +36,12 @@ final class Node {
         this.isSeed = isSeed;
     }
 
-    /** Returns the least loaded connection, or null. */
-    Connection connection() {
+    /** Returns the least loaded of the first {@code count} usable connections, or null. */
+    Connection leastLoaded(int count) {
         Connection best = null;
+        int seen = 0;
         for (Connection each : connections) {
-            if (!each.isRetired() && (best == null || each.load() < best.load())) {
+            if (!each.isRetired() && seen++ < count && (best == null || each.load() < best.load())) {
                 best = each;
             }
         }
@@ -48,7 +49,7 @@ final class Node {
     }
 
     boolean isReady() {
-        return isConfirmed && connection() != null;
+        return isConfirmed && leastLoaded(1) != null;
     }
 
     boolean isUntried() {

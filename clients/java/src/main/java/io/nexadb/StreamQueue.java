@@ -10,8 +10,9 @@ import java.util.concurrent.CompletableFuture;
  * order.
  *
  * <p>Only the first is retried, because the node runs a query up to its first chunk before it
- * refuses it. That happens when a stream ends, when its predecessor leaves, and after a backoff,
- * which finds room on other connections too.
+ * refuses it: at once, then whenever a stream ends or a backoff has passed. The streams may belong
+ * to threads that wait here, so after two refused retries it asks for an overflow connection. See
+ * "Streams" in clients/conformance/README.md.
  */
 final class StreamQueue {
     /** Guarded by this. */
@@ -54,19 +55,22 @@ final class StreamQueue {
     final class Place {
         final NexaException refusal;
         private volatile CompletableFuture<Void> wake = new CompletableFuture<>();
-        private int refusals;
+        private int retries;
 
         private Place(NexaException refusal) {
             this.refusal = refusal;
         }
 
         /** Runs {@code retry} when the read should be sent again, on a thread that holds no lock. */
-        void await(Runnable retry) {
+        void await(Runnable overflow, Runnable retry) {
             CompletableFuture<Void> woken = wake;
             if (first() == this) {
-                long pause = Retry.backoff(++refusals, 50, 1000);
-                Scheduler.limit(woken, Scheduler.deadline(pause), () -> woken.complete(null));
+                if (retries > 1) {
+                    overflow.run();
+                }
+                Scheduler.after(retries == 0 ? 0 : Retry.backoff(retries, 20, 1000), () -> woken.complete(null));
             }
+            retries++;
             woken.thenRun(() -> Scheduler.after(0, () -> {
                 wake = new CompletableFuture<>();
                 retry.run();

@@ -47,8 +47,11 @@ final class Topology {
     /** The load of the least loaded connection at which the pool grows. */
     private static final int GROW_LOAD = 16;
     private static final int REPLICAS_MAX = 64;
+    /** The limit of connections to a node beyond its pool. */
+    private static final int OVERFLOW_MAX = 64;
 
     private final ClientOptions options;
+    private final int poolSize;
     private final Tls tls;
     private final Lz4 lz4;
     private final Future<?> ticker;
@@ -71,6 +74,7 @@ final class Topology {
 
     Topology(ClientOptions options) {
         this.options = options;
+        this.poolSize = options.number(Setting.POOL_SIZE);
         this.tls = Tls.of(options);
         try {
             this.lz4 = options.get(Setting.COMPRESS).equals("lz4") ? new Lz4() : null;
@@ -85,7 +89,7 @@ final class Topology {
     /** Returns a connection that is usable now, or null. */
     Connection ready(ReadPreference preference) {
         Node node = preference == ReadPreference.PRIMARY ? leader : choose(preference);
-        return node == null ? null : node.connection();
+        return node == null ? null : node.leastLoaded(poolSize);
     }
 
     private synchronized Node choose(ReadPreference preference) {
@@ -180,20 +184,28 @@ final class Topology {
                     && waiters.stream().allMatch(waiter -> waiter.since() <= node.checkedAt);
             long staleAt = node.checkedAt + (node.isReplica ? REFRESH_MILLIS : ageMillis);
             if (node != except && !isRefused && now >= (node.isReady() ? staleAt : node.retryAt)) {
-                check(node);
+                check(node, poolSize);
             }
         }
     }
 
-    /** Opens a connection to learn the role of a node. */
-    private void check(Node node) {
+    /** Opens another connection in the background, unless the limit is reached. */
+    synchronized void overflow(Node node) {
+        // Nodes count failed logins.
+        if (node.connections.size() < poolSize + OVERFLOW_MAX && !(node.lastError instanceof AuthenticationException)) {
+            check(node, poolSize + OVERFLOW_MAX);
+        }
+    }
+
+    /** Opens a connection to learn the role of a node, which keeps it if it has under {@code limit}. */
+    private void check(Node node, int limit) {
         if (!node.isConnecting && !isClosed) {
             node.isConnecting = true;
             long start = System.nanoTime();
             connect(node, connection -> connection.ready.whenComplete((ignored, error) -> {
                 if (error != null) {
                     unreachable(node, (NexaException) error);
-                } else if (!greeted(connection, (System.nanoTime() - start) / 1e6)) {
+                } else if (!greeted(connection, (System.nanoTime() - start) / 1e6, limit)) {
                     connection.close(new ClosedException("the pool is full"));
                 }
                 serve();
@@ -231,7 +243,7 @@ final class Topology {
     }
 
     /** Records a greeting. Returns whether the connection joins the pool. */
-    private synchronized boolean greeted(Connection connection, double roundTripMillis) {
+    private synchronized boolean greeted(Connection connection, double roundTripMillis, int limit) {
         Node node = connection.node;
         NexaException mismatch = mismatch(connection);
         if (mismatch != null) {
@@ -258,7 +270,7 @@ final class Topology {
             discovered(node.info.leader());
         }
         node.connections.removeIf(Connection::isRetired);
-        boolean hasRoom = node.connections.size() < options.number(Setting.POOL_SIZE);
+        boolean hasRoom = node.connections.size() < limit;
         if (hasRoom) {
             node.connections.add(connection);
             if (members.isEmpty()) {
@@ -374,13 +386,13 @@ final class Topology {
         }
         Connection any = null;
         for (Node node : List.copyOf(nodes.values())) {
-            Connection connection = node.isReady() ? node.connection() : null;
+            Connection connection = node.isReady() ? node.leastLoaded(poolSize) : null;
             if (connection != null && (any == null && !node.isReplica || node == leader)) {
                 any = connection;
             }
-            if (connection != null && node.connections.size() < options.number(Setting.POOL_SIZE)
+            if (connection != null && node.connections.size() < poolSize
                     && connection.load() >= GROW_LOAD && now >= node.retryAt) {
-                check(node);
+                check(node, poolSize);
             }
         }
         if (now >= pollAt && any != null) {

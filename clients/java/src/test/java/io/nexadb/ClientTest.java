@@ -190,11 +190,12 @@ public class ClientTest {
     }
 
     @Test
-    public void aCursorBeyondTheLimitWaitsForAStreamUntilItsTimeout() {
-        c.insertMany(Support.numbered(10));
+    public void aCursorWithoutAnOverflowConnectionWaitsUntilItsTimeout() throws Exception {
         QueryOptions small = new QueryOptions().batchSize(1);
-        try (NexaClient own = NexaClient.create(TestNode.shared().uri())) {
+        TestNode node = new TestNode().start("--max-connections", "1");
+        try (NexaClient own = NexaClient.create(node.uri())) {
             NexaCollection<Document> items = own.database().collection(c.name());
+            items.insertMany(Support.numbered(10));
             List<Cursor<Document>> held = new ArrayList<>();
             while (held.size() < 16) {
                 held.add(items.find(Filters.all(), small));
@@ -207,6 +208,8 @@ public class ClientTest {
             held.get(0).close();
             assertEquals(10, waiting.join().size());
             assertEquals(10, held.get(1).toList().size());
+        } finally {
+            node.kill();
         }
     }
 

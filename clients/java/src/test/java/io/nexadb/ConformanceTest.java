@@ -94,6 +94,15 @@ public class ConformanceTest {
             case "repeat":
                 IntStream.range(0, step.get("times", int.class)).forEach(i -> runSteps(db, step));
                 return null;
+            case "withCursors":
+                List<Cursor<Document>> held = new ArrayList<>();
+                while (held.size() < step.get("count", int.class)) {
+                    held.add(db.collection((String) notation.expand(step.get("collection")))
+                            .find(new Document(), new QueryOptions().batchSize(1)));
+                }
+                runSteps(db, step);
+                held.forEach(Cursor::close);
+                return null;
             case "concurrently":
                 IntStream.range(0, step.get("times", int.class))
                         .mapToObj(i -> CompletableFuture.runAsync(
