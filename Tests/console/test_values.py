@@ -26,6 +26,8 @@ ACCEPTED = [
     "[ISODate('2026-11-22'), new Date('2026-11-22 14:22:46.123456789 +02:00'), Date(-1500), ISODate(NumberLong('1500'))]",
     "[NumberDecimal('19.90'), Decimal128('-1E+6000'), NumberDecimal(7), NumberDecimal('NaN')]",
     "[NumberLong('9007199254740993'), NumberLong(-7), NumberInt('+7'), NumberInt(-2147483648)]",
+    "[Long('9007199254740993'), new Int32(7), Double(7), Double(-0.0), Double(1e21), Double(2.5), Double(-Infinity)]",
+    "[BinData(0, 'AAEC'), BinData(0, ''), BinData(4, 'yO2rw/c4TKO2jauSqRR4ow==')]",
     r"""[/^a/mi, /[/'"#]\/\d+/, /[\]/]/, RegExp('^a/', 'xi'), new RegExp("\\d")]""",
     f"[{{$oid: '{OID}'}}, {{$numberLong: '7'}}, {{$date: 0}}, {{$binary: 'AAEC'}}, {{$numberDecimal: '1.0'}}, {{$regex: /a/}}]",
 ]
@@ -33,6 +35,7 @@ REFUSED = [
     "undefined", "word", "new Word()", "“a”", r"'\x41'", r"'\ud83d'", "{a: 1, 'a': 2}", "[1,,]", "/* c */ 1", "/a", "1e999", "1_000", "-", "0x",
     "18446744073709551617", "ObjectId('57')", "ObjectId", f"ObjectId('{OID}', 1)", "UUID(5)", "ISODate('2026-02-30')", "Date(1.5)",
     "NumberInt(2147483648)", "NumberLong('1.0')", "NumberDecimal(9.99)", "NumberDecimal('1,5')", "RegExp('a', 'I')",
+    "Int32(2147483648)", "Long(1, 2)", "Double('x')", "BinData(0)", "BinData(0, 'A')", "BinData(4, 'AAEC')", "BinData(5, 'AAEC')",
 ]
 INSERT = """async ([collection, texts]) => {
     const { fetchExact } = await import("./core/api.js"), { parse } = await import("./core/json.js");

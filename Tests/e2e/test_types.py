@@ -157,11 +157,14 @@ def test_the_shell_has_the_constructors_of_mongosh(node, db, name, tmp_path):
     (tmp_path / "script").write_text(f"""
         db.{name}.insertOne({{_id: "a", price: NumberDecimal("12.50"), ref: ObjectId("{OID}"), key: UUID('{UID}'), pattern: RegExp("^a/", "mi")}})
         db.{name}.insertOne({{_id: "b", day: ISODate("2020-01-01"), at: new Date(1500), now: new Date(), ref: new ObjectId(), key: UUID(),
-                              long: NumberLong("9007199254740993"), text: "It's #1 (a/b"}})""")
+                              long: NumberLong("9007199254740993"), text: "It's #1 (a/b",
+                              more: [Long("-9007199254740993"), Int32(7), Double(7), BinData(0, "AAEC")],
+                              same: BinData(4, "yO2rw/c4TKO2jauSqRR4ow==")}})""")
     run(node, "shell", tmp_path / "script")
     assert own(db.get(name, "a")) == VALUES
     made = db.get(name, "b")
     assert (made["day"], made["at"], made["long"]) == (Timestamp(1577836800), Timestamp(1, 500_000_000), 2**53 + 1)
+    assert repr(made["more"]) == repr([-(2**53) - 1, 7, 7.0, b"\0\1\2"]) and made["same"] == VALUES["key"]
     assert before <= made["now"].seconds <= int.from_bytes(made["ref"].data[:4], "big") <= time.time()
     assert typed.is_a(typed.UUID, made["key"]) and made["key"].data[6] >> 4 == 4
 

@@ -144,7 +144,8 @@ package enum HelpText {
             // or #. Numbers: 1, -2, 0x1F, 1.5, 1e3, NaN, Infinity.
             {$date: "2026-11-22T14:22:46Z"}  {$binary: "BASE64"}
             {$ext: {type: 7, data: "BASE64"}}  {$double: "NaN"}
-            ISODate("2026-11-22")  new Date()  NumberDecimal("9.99")  NumberLong("7")
+            ISODate("2026-11-22")  new Date()  NumberDecimal("9.99")
+            Long("7")  Int32(7)  Double(7)  BinData(0, "BASE64")
             ObjectId()  ObjectId("HEX")  UUID()  UUID("HEX")  /^ab/i
             """
         ),

@@ -4,7 +4,8 @@ import NexaWire
 /// The values that MongoDB's shell writes as calls, such as `ObjectId("...")`, and `/pattern/i`.
 extension RelaxedJSON {
     static let constructors = [
-        "Date", "Decimal128", "ISODate", "NumberDecimal", "NumberInt", "NumberLong", "ObjectId", "RegExp", "UUID",
+        "BinData", "Date", "Decimal128", "Double", "ISODate", "Int32", "Long", "NumberDecimal", "NumberInt", "NumberLong",
+        "ObjectId", "RegExp", "UUID",
     ]
 
     /// Parses the arguments that follow the name of a constructor, which begins at `start`.
@@ -17,7 +18,7 @@ extension RelaxedJSON {
             try expect(",", "or ')' in the arguments")
         }
         let (value, expected) = Self.construct(name, arguments)
-        guard let value, arguments.count <= (name == "RegExp" ? 2 : 1) else {
+        guard let value, arguments.count <= (name == "RegExp" || name == "BinData" ? 2 : 1) else {
             throw problem("\(name) takes \(expected)", at: start)
         }
         return value
@@ -38,10 +39,16 @@ extension RelaxedJSON {
         case "UUID":
             let id: TypedValue? = arguments.isEmpty ? newUUID() : text.flatMap(TypedValue.init(uuid:))
             return (id?.value, "a string of 32 hexadecimal digits, or nothing for a new one")
-        case "NumberInt", "NumberLong":
-            let number: Int64? = integer ?? text.flatMap { Int64($0) }
-            let fits: Bool = name == "NumberLong" || number.flatMap { Int32(exactly: $0) } != nil
-            return (fits ? number.map { .int($0) } : .none, "an integer of \(name == "NumberLong" ? 64 : 32) bits")
+        case "Int32", "NumberInt":
+            let number: Int32? = integer.flatMap { Int32(exactly: $0) } ?? text.flatMap { Int32($0) }
+            return (number.map { .int(Int64($0)) }, "an integer of 32 bits")
+        case "Long", "NumberLong": return ((integer ?? text.flatMap { Int64($0) }).map { .int($0) }, "an integer of 64 bits")
+        case "Double": return (arguments.first?.doubleValue.map { .double($0) }, "a number")
+        case "BinData":
+            // A binary has no subtype, so any other would be lost.
+            let bytes: [UInt8]? = arguments.dropFirst().first?.stringValue.flatMap { Base64.decode($0) }
+            let uuid: MessagePackValue? = bytes.flatMap { integer == 4 && $0.count == 16 ? TypedValue.uuid($0).value : .none }
+            return (integer == 0 ? bytes.map { .binary($0) } : uuid, "the subtype 0, or 4 for a UUID, and a base64 string")
         case "RegExp":
             let options: String? = arguments.count > 1 ? arguments[1].stringValue : ""
             return (text.flatMap { text in options.flatMap { TypedValue(pattern: text, options: $0) } }?.value, "two strings")

@@ -133,7 +133,8 @@ export function parse(text, relaxed = false) {
     const values = [];
     items(")", () => values.push(value(depth + 1)));
     return constructorJson(name, values.map((each) => typeof each === "string" ? each
-      : each instanceof JsonNumber && /^-?\d+$/.test(each.text) ? BigInt(each.text) : null));
+      : each instanceof JsonNumber ? (/^-?\d+$/.test(each.text) ? BigInt : Number)(each.text)
+      : each instanceof Map && each.has("$double") ? Number(each.get("$double")) : null));
   }
 
   /** @param {number} depth @returns {Json} */

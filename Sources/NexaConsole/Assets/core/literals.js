@@ -69,7 +69,7 @@ const newObjectId = () => Math.floor(Date.now() / 1000).toString(16).padStart(8,
 const newUuid = () => randomHex(16).replace(/^(.{12}).(...)(.)/,
   (_, head, middle, variant) => `${head}4${middle}${"89ab"[parseInt(variant, 16) & 3]}`);
 
-/** @typedef {string | bigint | null} Argument A string, an integer, or null for anything else. */
+/** @typedef {string | bigint | number | null} Argument A string, an integer, a double, or null for anything else. */
 /** @typedef {[takes: string, json: (first?: Argument, second?: Argument) => string | false]} Constructor */
 
 /** @param {string} key @param {unknown} content */
@@ -92,11 +92,20 @@ const DATE = ["an ISO 8601 string, milliseconds since 1970, or nothing for now",
 const DECIMAL = ['a number of at most 34 digits in quotes, such as "9.99"', (value) =>
   (typeof value === "string" || isInteger(value, 64)) && wrap("$numberDecimal", String(value))];
 
+const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/;
+
 /** @type {Map<string, Constructor>} */
 export const CONSTRUCTORS = new Map([
+  ["BinData", ["the subtype 0, or 4 for a UUID, and a base64 string", (subtype, base64) =>
+    typeof base64 === "string" && BASE64.test(base64) && (subtype === 0n || subtype === 4n && atob(base64).length === 16) &&
+    wrap("$binary", { base64, subType: `0${subtype}` })]],
   ["Date", DATE],
   ["Decimal128", DECIMAL],
+  ["Double", ["a number", (value) => (typeof value === "bigint" || typeof value === "number") &&
+    numberJson(Object.is(value, -0) ? "-0.0" : String(Number(value)).replace(/^-?\d+$/, "$&.0"))]],
   ["ISODate", DATE],
+  ["Int32", integer(32)],
+  ["Long", integer(64)],
   ["NumberDecimal", DECIMAL],
   ["NumberInt", integer(32)],
   ["NumberLong", integer(64)],
@@ -114,5 +123,5 @@ export const CONSTRUCTORS = new Map([
 /** @param {string} name One of CONSTRUCTORS. @param {Argument[]} values @returns {string} JSON */
 export function constructorJson(name, values) {
   const [takes, json] = /** @type {Constructor} */ (CONSTRUCTORS.get(name));
-  return values.length <= (name === "RegExp" ? 2 : 1) && json(values[0], values[1]) || fail(`${name} takes ${takes}`);
+  return values.length <= (name === "RegExp" || name === "BinData" ? 2 : 1) && json(values[0], values[1]) || fail(`${name} takes ${takes}`);
 }
