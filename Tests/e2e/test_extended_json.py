@@ -214,6 +214,21 @@ def test_a_write_by_id_reaches_the_stored_document(node, db, name, stored):
     assert shell(node, f"db.{name}.deleteOne({{_id: {form}}})").stderr == "" and db.query(name) == []
 
 
+@pytest.mark.parametrize("stored", [TYPED, TEXT], ids=["typed", "converted"])
+def test_the_shell_writes_back_and_searches_by_a_printed_id(node, db, name, stored):
+    db.create(name, {"_id": stored, "vector": [1.0, 0.0]})
+    db.create(name, {"_id": "other", "vector": [1.0, 1.0]})
+    form, before = json.dumps(OID), db.get(name, stored)
+    printed = json.dumps({**json.loads(shell(node, f"db.{name}.get({form})").stdout), "id": OID, "_id": OID})
+    for write in (f"put({form}, {printed})", f"replaceOne({{_id: {form}}}, {printed})", f"update({form}, {printed})",
+                  f"updateMany({{_id: {form}}}, {{$set: {printed}}})"):
+        shell(node, f"db.{name}.{write}")
+        # A stored `id` would follow the times, and the computed one precedes them.
+        assert list({**db.get(name, stored), "_updated_at": before["_updated_at"]}.items()) == list(before.items()), write
+    found = shell(node, f"db.{name}.vectorSearch({{like: {form}}})")
+    assert [hit["id"] for hit in json.loads(found.stdout)] == ["other"] and found.stderr == ""
+
+
 def test_a_write_that_loses_a_type_warns(node, db, name):
     api, form, path = Http(node), json.dumps(OID), f"/collections/{name}"
     assert api("POST", f"{path}/update", {"filter": {"_id": {"$in": [OID, OID]}, "in": {"ref": OID}}, "update": {"$set": {"n": 1}}, "upsert": True})[0] == 200

@@ -24,6 +24,7 @@ extension ShellSession {
 
     /// Replaces each id that was written as a form by its string, unless its document exists.
     func resolvingIDs(_ request: MessagePackValue, in outer: MessagePackValue? = nil) throws -> MessagePackValue {
+        if let elements = request.arrayValue { return .array(try elements.map { try resolvingIDs($0, in: outer) }) }
         guard let entries = request.mapValue else { return request }
         func resolved(_ id: MessagePackValue, isStored: Bool) throws -> MessagePackValue {
             guard let key = DocumentKey(id), forms.ids.contains(key) else { return id }
@@ -34,20 +35,31 @@ extension ShellSession {
             if isStored { warnOfLostTypes() }
             return id.encoded().withUnsafeBytes { TypedValue($0) }.map { .string($0.text) } ?? id
         }
+        /// A replacement or an update. A computed `id` follows the `_id` that it repeats.
+        func resolved(fields: MessagePackValue) throws -> MessagePackValue {
+            guard let entries = fields.mapValue else { return fields }
+            let id = try fields["_id"].map { try resolved($0, isStored: true) }
+            return .map(
+                try entries.map { entry in
+                    var entry = entry
+                    switch entry.key.stringValue {
+                    case "_id", "id": if let id, entry.value == fields["_id"] { entry.value = id }
+                    case "$set", "$setOnInsert": entry.value = try resolved(fields: entry.value)
+                    default: break
+                    }
+                    return entry
+                })
+        }
         return .map(
             try entries.map { entry in
                 var entry = entry
                 switch entry.key.stringValue {
-                case "key", "start_after":
+                case "key", "start_after", "like":
                     let creates = request["upsert"] == true || request["data"] != nil
                     entry.value = try resolved(entry.value, isStored: creates)
-                case "data" where entry.value["_id"] != nil:
-                    entry.value = .map(
-                        try (entry.value.mapValue ?? []).map {
-                            $0.key == "_id" ? .init("_id", try resolved($0.value, isStored: true)) : $0
-                        })
-                case "operations" where entry.value.arrayValue != nil:
-                    entry.value = .array(try (entry.value.arrayValue ?? []).map { try resolvingIDs($0, in: request) })
+                case "data", "updates": entry.value = try resolved(fields: entry.value)
+                case "operations", "pipeline", "$vectorSearch", "$hybridSearch":
+                    entry.value = try resolvingIDs(entry.value, in: outer ?? request)
                 default: break
                 }
                 return entry

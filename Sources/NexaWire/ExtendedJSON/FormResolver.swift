@@ -34,9 +34,16 @@ package struct FormResolver: Sendable {
         case .data: try data(value)
         case .id: try id(value)
         case .replacement where TypedForm(value) == nil:
-            try value.mapValues { name, field throws(JSONError) in name == "_id" ? try id(field) : try data(field) }
+            try value.mapValues { name, field throws(JSONError) in try self.field(name, field, of: value) }
         case .replacement: try data(value)
         }
+    }
+
+    /// A field of a replacement or an update. A computed `id` stays equal to its `_id`.
+    private mutating func field(_ name: String?, _ value: MessagePackValue, of fields: MessagePackValue) throws(JSONError)
+        -> MessagePackValue
+    {
+        name == "_id" || (name == "id" && value == fields["_id"]) ? try id(value) : try data(value)
     }
 
     private mutating func id(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
@@ -66,7 +73,7 @@ package struct FormResolver: Sendable {
             case "pipeline", "stages": try converting { resolver throws(JSONError) in try resolver.expression(value) }
             case "projection", "fields": try expression(value)
             case "update", "updates": try update(value)
-            case "key", "start_after": try id(value)
+            case "key", "start_after", "like": try id(value)
             case "data", "replacement": try resolve(value, as: .replacement)
             case "validator": try schema(value)
             case "operations", "updateOne", "updateMany", "replaceOne", "deleteOne", "deleteMany": try self.request(value)
@@ -102,7 +109,8 @@ package struct FormResolver: Sendable {
             case "$arrayFilters": try resolve(operand, as: .filter)
             case "$pull": try operand.mapChildren { each throws(JSONError) in try elementCondition(each) }
             case "$pullAll": operand.mapChildren { $0.arrayValue.map { .array($0.flatMap(TypedForm.readings)) } ?? $0 }
-            default: try data(operand)
+            case "$set", "$setOnInsert": try resolve(operand, as: .replacement)
+            default: try field(name, operand, of: update)
             }
         }
     }
@@ -148,7 +156,7 @@ package struct FormResolver: Sendable {
             case "$geoNear", "$graphLookup", "$textSearch", "$vectorSearch", "$hybridSearch":
                 try operand.mapValues { option, value throws(JSONError) in
                     let isFilter = ["filter", "filters", "query", "restrictSearchWithMatch"].contains(option)
-                    return try resolve(value, as: isFilter ? .filter : .expression)
+                    return try resolve(value, as: isFilter ? .filter : option == "like" ? .id : .expression)
                 }
             default: try expression(operand)
             }
