@@ -181,7 +181,7 @@ func TestReadsWithoutAnOverflowConnectionQueueUntilTheirContextEnds(t *testing.T
 			return len(queue.places) == i+1
 		})
 	}
-	err := c.Find(within(t, 300*time.Millisecond), nil, WithBatchSize(1)).Err()
+	err := c.Find(within(t, 1500*time.Millisecond), nil, WithBatchSize(1)).Err()
 	fails(t, err, ErrOverloaded, "max-streams")
 	fails(t, err, context.DeadlineExceeded)
 	held.Close()

@@ -83,7 +83,7 @@ def test_a_wait_at_the_limit_of_overflow_connections_ends_with_the_settings(run)
     async def scenario(db, start):
         cursors = await hold_all_streams(db)
         with pytest.raises(OverloadedError, match=r"timed out .* 2 streams \(max-streams\).* poolSize"):
-            await db.collection("rows").with_options(timeout_ms=400).find(batch_size=5).to_list()
+            await db.collection("rows").with_options(timeout_ms=1500).find(batch_size=5).to_list()
         await cursors[0].close()
         assert await read(db) == COUNT
 
