@@ -28,11 +28,11 @@ struct NodeAccess: Sendable {
 
     /// A connection that is logged in, and the function that returns it to its pool after its whole answer was read.
     func connect(
-        _ identity: Identity, _ channel: any Channel, _ buffers: ExchangeBuffers, traceparent: String? = nil
+        _ identity: Identity, _ channel: any Channel, _ state: ExchangeState, traceparent: String? = nil
     ) async throws(Problem) -> (NodeConnection, giveBack: @Sendable () -> Void) {
         let pool = try pool(of: channel.eventLoop)
         let (taken, isNew) = await Self.take(pool, identity, channel.remoteAddress)
-        let connection = NodeConnection(client: taken.client, buffers: buffers, traceparent: traceparent)
+        let connection = NodeConnection(client: taken.client, state: state, traceparent: traceparent)
         if isNew {
             do throws(Problem) {
                 _ = try await connection.ask(identity.connect())
@@ -94,28 +94,28 @@ struct NodeAccess: Sendable {
 struct NodeConnection: Sendable {
     let client: LocalClient
     /// Keeps the claim of each response until the next one is requested.
-    var buffers: ExchangeBuffers?
+    var state: ExchangeState?
     /// Added to each request.
     var traceparent: String?
 
     /// The answer to `frame`: SUCCESS, NOT_FOUND or the first frame of a stream; anything else is thrown as a problem.
     func ask(_ frame: OutputBytes, isWrite: Bool = false) async throws(Problem) -> LocalFrame {
         let answer: LocalFrame
-        buffers?.hold(response: nil)
+        state?.hold(response: nil)
         let byteCount: Int = frame.byteCount
         if let traceparent { NodeRequest.append(traceparent: traceparent, to: frame) }
         defer { if traceparent != nil { NodeRequest.removeLastField(of: frame, from: byteCount) } }
         do throws(LocalConnectionClosed) { answer = try await client.request(frame) } catch { throw Self.ended(isWrite: isWrite) }
-        buffers?.hold(response: answer.claim)
+        state?.hold(response: answer.claim)
         return try Self.checked(answer)
     }
 
     /// The next frame of a stream.
     func next() async throws(Problem) -> LocalFrame {
         let answer: LocalFrame
-        buffers?.hold(response: nil)
+        state?.hold(response: nil)
         do throws(LocalConnectionClosed) { answer = try await client.next() } catch { throw Self.ended(isWrite: false) }
-        buffers?.hold(response: answer.claim)
+        state?.hold(response: answer.claim)
         return try Self.checked(answer)
     }
 

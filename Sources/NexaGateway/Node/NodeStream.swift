@@ -50,9 +50,9 @@ final class NodeStream: Sendable {
 extension NodeAccess {
     /// Sends a request for a stream and waits for the first frame.
     func openStream(
-        of identity: Identity, _ channel: any Channel, _ frame: OutputBytes, _ buffers: ExchangeBuffers, traceparent: String?
+        of identity: Identity, _ channel: any Channel, _ frame: OutputBytes, _ state: ExchangeState, traceparent: String?
     ) async throws(Problem) -> NodeStream {
-        let (connection, giveBack) = try await connect(identity, channel, buffers, traceparent: traceparent)
+        let (connection, giveBack) = try await connect(identity, channel, state, traceparent: traceparent)
         nonisolated(unsafe) let frame = frame
         let departure = await Departure(channel, connection.client)
         defer { departure.end() }

@@ -58,7 +58,7 @@ struct BodyReader {
         }
         if let claim {
             claim.resize(to: whole.readableBytes * Exchange.bodyWeight)
-            exchange.buffers.hold(body: claim)
+            exchange.state.hold(body: claim)
         }
         return whole
     }

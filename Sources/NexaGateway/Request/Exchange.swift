@@ -15,7 +15,7 @@ struct Exchange: Sendable {
     let access: NodeAccess
     let node: NodeContext
     let requestID: String
-    let buffers = ExchangeBuffers()
+    let state = ExchangeState()
     /// The options for writing JSON.
     let style: JSONText.Style
 
@@ -32,7 +32,7 @@ struct Exchange: Sendable {
         identity = try Identity(request.headers)
         var style: JSONText.Style = .compact
         style.marksPlainMaps = true
-        if parameters.json.keepsTypes { style.forms = .named }
+        if parameters.keepsTypes { style.forms = .named }
         switch parameters.text("bigints") {
         case nil, "number": break
         case "string": style.writesLargeIntegersAsStrings = true
@@ -44,7 +44,7 @@ struct Exchange: Sendable {
         try checkParameters(of: route)
     }
 
-    var json: RequestJSON { parameters.json }
+    var json: RequestJSON { RequestJSON(keepsTypes: parameters.keepsTypes, state: state) }
 
     var method: HTTPRequest.Method { request.method }
 
@@ -63,7 +63,7 @@ struct Exchange: Sendable {
     func withNode<Result: Sendable>(
         _ body: (NodeConnection) async throws(Problem) -> Result
     ) async throws(Problem) -> Result {
-        let (connection, giveBack) = try await access.connect(identity, channel, buffers, traceparent: request.traceparent)
+        let (connection, giveBack) = try await access.connect(identity, channel, state, traceparent: request.traceparent)
         let departure = await Departure(channel, connection.client)
         do throws(Problem) {
             let result = try await body(connection)

@@ -5,8 +5,7 @@ import NexaWire
 
 package struct QueryParameters {
     private var values: [String: String] = [:]
-    /// Reads the JSON of the parameters and of the body, as `keep_types` says.
-    private(set) var json = RequestJSON(keepsTypes: false)
+    private(set) var keepsTypes = false
 
     /// Requests with more parameters are refused.
     package static let countMax = 64
@@ -24,7 +23,7 @@ package struct QueryParameters {
             else { throw Problem(.badRequest, "The query string is not percent-encoded UTF-8") }
             guard values.updateValue(value, forKey: name) == nil else { throw Self.bad(name, "is given twice") }
         }
-        if try flag("keep_types") == true { json = RequestJSON(keepsTypes: true) }
+        keepsTypes = try flag("keep_types") ?? false
     }
 
     var isEmpty: Bool { values.isEmpty }

@@ -3,18 +3,16 @@ import NexaWire
 import Synchronization
 
 /// Translates the JSON of one request to MessagePack, and notes whether that has lost a type.
-final class RequestJSON: Sendable {
+struct RequestJSON: Sendable {
     static let warning = "Extended JSON such as $oid does not keep its type without keep_types=true"
     private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
     /// `keep_types` chooses Extended JSON for the request and its response alike, so that a document
     /// that is read can be written back.
     let keepsTypes: Bool
-    private let hasLostTypes = Atomic(false)
+    let state: ExchangeState
 
-    init(keepsTypes: Bool) { self.keepsTypes = keepsTypes }
-
-    var losesTypes: Bool { hasLostTypes.load(ordering: .relaxed) }
+    var losesTypes: Bool { state.hasLostTypes.load(ordering: .relaxed) }
 
     /// Appends a body that is `role` to `output`. A leading byte order mark, which some Windows
     /// editors write, is ignored (RFC 8259, 8.1).
@@ -62,11 +60,11 @@ final class RequestJSON: Sendable {
         guard try JSONParser.parse(text, into: output, extensions: keepsTypes ? .keptTypes : extensions) > 0 else { return }
         let parsed = UnsafeRawBufferPointer(rebasing: output.bytes[start...])
         guard FormResolver.mayHaveConditions(parsed, as: role), let value = try? MessagePackValue(decoding: parsed) else {
-            return hasLostTypes.store(true, ordering: .relaxed)
+            return state.hasLostTypes.store(true, ordering: .relaxed)
         }
         var resolver = resolver
         let resolved = try resolver.resolve(value, as: role)
-        if resolver.losesTypes { hasLostTypes.store(true, ordering: .relaxed) }
+        if resolver.losesTypes { state.hasLostTypes.store(true, ordering: .relaxed) }
         output.truncate(to: start)
         resolved.encode(into: output)
     }

@@ -73,7 +73,7 @@ struct BulkLoad {
         // Each batch is a separate write with its own operation id.
         try write.addWriteOptions(exchange, part: batch.number)
         let frame = try await exchange.ask(write.frame(), isWrite: true)
-        defer { exchange.buffers.hold(response: nil) }
+        defer { exchange.state.hold(response: nil) }
         let answer = frame.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
         guard let ids = answer?["document_ids"]?.arrayValue else { throw JSONBody.unreadable }
         var failures: [Int: MessagePackValue] = [:]

@@ -22,7 +22,7 @@ extension Exchange {
     /// GET /changes
     func changes() async throws(Problem) -> Answer {
         nonisolated(unsafe) let frame: OutputBytes = try subscribeRequest()
-        let subscription = NodeSubscription(try await access.connect(identity, channel, buffers).0.client, channel)
+        let subscription = NodeSubscription(try await access.connect(identity, channel, state).0.client, channel)
         let response: LocalFrame
         do throws(Problem) { response = try await subscription.start(frame) } catch { throw Self.withTextToken(error) }
         // The node has already ended the subscriptions that it had when the shutdown began.

@@ -8,7 +8,7 @@ import NexaWire
 extension Exchange {
     /// GET /collections/{c}
     func list(_ target: Target) async throws(Problem) -> Answer {
-        try await answer(try QueryDescription(parameters), target)
+        try await answer(try QueryDescription(parameters, json), target)
     }
 
     /// POST /collections/{c}/query
@@ -22,7 +22,7 @@ extension Exchange {
             try checkParameters(of: .action(target, .vectorSearch))
             return try await search(target, .explain, map)
         }
-        let query = try QueryDescription(try applied(map, on: .action(target, .query)), parameters)
+        let query = try QueryDescription(try applied(map, on: .action(target, .query)), parameters, json)
         var explain = NodeRequest(.explain)
         explain.add(target, self)
         query.add(to: &explain, limit: query.limit ?? QueryDescription.limitDefault)
@@ -31,7 +31,7 @@ extension Exchange {
     }
 
     private func description() async throws(Problem) -> QueryDescription {
-        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters)
+        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters, json)
     }
 
     private func answer(_ query: QueryDescription, _ target: Target) async throws(Problem) -> Answer {
@@ -138,7 +138,7 @@ extension Exchange {
     /// The streamed answer to `request`.
     private func lines(_ request: consuming NodeRequest) async throws(Problem) -> Answer {
         nonisolated(unsafe) let frame = request.frame()
-        let opened = try await access.openStream(of: identity, channel, frame, buffers, traceparent: self.request.traceparent)
+        let opened = try await access.openStream(of: identity, channel, frame, state, traceparent: self.request.traceparent)
         var answer = finish(Answer(status: 200, fields: [.contentType: MediaType.lines]), opened.first)
         answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer

@@ -111,9 +111,9 @@ struct GatewayChannel: Sendable {
             try await writer.write(.head(HTTPResponse(status: .continue)))
         }
         let answer = await gateway.respond(to: request, admission)
-        let buffers: ExchangeBuffers? = if case .serve(let exchange) = admission.verdict { exchange.buffers } else { nil }
-        buffers?.hold(body: nil)
-        defer { buffers?.hold(response: nil) }
+        let state: ExchangeState? = if case .serve(let exchange) = admission.verdict { exchange.state } else { nil }
+        state?.hold(body: nil)
+        defer { state?.hold(response: nil) }
         var head = HTTPResponse(status: .init(code: answer.status), headerFields: answer.fields)
         switch answer.body {
         case .none:

@@ -1,5 +1,6 @@
-/// The room of one HTTP request in the node's buffers (`max-buffers`): for its body, and for the node's last response until that
-/// is written to the socket, where `SocketWatch` counts it.
+/// The mutable state of one HTTP request, in one allocation. It holds the request's claims on the
+/// node's buffers (`max-buffers`): for its body, and for the node's last response until that is
+/// written to the socket, where `SocketWatch` counts it.
 ///
 /// A request never waits for room while it holds room of the same kind, which could deadlock.
 
@@ -9,7 +10,9 @@ import NexaResources
 import NexaSettings
 import Synchronization
 
-final class ExchangeBuffers: Sendable {
+final class ExchangeState: Sendable {
+    /// Set by `RequestJSON`.
+    let hasLostTypes = Atomic(false)
     private let body = Mutex<BufferClaim?>(nil)
     private let response = Mutex<BufferClaim?>(nil)
 
