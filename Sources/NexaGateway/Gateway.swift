@@ -61,7 +61,7 @@ struct Gateway: Sendable {
                 if exchange.json.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
                 answer = self.answer(to: request, problem, requestID)
             }
-            if exchange.json.losesTypes { answer.fields[.nexaWarning] = RequestJSON.warning }
+            if exchange.json.losesTypes { answer.fields[values: .nexaWarning].append(RequestJSON.warning) }
         }
         let nanoseconds = MonotonicClock.nanoseconds() &- admission.start
         answer.fields[.requestID] = requestID
@@ -168,12 +168,7 @@ extension Exchange {
         case (.collection(let target), .post), (.documents(let target), .post): try await create(in: target)
         case (.collection(let target), .put), (.documents(let target), .put): try await createCollection(target)
         case (.collection(let target), _), (.documents(let target), _): try await list(target)
-        case (.document(let target, let id), .put): try await replace(target, id: try parameters.key(id))
-        case (.document(let target, let id), .patch):
-            request.headers[.contentType].map(MediaType.essence) == MediaType.mergePatch
-                ? try await mergePatch(target, id: try parameters.key(id)) : try await update(target, id: try parameters.key(id))
-        case (.document(let target, let id), .delete): try await delete(target, id: try parameters.key(id))
-        case (.document(let target, let id), _): try await read(target, id: try parameters.key(id))
+        case (.document(let target, let id), _): try await document(target, named: id)
         case (.namedDocument, _): preconditionFailure("Exchange.init has put the document in its place")
         case (.action(let target, .query), _): try await query(target)
         case (.action(let target, .count), _): try await count(target)

@@ -169,7 +169,7 @@ def test_http_names_the_type_in_a_parameter(node, db, name, key, id_type, text, 
     api, path = Http(node), f"/collections/{name}"
     assert api("POST", f"{path}?keep_types=true", {"_id": form})[1]["document_id"] == form
     location = api.last.headers["Location"]
-    assert location == f"{path}/{text}?id_type={id_type}" and api("GET", f"{path}/{text}")[0] == 404
+    assert location == f"{path}/{text}?id_type={id_type}" and api("GET", f"{path}/{text}?id_type=string")[0] == 404
     assert api("PUT", location, {"a": 1})[0] == api("PATCH", location, {"b": 2})[0] == 200
     assert api("PATCH", location, {"c": 3}, Content_Type="application/merge-patch+json")[0] == 200
     document = api("GET", f"/document?collection={name}&id={text}&id_type={id_type}&keep_types=true&bare=true")[1]
@@ -181,6 +181,46 @@ def test_http_names_the_type_in_a_parameter(node, db, name, key, id_type, text, 
         assert api("DELETE", f"{path}/{wrong}")[1]["parameter"] == "id_type"
     assert "keep_types" in api("POST", path, {"_id": {"$oid": OID}})[1]["detail"]
     assert found(db, name) == [key]
+
+
+@pytest.mark.parametrize(("key", "id_type", "text", "form"), SPELLED)
+def test_an_id_in_a_url_finds_the_document_of_another_type(node, db, name, key, id_type, text, form):
+    api, url = Http(node), f"/collections/{name}/{text}"
+    db.batch(name, documents=[{"_id": key}])
+    for method, query, body, headers in [
+            ("PUT", "", {"a": 1}, {}),
+            ("PUT", "?merge=true&upsert=true", {"b": 1}, {}),
+            ("PATCH", "?upsert=true", {"c": 1}, {}),
+            ("PATCH", "?upsert=true", {"d": 1}, {"Content_Type": "application/merge-patch+json"}),
+            ("PATCH", "", {"e": 1}, {}),
+            ("GET", "", None, {})]:
+        assert api(method, url + query, body, **headers)[0] == 200, (method, query)
+        assert id_type in api.last.headers["X-Nexa-Warning"]
+    assert api("PUT", url, {}, If_None_Match="*")[0] == 412
+    assert found(db, name) == found(db, name, dict.fromkeys("abcde", 1)) == [key]
+    assert api("GET", f"/collections/{name}/0{text}")[0] == 404
+
+    # The string wins, and a retry does not go on to the other document.
+    assert api("PUT", url + "?id_type=string", {})[0] == 201
+    assert api("GET", url)[1]["document"]["_id"] == text and "X-Nexa-Warning" not in api.last.headers
+    for attempt, left in (("first", [key]), ("second", [])):
+        response = api("DELETE", url, Idempotency_Key=attempt)
+        assert response[0] == 200 and api("DELETE", url, Idempotency_Key=attempt) == response
+        assert found(db, name) == left
+    assert api("DELETE", url)[0] == 404 and api("PUT", url, {})[0] == 201 and found(db, name) == [text]
+
+
+@pytest.mark.parametrize(("key", "id_type", "text", "form"), SPELLED[1:])
+def test_extended_json_in_a_url_is_a_typed_id(node, db, name, key, id_type, text, form):
+    api, written = Http(node), json.dumps(form)
+    url = f"/collections/{name}/{quote(written)}"
+    db.batch(name, documents=[{"_id": text}])
+    assert api("PUT", url, {})[0] == 200 and "string" in api.last.headers["X-Nexa-Warning"] and found(db, name) == [text]
+    assert api("PUT", url + "?keep_types=true", {})[0] == 201 and found(db, name) == [text, key]
+    assert api("PUT", url + "?id_type=string", {})[0] == 201
+    for left in ([text, key], [text], []):
+        assert api("DELETE", url)[0] == 200 and found(db, name) == left
+    assert api("PATCH", url + "?upsert=true", {"n": 1})[0] in (200, 201) and found(db, name) == [key]
 
 
 @pytest.mark.parametrize("sort", ["_id", "-_id", "text"])

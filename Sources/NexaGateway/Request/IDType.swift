@@ -25,3 +25,46 @@ enum IDType: String, CaseIterable {
         return id.flatMap { DocumentKey($0) }
     }
 }
+
+/// An id in a URL without `id_type` that also spells an integer, a UUID or an ObjectId.
+struct AmbiguousID {
+    /// The text as a string, then its other meanings. The first that has a document is the id.
+    let candidates: [DocumentKey]
+    /// The id if none has a document.
+    let fallback: DocumentKey
+
+    /// Nil, without an allocation, for a text that is only a string.
+    init?(_ text: String, keepsTypes: Bool) {
+        if let typed = Self.key(printedAs: text) {
+            fallback = DocumentKey(bytes: text.utf8)
+            candidates = [fallback, typed]
+        } else if let typed = Self.key(extendedJSON: text) {
+            // As in a condition, Extended JSON also matches its conversion unless types are kept.
+            let conversion = keepsTypes ? [] : [DocumentKey(bytes: typed.description.utf8)]
+            fallback = typed
+            candidates = [DocumentKey(bytes: text.utf8), typed] + conversion
+        } else {
+            return nil
+        }
+    }
+
+    /// Only the canonical text counts, in either case: `007` is not the integer 7.
+    private static func key(printedAs text: String) -> DocumentKey? {
+        let type: IDType =
+            switch text.utf8.count {
+            case 24: .objectID
+            case 36: .uuid
+            default: .integer
+            }
+        guard type == .integer || text.allSatisfy({ $0.isHexDigit || $0 == "-" }), let key = type.key(text) else { return nil }
+        return key.description == text.lowercased() ? key : nil
+    }
+
+    private static func key(extendedJSON text: String) -> DocumentKey? {
+        // The parser takes an outermost object for a document, so this one goes into an array.
+        guard text.utf8.first == UInt8(ascii: "{"), let list = try? JSONParser.parse("[\(text)]", extensions: .keptTypes),
+            let values = try? MessagePackValue(decoding: list).arrayValue, values.count == 1
+        else { return nil }
+        return DocumentKey(values[0])
+    }
+}

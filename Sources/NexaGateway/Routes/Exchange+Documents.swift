@@ -138,8 +138,7 @@ extension Exchange {
     // MARK: PATCH, DELETE
 
     /// Updates a document: the body holds fields to replace, or update operators or a pipeline if its type says so.
-    func update(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
-        let text = try await body()
+    func update(_ target: Target, id: DocumentKey, _ text: ByteBuffer) async throws(Problem) -> Answer {
         let ifMatch = try writeCondition()
         let revision = try await revision(ifMatch, target, id)
         // With If-Match: * the document has to exist.

@@ -9,8 +9,7 @@ import NexaWire
 extension Exchange {
     private static let attemptCountMax = 16
 
-    func mergePatch(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
-        let text = try await body()
+    func mergePatch(_ target: Target, id: DocumentKey, _ text: ByteBuffer) async throws(Problem) -> Answer {
         let patch = try await work(on: text.readableBytes) { () throws(Problem) in
             let patch = try json.parse(text).withUnsafeBytes { try? MessagePackValue(decoding: $0) }
             guard let patch, patch.mapValue != nil else {

@@ -40,9 +40,8 @@ extension Exchange {
     /// Limit of tags in a PUT with an `Idempotency-Key`: each of them may cost a write that fails.
     private static let repeatableTagCountMax = 16
 
-    func replace(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
-        if try parameters.flag("merge") == true { return try await update(target, id: id) }
-        let text = try await body()
+    func replace(_ target: Target, id: DocumentKey, _ text: ByteBuffer) async throws(Problem) -> Answer {
+        if try parameters.flag("merge") == true { return try await update(target, id: id, text) }
         // `upsert=false` asks for the same as `If-Match: *`.
         let mustExist = try parameters.flag("upsert") == false
         let ifMatch = try condition(.ifMatch) ?? (mustExist ? .any : nil)
@@ -80,7 +79,7 @@ extension Exchange {
         let isRepeatable = request.headers.contains(.idempotencyKey)
         var isThere = true
         if !onlyCreates, ifMatch == nil || (ifMatch == .any && !isRepeatable) {
-            isThere = try await ask(try lookFrame(target, id)).type == .success
+            isThere = try await exists(target, id)
             if !isThere && ifMatch != nil { throw Self.noSuchDocument }
         }
         let steps = PutStep.plan(ifMatch: ifMatch, onlyCreates: onlyCreates, isThere: isThere)
@@ -122,12 +121,11 @@ extension Exchange {
         return batch.frame()
     }
 
-    /// A read that only finds out whether the document exists.
-    private func lookFrame(_ target: Target, _ id: DocumentKey) throws(Problem) -> OutputBytes {
+    func exists(_ target: Target, _ id: DocumentKey) async throws(Problem) -> Bool {
         var read = NodeRequest(.read)
         read.add(target, self)
         read.add("key", id: id)
-        return read.frame()
+        return try await ask(read.frame()).type == .success
     }
 }
 
@@ -141,7 +139,7 @@ extension Problem {
     }
 
     /// Whether the `Idempotency-Key` was used for another write before.
-    fileprivate var isOfOtherRequest: Bool {
+    var isOfOtherRequest: Bool {
         code == ErrorCode.badRequest.rawValue && details.contains { $0.key == "field" && $0.value == "op_id" }
     }
 }
