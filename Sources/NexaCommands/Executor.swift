@@ -184,11 +184,6 @@ package final class Executor {
         try RequestFields.reading { () throws(WireError) in try fields.check(payload, as: type) }
     }
 
-    /// Refuses a field that the request accepts only in other cases.
-    func refuse(_ field: RequestField, _ condition: StaticString) throws(DocumentError) {
-        try RequestFields.reading { () throws(WireError) in try fields.refuse(field, condition) }
-    }
-
     @inline(never)
     private func describe(to task: PoolTask, _ session: Session) {
         let names = fields.requestedNames(session)

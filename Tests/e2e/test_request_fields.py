@@ -112,6 +112,34 @@ def test_a_request_reads_each_of_its_fields(link):
     assert unread == set()
 
 
+def test_a_field_is_refused_where_a_rule_of_the_table_says_so(link):
+    rules = [(request, rule) for request in TABLE.requests for rule in request.rules]
+    assert rules
+    for request, rule in rules:
+        payload = {**EXAMPLES[request.name], rule.field: True, rule.other: not rule.is_required}
+        error = link.ask(request.byte, payload).value
+        assert error["field"] == rule.field and f"'{rule.other}'" in error["error"], (request.name, error)
+
+
+def test_a_hint_must_name_an_index_whatever_the_plan(link):
+    by_id, change = {"filters": {"_id": "none"}}, {"updates": {"n": 1}}
+    payloads = {
+        "UPDATE": [{"key": "none", **change}],
+        "DELETE": [{"key": "none"}],
+        "UPDATE_BY_FILTER": [by_id | change, {"filters": {"n": 9}, "sort": "n", "start_after": "a", **change}],
+        "DELETE_BY_FILTER": [by_id],
+    }
+    for request in TABLE.requests:
+        if "hint" not in accepted(request) or request.open:
+            continue
+        example = {key: value for key, value in EXAMPLES[request.name].items() if key != "filters"}
+        for payload in payloads.get(request.name, [example, example | by_id] if request.field("filters") else [example]):
+            payload = {**payload, "collection": "articles"}
+            assert link.ask(request.byte, {**payload, "hint": "missing"}).value.get("field") == "hint", (request.name, payload)
+            assert link.ask(request.byte, {**payload, "hint": "none"}).type != wire.ERROR, (request.name, payload)
+    assert link.ask(wire.DELETE, {"collection": "articles", "key": "none", "hint": "title_text"}).type == wire.NOT_FOUND
+
+
 #: A valid value of each object that requests contain.
 OBJECTS = {
     "BatchOperation": {"op": "update", "key": "ann", "updates": {"n": 1}},
@@ -179,10 +207,11 @@ def test_a_write_goes_to_the_database_that_it_names_or_is_refused(link, name):
     assert link.ask(wire.COUNT, {"collection": name}).value == {"count": 2}
 
 
-def test_unsubscribe_keeps_the_collection_of_another_database(link, name):
+@pytest.mark.parametrize("names_collection", [True, False])
+def test_unsubscribe_keeps_the_collection_of_another_database(link, name, names_collection):
     for database in ("default", "other"):
         assert link.ask(wire.SUBSCRIBE_CHANGES, {"database": database, "collection": name, "heartbeat_ms": 0}).type == wire.SUCCESS
-    link.ask(wire.UNSUBSCRIBE_CHANGES, {"database": "default", "collection": name})
+    link.ask(wire.UNSUBSCRIBE_CHANGES, {"database": "default", "collection": name if names_collection else None})
     link.send(wire.CREATE, {"database": "other", "collection": name, "data": {}})
     [event] = [frame.value for frame in (link.recv(), link.recv()) if frame.type != wire.SUCCESS]
     assert event["ns"] == {"db": "other", "coll": name}
@@ -221,8 +250,8 @@ BODIES = {
     "NewDocument": [{"n": 1}],
     "DocumentBatch": [{"documents": [{}]}],
     "Batch": [{"operations": [{"op": "create", "collection": "articles", "data": {}}]}],
-    "UpdateByFilter": [{"filter": {}, "update": {"n": 1}}, {"filter": {}, "document": {}}],
-    "DeleteByFilter": [{"filter": {"_id": "none"}}],
+    "UpdateByFilter": [{"filter": {}, "update": {"n": 1}}, {"filter": {}, "document": {}, "return": "before"}],
+    "DeleteByFilter": [{"filter": {"_id": "none"}, "return": "before"}],
     "Query": [{}],
     "CountQuery": [{"filter": {"n": 1}}],
     "DistinctQuery": [{"field": "n"}],
@@ -313,9 +342,16 @@ def test_a_route_refuses_what_contradicts_another_part_of_the_request(node):
             ("POST", "/collections/users/query", {"deleted_at": None}, "deleted_at"),
             ("POST", "/collections/users/bulk?atomic=true", {"documents": [{}], "atomic": False}, "atomic"),
             ("POST", "/collections/items/explain?filter=%7B%7D", {"vector": [1, 0]}, "filter"),
-            ("POST", "/collections/items/explain", {"metric": "l2"}, "metric")]:
+            ("POST", "/collections/items/explain", {"metric": "l2"}, "metric"),
+            ("POST", "/collections/users/update", {"filter": {}, "update": {"n": 1}, "fields": ["n"]}, "fields"),
+            ("POST", "/collections/users/delete", {"filter": {}, "projection": ["n"], "return": "count"}, "fields")]:
         status, problem = api(method, path, body)
         assert (status, problem.get("parameter", problem.get("field"))) == (400, culprit), (path, body)
+
+
+def test_query_is_the_filter_of_an_explained_text_search(node):
+    for query, count in (({"_id": "ann"}, 1), ({"_id": "none"}, 0)):
+        assert Http(node)("POST", "/collections/articles/explain", {"text": "mug", "query": query})[1]["documents_returned"] == count
 
 
 def test_options_apply_in_the_url_and_in_the_body(node, name):

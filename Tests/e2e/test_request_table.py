@@ -50,6 +50,7 @@ def edit(path, old, new):
     ("requests/documents.toml", '"rev?"', '"revv?"', "READ: unknown shared field 'revv'; did you mean 'rev'?"),
     ("requests/documents.toml", '"rev?"', '"key?"', "READ: duplicate field 'key'"),
     ("requests/documents.toml", 'compact = ["collection", "key"]', 'compact = ["collection", "keys"]', "unknown positional field 'keys'"),
+    ("requests/documents.toml", "excludes.data", "excludes.date", "CREATE: unknown field 'date'; did you mean 'data'?"),
     ("requests/documents.toml", '"key": "ann"', '"key": 7', "READ: example.key must be key, not 7"),
     ("requests/documents.toml", '"NewDocument"', '"NewDocumnt"', "POST /collections/{collection}: unknown schema 'NewDocumnt'"),
     ("requests/documents.toml", "tag =", "tags =", "CREATE: http: unknown key 'tags'; did you mean 'tag'?"),

@@ -116,7 +116,7 @@ const (
 	commandCursorCredit Command = 0x2D
 	// commandSubscribeChanges opens a change stream.
 	commandSubscribeChanges Command = 0x30
-	// commandUnsubscribeChanges ends one subscription, those of a collection, or all.
+	// commandUnsubscribeChanges ends one subscription, those of a collection or database, or all.
 	commandUnsubscribeChanges Command = 0x31
 )
 

@@ -99,7 +99,8 @@ func WithMinScore(value float64) Option {
 	return Option{"min_score", value}
 }
 
-// WithEffort sets "effort". How much of a vector index is read: a level or a percentage.
+// WithEffort sets "effort". How much of a vector index is read: a level or a percentage. No effect
+// on an exact search.
 func WithEffort(value Effort) Option {
 	return Option{"effort", value}
 }

@@ -609,7 +609,7 @@ extension Request {
         return request
     }
 
-    /// Ends one subscription, those of a collection, or all.
+    /// Ends one subscription, those of a collection or database, or all.
     static func unsubscribeChanges(
         database: String? = nil, collection: String? = nil, subscription: Int? = nil
     ) -> Request {

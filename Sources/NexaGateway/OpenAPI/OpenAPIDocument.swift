@@ -295,7 +295,7 @@ package enum OpenAPIDocument {
         "databaseInPath":{"name":"database","in":"path","description":"A database.","schema":{"type":"string","pattern":"^[A-Za-z_][A-Za-z0-9_.-]{0,119}$"},"required":true},
         "id":{"name":"id","in":"path","description":"The document's `_id`, percent-encoded.","schema":{"type":"string","minLength":1,"maxLength":1024},"required":true},
         "collectionNamed":{"name":"collection","in":"query","description":"A collection.","schema":{"type":"string","pattern":"^[A-Za-z_][A-Za-z0-9_.-]{0,119}$"},"required":true},
-        "idType":{"name":"id_type","in":"query","description":"The type of the `_id` that the URL spells.","schema":{"type":"string","enum":["string","integer","uuid","objectId"],"default":"string"}},
+        "idType":{"name":"id_type","in":"query","description":"The type of the `_id` that the URL spells. Default: a string, unless only a document with another type of id has this text.","schema":{"type":"string","enum":["string","integer","uuid","objectId"]}},
         "idNamed":{"name":"id","in":"query","description":"The document's `_id`. Unlike a path segment, it can be `.` or `..`.","schema":{"type":"string","minLength":1,"maxLength":1024},"required":true},
         "indexName":{"name":"name","in":"path","description":"An index.","schema":{"type":"string","minLength":1},"required":true},
         "userName":{"name":"name","in":"path","description":"A user.","schema":{"type":"string","minLength":1},"required":true},

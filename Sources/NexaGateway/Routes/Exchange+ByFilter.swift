@@ -8,6 +8,10 @@ extension Exchange {
     func change(_ target: Target, _ type: MessageType) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
+        if let fields = map.value("fields"), fields != [0x80], try map.text("return") ?? "count" == "count" {
+            throw Problem(
+                .badRequest, "'fields' does not apply unless 'return' asks for the document", details: [.init("field", "fields")])
+        }
         var change = NodeRequest(type)
         change.add(target, self)
         change.add(map, renaming: ["update": "updates", "fields": "projection"])

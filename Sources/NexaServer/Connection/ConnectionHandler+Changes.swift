@@ -83,10 +83,10 @@ extension ConnectionHandler {
     func unsubscribe(_ target: SubscriptionTarget, requestID: UInt32?) {
         let named = subscriptions.filter { subscription in
             switch target {
-            case .all: true
             case .number(let number): subscription.number == number
-            case .collection(let name, let database):
-                subscription.filter.collection == name && (database == nil || subscription.filter.database == database)
+            case .scope(let database, let collection):
+                (database == nil || subscription.filter.database == database)
+                    && (collection == nil || subscription.filter.collection == collection)
             }
         }
         for subscription in named { remove(subscription) }
@@ -94,8 +94,8 @@ extension ConnectionHandler {
         let mark = output.beginFrame(.success, requestID: requestID)
         output.writeMapHeader(2)
         output.writeString("unsubscribed")
-        // Ending all subscriptions, or those of a collection, succeeds even if there are none. An
-        // unknown number does not.
+        // Ending all subscriptions, or those of a scope, succeeds even if there are none. An unknown
+        // number does not.
         if case .number = target { output.writeBool(!named.isEmpty) } else { output.writeBool(true) }
         output.writeString("message")
         output.writeString("Unsubscribed from change stream")

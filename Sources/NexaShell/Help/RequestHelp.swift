@@ -290,7 +290,7 @@ enum RequestHelp {
             upsert?: bool
                 Inserts a document if none matches.
             hint?: string
-                The name of the index to use, or none for a collection scan.
+                As in QUERY. With a filter for one _id it only has to name an index.
             updates?: object | array<object>
                 Fields to set, update operators or a pipeline.
             data?: document
@@ -298,7 +298,7 @@ enum RequestHelp {
             return?: string
                 count, or before or after to return the document.
             projection?: Projection
-                The fields to include or exclude.
+                The fields of the document that return asks for. No effect without one.
             many?: bool
                 Applies to all matches instead of the first.
             start_after?: key
@@ -326,11 +326,11 @@ enum RequestHelp {
             sort?: Sort
                 The sort order.
             hint?: string
-                The name of the index to use, or none for a collection scan.
+                As in QUERY. With a filter for one _id it only has to name an index.
             return?: string
                 count, or before to return the document.
             projection?: Projection
-                The fields to include or exclude.
+                The fields of the document that return asks for. No effect without one.
             many?: bool
                 Applies to all matches instead of the first.
             start_after?: key
@@ -392,7 +392,7 @@ enum RequestHelp {
             filters?: filter
                 A filter.
             hint?: string
-                The name of the index to use, or none for a collection scan.
+                As in QUERY. Without a filter it only has to name an index.
             collation?: Collation
                 How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
@@ -485,7 +485,8 @@ enum RequestHelp {
             min_score?: float
                 Omits results with a lower score.
             effort?: Effort | float
-                How much of a vector index is read: a level or a percentage.
+                How much of a vector index is read: a level or a percentage. No effect on
+                an exact search.
             exact?: bool
                 Compares all documents instead of using a vector index.
             rev?: bool
@@ -550,7 +551,8 @@ enum RequestHelp {
             metric?: Metric
                 The similarity metric.
             effort?: Effort | float
-                How much of a vector index is read: a level or a percentage.
+                How much of a vector index is read: a level or a percentage. No effect on
+                an exact search.
             exact?: bool
                 Compares all documents instead of using a vector index.
             weights?: FusionWeights
@@ -605,7 +607,8 @@ enum RequestHelp {
             min_score?: float
                 Omits results with a lower score.
             effort?: Effort | float
-                How much of a vector index is read: a level or a percentage.
+                How much of a vector index is read: a level or a percentage. No effect on
+                an exact search.
             exact?: bool
                 Compares all documents instead of using a vector index.
             text?: string
@@ -1003,7 +1006,8 @@ enum RequestHelp {
             collection?: string
                 Compacts only this collection.
             operation?: uint
-                Polls this compaction instead of starting one.
+                Polls this compaction instead of starting one. database and collection
+                then have no effect.
             Permission: admin.
             """#
         case "CONNECT":
@@ -1094,12 +1098,13 @@ enum RequestHelp {
         case "UNSUBSCRIBE_CHANGES":
             #"""
             UNSUBSCRIBE_CHANGES {}
-                Ends one subscription, those of a collection, or all. No event follows the
-                response.
+                Ends one subscription, those of a collection or database, or all. No event
+                follows the response.
             database?: string
-                The database.
+                Ends only subscriptions to this database or its collections. No effect
+                with subscription.
             collection?: string
-                The collection.
+                Ends only subscriptions to this collection.
             subscription?: uint
                 The id of the subscription.
             Permission: login.

@@ -22,7 +22,7 @@ extension MessageType {
             MessageRow("CREATE", .write, .loop, isWrite: true, compact: [.collection, .data], fields: [
                 .returning, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds, .createDatabase, .name
-            ], tolerated: [.rev, .includeVector, .atomic, .ordered])
+            ], tolerated: [.rev, .includeVector, .atomic, .ordered], rules: [FieldRule(.name, requires: .createDatabase), FieldRule(.data, excludes: .createDatabase)])
         case .read:
             MessageRow("READ", .read, .loop, compact: [.collection, .key], fields: [
                 .rev, .includeVector, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
@@ -52,12 +52,12 @@ extension MessageType {
             MessageRow("UPDATE_BY_FILTER", .write, .loop, isWrite: true, compact: [.collection, .filters, .updates], fields: [
                 .sort, .upsert, .hint, .data, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID,
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], tolerated: [.limit, .atomic], others: "collation")
+            ], tolerated: [.limit, .atomic], others: "collation", rules: [FieldRule(.atomic, excludes: .many)])
         case .deleteByFilter:
             MessageRow("DELETE_BY_FILTER", .write, .loop, isWrite: true, compact: [.collection, .filters], fields: [
                 .sort, .hint, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID, .database,
                 .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], tolerated: [.limit, .atomic], others: "collation")
+            ], tolerated: [.limit, .atomic], others: "collation", rules: [FieldRule(.atomic, excludes: .many)])
         case .query:
             MessageRow("QUERY", .read, .loop, compact: [.collection, .filters], fields: [
                 .sort, .limit, .skip, .projection, .hint, .page, .stream, .batchSize, .rev, .includeVector, .database,
@@ -159,7 +159,7 @@ extension MessageType {
             MessageRow("DROP_COLLECTION", .write, .pool, isWrite: true, fields: [
                 .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds, .name, .dropDatabase
-            ])
+            ], rules: [FieldRule(.collection, excludes: .dropDatabase)])
         case .collectionStats:
             MessageRow("COLLECTION_STATS", .read, .pool, fields: [
                 .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
@@ -240,7 +240,7 @@ extension MessageType {
         case .cancel:
             MessageRow("CANCEL", .login, .connection, fields: [
                 .stream, .requestID
-            ])
+            ], rules: [FieldRule(.requestID, excludes: .stream)])
         case .cursorCredit:
             MessageRow("CURSOR_CREDIT", .login, .connection, fields: [
                 .stream, .credit
@@ -252,7 +252,7 @@ extension MessageType {
         case .unsubscribeChanges:
             MessageRow("UNSUBSCRIBE_CHANGES", .login, .connection, fields: [
                 .database, .collection, .subscription
-            ])
+            ], rules: [FieldRule(.collection, excludes: .subscription)])
         case .queryToon:
             MessageRow("QUERY_TOON", .read, .pool, fields: [
                 .collection, .filters, .sort, .limit, .skip, .projection, .includeVector, .database, .after,

@@ -45,6 +45,10 @@ package struct MessageRow: Sendable {
     let fields: RequestFieldSet
     /// `fields`, and the indexed fields that it tolerates.
     let accepted: RequestFieldSet
+    /// Those of `accepted` that need no check of `rules`.
+    let unconditional: RequestFieldSet
+    /// Never freed, for the same reason that `others` is no array.
+    nonisolated(unsafe) let rules: UnsafeBufferPointer<FieldRule>
     /// The names of the fields that it accepts and that are not indexed, separated by spaces. An
     /// array would be retained by every thread that reads the row.
     let others: StaticString
@@ -56,7 +60,8 @@ package struct MessageRow: Sendable {
     ///   - fields: The other indexed fields that it takes.
     init(
         _ name: StaticString, _ need: Need, _ place: Place, isWrite: Bool = false, compact: [RequestField] = [],
-        fields: [RequestField] = [], tolerated: [RequestField] = [], others: StaticString = "", leniency: Leniency = .defaults
+        fields: [RequestField] = [], tolerated: [RequestField] = [], others: StaticString = "", rules: [FieldRule] = [],
+        leniency: Leniency = .defaults
     ) {
         self.name = name
         self.need = need
@@ -65,8 +70,13 @@ package struct MessageRow: Sendable {
         compactForm = CompactForm(compact)
         self.fields = RequestFieldSet(compact + fields)
         let defaults: [RequestField] = leniency == .strict ? [] : Self.defaults
-        accepted = RequestFieldSet(
-            leniency == .open ? RequestField.allCases : compact + fields + tolerated + Self.always + defaults)
+        let all = leniency == .open ? RequestField.allCases : compact + fields + tolerated + Self.always + defaults
+        let triggers = rules.map { $0.trigger(positional: compact) }
+        accepted = RequestFieldSet(all)
+        unconditional = RequestFieldSet(all.filter { !triggers.contains($0) })
+        let storage = UnsafeMutableBufferPointer<FieldRule>.allocate(capacity: rules.count)
+        _ = storage.initialize(fromContentsOf: rules)
+        self.rules = UnsafeBufferPointer(storage)
         self.others = others
         self.leniency = leniency
     }
@@ -105,7 +115,7 @@ package struct MessageTable: Sendable {
     package func takes(_ name: StaticString, in type: MessageType) -> Bool {
         row(of: type).others.hasWord(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
     }
-    func accepted(in type: MessageType) -> RequestFieldSet { rows[Int(type.rawValue)].accepted }
+    func unconditional(in type: MessageType) -> RequestFieldSet { rows[Int(type.rawValue)].unconditional }
     func row(of type: MessageType) -> MessageRow { rows[Int(type.rawValue)] }
     func compactForm(of type: MessageType) -> CompactForm { rows[Int(type.rawValue)].compactForm }
 }

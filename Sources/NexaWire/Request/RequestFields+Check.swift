@@ -2,8 +2,8 @@
 // docs/reference/protocol.md has the rules. Allocates only for the error.
 
 extension RequestFields {
-    /// Throws BAD_REQUEST for the first field that `type` does not accept, or that a synonym with
-    /// another value has overridden. `payload` is the one that was parsed.
+    /// Throws BAD_REQUEST for the first field that `type` does not accept, that a synonym with
+    /// another value has overridden, or that violates a rule. `payload` is the one that was parsed.
     @inline(never)
     package func check(_ payload: UnsafeRawBufferPointer, as type: MessageType) throws(WireError) {
         let row: MessageRow = messages.row(of: type)
@@ -21,13 +21,13 @@ extension RequestFields {
                 if field != .filters || !field.isNeutral(value) { throw Self.conflict(Self.text(name), field) }
             }
         }
+        for rule in row.rules where isSet(rule.field) && isSet(rule.other) != rule.isRequired {
+            let name = "\(rule.field.name)"
+            throw Self.error(name, "'\(name)' does not apply \(rule.isRequired ? "without" : "with") '\(rule.other.name)'")
+        }
     }
 
-    /// Throws BAD_REQUEST if the request has a field that its type accepts only in other cases.
-    package func refuse(_ field: RequestField, _ condition: StaticString) throws(WireError) {
-        guard let value = raw(field), !field.isNeutral(value) else { return }
-        throw Self.error("\(field.name)", "'\(field.name)' does not apply \(condition)")
-    }
+    private func isSet(_ field: RequestField) -> Bool { raw(field).map { $0[0] != 0xC2 } ?? false }
 
     private static func refusal(of name: String, _ field: RequestField? = nil, in type: MessageType) -> WireError {
         error(name, "\(type.name) takes no '\(name)'" + alternative(to: field, in: type))

@@ -22,7 +22,7 @@ extension RequestFields {
             guard acceptsCompact, head & 0xF0 == 0x90, scanArray(Int(head & 0x0F), type, payload, &position) else { return false }
         }
         takeDataForUpdates(type)
-        isIrregular = hasUnaccepted(in: type)
+        isIrregular = mayHaveUnaccepted(in: type)
         return position == payload.count
     }
 

@@ -26,8 +26,8 @@ public final class RequestFields {
     /// Bit n: the field with raw value n is present.
     @usableFromInline var present: UInt64 = 0
     @usableFromInline let slices: UnsafeMutablePointer<Slice>
-    /// The request has a field that its type does not accept, one that is not indexed, or one under
-    /// two names.
+    /// The request has a field that its type does not always accept, one that is not indexed, or one
+    /// under two names.
     @usableFromInline var isIrregular: Bool = false
     /// For `DocumentKey.key`.
     package let keyScratch: UnsafeMutableRawPointer = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8)
@@ -69,11 +69,11 @@ public final class RequestFields {
                 ? WireError(.badPayload, "The payload of \(type.name) must be an object") : error.wireError
         }
         takeDataForUpdates(type)
-        if hasUnaccepted(in: type) { isIrregular = true }
+        if mayHaveUnaccepted(in: type) { isIrregular = true }
     }
 
     @inline(__always)
-    func hasUnaccepted(in type: MessageType) -> Bool { present & ~messages.accepted(in: type).bits != 0 }
+    func mayHaveUnaccepted(in type: MessageType) -> Bool { present & ~messages.unconditional(in: type).bits != 0 }
 
     /// False: `check` would find nothing for the type that the request was parsed as.
     @inlinable @inline(__always)

@@ -6,7 +6,7 @@ import json
 import re
 from pathlib import Path
 
-from .model import Content, Definition, Fields, HTTPResponse, Message, Request, Route, Statement, Table, Type
+from .model import Content, Definition, Fields, HTTPResponse, Message, Request, Route, Rule, Statement, Table, Type
 from .schema import Parser, mismatch
 from .section import Section, unknown
 
@@ -15,7 +15,7 @@ PLACES = ("loop", "pool", "connection")
 SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "transactions", "vectors")
 REQUEST_KEYS = (
     "byte", "permission", "runs", "access", "help", "fields", "compact", "variants", "legacy_fields", "tolerated",
-    "strict", "open", "legacy", "response", "example", "returns", "shell", "http",
+    "requires", "excludes", "strict", "open", "legacy", "response", "example", "returns", "shell", "http",
 )
 ROUTE_KEYS = (
     "route", "id", "tag", "help", "notes", "parameters", "body", "synonyms", "tolerated", "responses", "errors", "public", "probe",
@@ -136,6 +136,10 @@ class Loader:
             variants=lists(section.section("variants")),
             legacy_fields=section.array("legacy_fields", str),
             tolerated={key: tolerated.get(key, str) for key in tolerated.values},
+            rules=tuple(
+                Rule(field, section.section(key).get(field, str), key == "requires")
+                for key in ("requires", "excludes") for field in section.section(key).values
+            ),
             strict=section.get("strict", bool, False),
             open=section.get("open", bool, False),
             legacy=section.get("legacy", bool, False),
@@ -154,10 +158,15 @@ class Loader:
         for name in (*request.compact, *(name for names in request.variants.values() for name in names)):
             if name not in own:
                 section.fail(unknown("positional field", name, own))
-        for name in request.compact + request.legacy_fields:
+        accepted = [*own, *request.legacy_fields, *request.tolerated]
+        in_rules = tuple(name for rule in request.rules for name in (rule.field, rule.other))
+        for name in in_rules:
+            if name not in accepted:
+                section.fail(unknown("field", name, accepted))
+        for name in request.compact + request.legacy_fields + in_rules:
             if name not in self.indexed:
                 section.fail(f"'{name}' must be in the index of fields.toml")
-        section.unique("field", [*own, *request.legacy_fields, *request.tolerated])
+        section.unique("field", accepted)
         if request.compact and (request.compact[0] != "collection" or len(request.compact) > COMPACT_MAX):
             section.fail(f"'compact' starts with collection and has at most {COMPACT_MAX} fields")
         if "op_id" in own and not request.is_write:

@@ -92,6 +92,15 @@ class Message:
 
 
 @dataclass(frozen=True)
+class Rule:
+    """`field` is refused without `other`, if that is required, and otherwise with it."""
+
+    field: str
+    other: str
+    is_required: bool
+
+
+@dataclass(frozen=True)
 class Request(Message):
     group: str
     permission: str
@@ -106,6 +115,7 @@ class Request(Message):
     legacy_fields: tuple[str, ...]
     #: Further fields that released clients send, and what becomes of each.
     tolerated: dict[str, str]
+    rules: tuple[Rule, ...]
     strict: bool
     open: bool
     legacy: bool

@@ -69,9 +69,9 @@ builder! {
     sort(Document) = "sort";
     /// Inserts a document if none matches.
     upsert(bool) = "upsert";
-    /// The name of the index to use, or `none` for a collection scan.
+    /// As in QUERY. With a filter for one `_id` it only has to name an index.
     hint(&str) = "hint";
-    /// The fields to include or exclude.
+    /// The fields of the document that `return` asks for. No effect without one.
     projection(Document) = "projection";
     /// Resumes after this key: the `next` of a response with `done: false`.
     start_after(impl serde::Serialize) = "start_after";
@@ -88,9 +88,9 @@ builder! {
     DeleteByFilter, write;
     /// The sort order.
     sort(Document) = "sort";
-    /// The name of the index to use, or `none` for a collection scan.
+    /// As in QUERY. With a filter for one `_id` it only has to name an index.
     hint(&str) = "hint";
-    /// The fields to include or exclude.
+    /// The fields of the document that `return` asks for. No effect without one.
     projection(Document) = "projection";
     /// Resumes after this key: the `next` of a response with `done: false`.
     start_after(impl serde::Serialize) = "start_after";
@@ -132,7 +132,7 @@ builder! {
     Count, read;
     /// A filter.
     filter(Document) = "filters";
-    /// The name of the index to use, or `none` for a collection scan.
+    /// As in QUERY. Without a filter it only has to name an index.
     hint(&str) = "hint";
     /// How strings are compared. Needs the feature `collation`.
     collation(Collation) = "collation";
@@ -187,7 +187,7 @@ builder! {
     metric(Metric) = "metric";
     /// Omits results with a lower score.
     min_score(f64) = "min_score";
-    /// How much of a vector index is read: a level or a percentage.
+    /// How much of a vector index is read: a level or a percentage. No effect on an exact search.
     effort(Effort) = "effort";
     /// Compares all documents instead of using a vector index.
     exact(bool) = "exact";
@@ -236,7 +236,7 @@ builder! {
     field(&str) = "field";
     /// The similarity metric.
     metric(Metric) = "metric";
-    /// How much of a vector index is read: a level or a percentage.
+    /// How much of a vector index is read: a level or a percentage. No effect on an exact search.
     effort(Effort) = "effort";
     /// Compares all documents instead of using a vector index.
     exact(bool) = "exact";

@@ -140,7 +140,6 @@ extension Executor {
 
     func dropCollection(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true {
-            if fields.has(.collection) { try refuse(.collection, "with 'drop_database'") }
             return try dropDatabase(&call, session, output)
         }
         // Elsewhere an empty name means the connection's database. Here it would drop a collection that nobody named.

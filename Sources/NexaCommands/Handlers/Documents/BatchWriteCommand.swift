@@ -13,7 +13,9 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         if !mayBlock && payload.count > Self.inlineBatchByteCountMax { throw .wouldBlock }
         try checkPressure()
-        if fields.has(.returning), try !fields.returnsID() { try refuse(.returning, "to a batch, which returns ids") }
+        if fields.raw(.returning) != nil, try !fields.returnsID() {
+            throw DocumentError.badField(.returning, "'return' does not apply to a batch, which returns ids")
+        }
         let missing: StaticString = "Missing 'collection' or 'documents' field"
         let operation = try fields.idempotencyKey()
         let items: BatchRequest.Items

@@ -16,6 +16,7 @@ extension Executor {
         let spec = try filterChangeSpec(call, session)
         let missing: StaticString = "Missing 'collection' field"
         if let collection = try collection(session, create: false, for: spec.operation, missing: missing) {
+            try fields.checkHint(collection)
             let change = try worker.makeFilterChange(collection, spec)
             if try change.changeNamed(worker) {
                 respond(change, collection, isDone: true, call, session, output)
@@ -77,7 +78,6 @@ extension Executor {
                 throw DocumentError.badField(.sort, "'many' does not support 'sort': it applies in key order")
             }
             if spec.answer != .none { throw DocumentError.badField(.returning, "'many' returns counts only") }
-            try refuse(.atomic, "with 'many', which changes each document by itself")
         }
         if let limit = try fields.count(.limit), spec.isMany || limit != 1 {
             throw DocumentError.badField(

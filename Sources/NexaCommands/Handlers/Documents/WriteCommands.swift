@@ -12,10 +12,8 @@ extension Executor {
     func create(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.createDatabase), try fields.flag(.createDatabase) == true {
             if !mayBlock { throw .wouldBlock }
-            try refuse(.data, "with 'create_database'")
             return try createDatabase(&call, session, output)
         }
-        if fields.has(.name) { try refuse(.name, "without 'create_database': a document's fields belong in 'data'") }
         let shape: DocumentShape? = try fields.returnedShape(session)
         try checkPressure()
         guard let data = try fields.mapBytes(.data) else {
@@ -46,9 +44,10 @@ extension Executor {
         try call.applyWriteConcern(fields, node)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
-        guard
-            let collection = try collection(
-                session, create: options.upserts, for: operation, missing: "Missing 'collection', 'key', or 'updates' field"),
+        let collection = try self.collection(
+            session, create: options.upserts, for: operation, missing: "Missing 'collection', 'key', or 'updates' field")
+        if let collection { try fields.checkHint(collection) }
+        guard let collection,
             let result = try worker.update(collection, key: key, updates: updates, options: options, operation: operation)
         else {
             respondNotFound(call, lsn: engine.appliedLSN, output)
@@ -65,10 +64,10 @@ extension Executor {
         try call.applyWriteConcern(fields, node)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
-        guard
-            let collection = try collection(
-                session, create: false, for: operation, missing: "Missing 'collection' or 'key' field"),
-            let lsn = try worker.delete(collection, key: key, options: options, operation: operation)
+        let collection = try self.collection(
+            session, create: false, for: operation, missing: "Missing 'collection' or 'key' field")
+        if let collection { try fields.checkHint(collection) }
+        guard let collection, let lsn = try worker.delete(collection, key: key, options: options, operation: operation)
         else {
             respondNotFound(call, lsn: engine.appliedLSN, output)
             return .responded(hold: engine.appliedLSN, commitCount: 0)

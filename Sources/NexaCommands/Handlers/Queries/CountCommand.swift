@@ -16,6 +16,7 @@ extension Executor {
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
+        try fields.checkHint(collection)
         // The kept count of documents may be newer than what a follower shows.
         if countsAll, let (count, lsn) = worker.documentCount(collection, at: spec.atLeast), lsn <= engine.shownLSN {
             respondToCount(count, at: lsn, collection, call, session, output)

@@ -20,10 +20,9 @@ package struct SubscriptionRequest: Sendable {
 
 /// Which subscriptions an UNSUBSCRIBE_CHANGES names.
 package enum SubscriptionTarget: Equatable, Sendable {
-    case all
     case number(UInt64)
-    /// Without a database, of any.
-    case collection(String, database: String?)
+    /// Nil: any.
+    case scope(database: String?, collection: String?)
 }
 
 /// Parses and validates SUBSCRIBE_CHANGES and UNSUBSCRIBE_CHANGES. The connection carries them out.
@@ -46,9 +45,9 @@ struct SubscriptionCommands {
 
     func unsubscribe() throws(DocumentError) -> Outcome {
         if let number = try fields.count(.subscription) { return .unsubscribe(.number(UInt64(number))) }
-        guard let name = try fields.text(.collection) else { return .unsubscribe(.all) }
+        let collection: String? = try fields.text(.collection).map { String(decoding: $0, as: UTF8.self) }
         let database: String? = try fields.text(.database).flatMap { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }
-        return .unsubscribe(.collection(String(decoding: name, as: UTF8.self), database: database))
+        return .unsubscribe(.scope(database: database, collection: collection))
     }
 
     private func changeFilter(_ session: Session) throws(DocumentError) -> ChangeFilter {

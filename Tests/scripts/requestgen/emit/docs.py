@@ -90,6 +90,8 @@ def section(request: Request) -> str:
         groups = groupby(request.tolerated, request.tolerated.__getitem__)
         rows = [(", ".join(f"`{name}`" for name in names), help) for help, names in groups]
         parts.append(markdown_table(("also accepted", "description"), rows))
+    if rules := [rule for rule in request.rules if not {rule.field, rule.other} & {*request.legacy_fields}]:
+        parts.append(" ".join(f"`{rule.field}` is refused {'without' if rule.is_required else 'with'} `{rule.other}`." for rule in rules))
     if isinstance(request.response, Type):
         parts.append(f"Response: {type_text(request.response)}.")
     elif request.response:

@@ -50,6 +50,10 @@ def row(table: Table, request: Request) -> str:
         arguments += f", tolerated: [{', '.join(tolerated)}]"
     if others := [name for name in (*names, *request.tolerated) if name not in table.indexed]:
         arguments += f', others: "{" ".join(others)}"'
+    if request.rules:
+        rules = [f"FieldRule(.{swift_name(rule.field)}, {'requires' if rule.is_required else 'excludes'}: .{swift_name(rule.other)})"
+                 for rule in request.rules]
+        arguments += f", rules: [{', '.join(rules)}]"
     if request.open or request.strict:
         arguments += f", leniency: .{'open' if request.open else 'strict'}"
     return f"        case .{swift_name(request.name)}:\n            MessageRow({arguments})"

@@ -373,7 +373,7 @@ class SubscribeChangesBuilder extends Builder {
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }
 
-/** Ends one subscription, those of a collection, or all. */
+/** Ends one subscription, those of a collection or database, or all. */
 class UnsubscribeChangesBuilder extends Builder {
   subscription(value) { this.writer.value('subscription', value); return this; }
 }

@@ -248,7 +248,7 @@ request_types! {
     SubscribeChanges = 0x30, Other, [
         "database" "collection" "operations" "resume_after" "after" "heartbeat_ms" "include_vector"
     ];
-    /// Ends one subscription, those of a collection, or all.
+    /// Ends one subscription, those of a collection or database, or all.
     UnsubscribeChanges = 0x31, Other, [
         "database" "collection" "subscription"
     ];

@@ -786,5 +786,5 @@ def subscribe_changes(options: SubscribeChangesOptions | None = None) -> Message
 
 
 def unsubscribe_changes(options: UnsubscribeChangesOptions | None = None) -> Message:
-    """Ends one subscription, those of a collection, or all."""
+    """Ends one subscription, those of a collection or database, or all."""
     return Request.UNSUBSCRIBE_CHANGES, (), options, ()

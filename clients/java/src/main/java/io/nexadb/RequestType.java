@@ -181,7 +181,7 @@ public enum RequestType {
     /** Opens a change stream. */
     SUBSCRIBE_CHANGES(0x30, Access.NONE, "",
             "database collection operations resume_after heartbeat_ms include_vector"),
-    /** Ends one subscription, those of a collection, or all. */
+    /** Ends one subscription, those of a collection or database, or all. */
     UNSUBSCRIBE_CHANGES(0x31, Access.NONE, "",
             "database collection subscription");
 

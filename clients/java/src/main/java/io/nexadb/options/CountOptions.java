@@ -7,7 +7,7 @@ public final class CountOptions extends Options {
     public CountOptions() {
     }
 
-    /** The name of the index to use, or {@code none} for a collection scan. */
+    /** As in QUERY. Without a filter it only has to name an index. */
     public CountOptions hint(String value) {
         set("hint", value);
         return this;

@@ -46,13 +46,17 @@ public final class HybridSearchOptions extends Options {
         return this;
     }
 
-    /** How much of a vector index is read: a level or a percentage. */
+    /**
+     * How much of a vector index is read: a level or a percentage. No effect on an exact search.
+     */
     public HybridSearchOptions effort(Effort value) {
         set("effort", value);
         return this;
     }
 
-    /** How much of a vector index is read: a level or a percentage. */
+    /**
+     * How much of a vector index is read: a level or a percentage. No effect on an exact search.
+     */
     public HybridSearchOptions effort(double value) {
         set("effort", value);
         return this;

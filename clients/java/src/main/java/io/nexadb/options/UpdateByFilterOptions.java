@@ -22,19 +22,19 @@ public final class UpdateByFilterOptions extends Options {
         return this;
     }
 
-    /** The name of the index to use, or {@code none} for a collection scan. */
+    /** As in QUERY. With a filter for one {@code _id} it only has to name an index. */
     public UpdateByFilterOptions hint(String value) {
         set("hint", value);
         return this;
     }
 
-    /** The fields to include or exclude. */
+    /** The fields of the document that {@code return} asks for. No effect without one. */
     public UpdateByFilterOptions projection(Map<String, ?> value) {
         set("projection", value);
         return this;
     }
 
-    /** The fields to include or exclude. */
+    /** The fields of the document that {@code return} asks for. No effect without one. */
     public UpdateByFilterOptions projection(List<String> value) {
         set("projection", value);
         return this;

@@ -45,13 +45,17 @@ public final class VectorSearchOptions extends Options {
         return this;
     }
 
-    /** How much of a vector index is read: a level or a percentage. */
+    /**
+     * How much of a vector index is read: a level or a percentage. No effect on an exact search.
+     */
     public VectorSearchOptions effort(Effort value) {
         set("effort", value);
         return this;
     }
 
-    /** How much of a vector index is read: a level or a percentage. */
+    /**
+     * How much of a vector index is read: a level or a percentage. No effect on an exact search.
+     */
     public VectorSearchOptions effort(double value) {
         set("effort", value);
         return this;
