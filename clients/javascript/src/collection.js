@@ -43,7 +43,7 @@ class Collection {
     checkOptions(options, readOptions, ['sort', 'projection', 'hint', 'collation', 'skip', 'limit', 'withRevision']);
     const { sort, projection, hint, collation, ...common } = options;
     const key = keyOf(filter);
-    if (key !== undefined && projection === undefined && collation === undefined) {
+    if (key !== undefined && projection === undefined && collation === undefined && hint === undefined) {
       checkFilter(filter);
       return this.#client.get(this.name, key, this.#with(common));
     }

@@ -61,7 +61,7 @@ export const plainText = (value) =>
  * @param {Json | undefined} id
  */
 export function idParameters(id) {
-  if (typeof id === "string") return { id, id_type: undefined };
+  if (typeof id === "string") return { id, id_type: "string" };
   const [uuid, objectId] = [unwrap(id, "$uuid"), unwrap(id, "$oid")];
   if (id instanceof JsonNumber) return { id: id.text, id_type: "integer" };
   return uuid ? { id: uuid, id_type: "uuid" } : objectId ? { id: objectId, id_type: "objectId" } : undefined;
