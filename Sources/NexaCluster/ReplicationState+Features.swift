@@ -35,7 +35,7 @@ extension ReplicationState {
             if kind == .ext, TypedValue(value) != nil { hasTypedValue = true }
             guard let name = value.textBytes, name.first == UInt8(ascii: "$"), name.count <= 11 else { continue }
             // A list is compared, and no member is stored unless an upsert takes the first.
-            if ["$in", "$nin"].contains(name.text), Self.listsReadings(reader) { try? reader.skipValue() }
+            if ["$in", "$nin"].contains(name.text), Self.listsRepresentations(reader) { try? reader.skipValue() }
             if ["$merge", "$out"].contains(name.text) { writes = true }
             if ["$convert", "$toDecimal", "$toObjectId", "$toUUID"].contains(name.text) { hasTypedValue = true }
         }
@@ -43,16 +43,16 @@ extension ReplicationState {
         try requireCurrentFormats(for: "A write with a decimal, a UUID, an ObjectId, a regular expression or $convert")
     }
 
-    /// Whether the next value is an array in which each typed value is a reading of a `TypedForm`, and
-    /// follows its conversion.
-    private static func listsReadings(_ reader: MessagePackReader) -> Bool {
+    /// Whether the next value is an array in which each typed value is a representation of a
+    /// `TypeWrapper`, and follows its conversion.
+    private static func listsRepresentations(_ reader: MessagePackReader) -> Bool {
         var reader = reader
         guard let count = try? reader.readArrayHeader(), count % 3 == 0 else { return false }
         return (0..<count / 3).allSatisfy { _ in
             guard let first = try? reader.readRawValue(), let typed = try? reader.readRawValue(),
                 let object = try? reader.readRawValue()
             else { return false }
-            return (first.kind == .string || first.kind == .float) && TypedForm.spells(object, typed)
+            return (first.kind == .string || first.kind == .float) && TypeWrapper.spells(object, typed)
         }
     }
 }

@@ -20,8 +20,8 @@ package struct FilterCompiler {
     /// The number of `$nor` around it.
     var norCount = 0
     var geoBudget = GeoBudget()
-    /// The members of `$in` that are further readings of a `TypedForm`.
-    private var extraReadingCount = 0
+    /// The members of `$in` that are further representations of a `TypeWrapper`.
+    private var extraRepresentationCount = 0
 
     init(limits: FilterLimits, elementName: UnsafeRawBufferPointer? = nil) {
         self.limits = limits
@@ -173,7 +173,7 @@ package struct FilterCompiler {
             case .size: try compileSize(name, path, &reader)
             case .all: try compileAll(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
-            case .readings: try compileReadings(name, path, &reader, depth: depth, bindsKey: bindsKey)
+            case .anyOf: try compileAnyOf(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
             case .geoWithin: try compileRegion(name, path, try value(&reader), intersects: false)
@@ -214,9 +214,10 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else {
             throw refuse(name, at: path, "needs an array of values")
         }
-        // The three readings of a `TypedForm` count as one value. A long list without them is refused unread.
-        let hasReadings = count > limits.memberCountMax / 3 && Self.beginsWithReadings(reader)
-        try checkMemberCount(adding: (hasReadings ? count / 3 : count) - extraReadingCount)
+        // The three representations of a `TypeWrapper` count as one value. A long list without them
+        // is refused unread.
+        let hasRepresentations = count > limits.memberCountMax / 3 && Self.beginsWithRepresentations(reader)
+        try checkMemberCount(adding: (hasRepresentations ? count / 3 : count) - extraRepresentationCount)
         var members: [UnsafeRawBufferPointer] = []
         var patterns: [UnsafeRawBufferPointer] = []
         members.reserveCapacity(count)
@@ -225,10 +226,10 @@ package struct FilterCompiler {
             if limits.refusesOperatorsInLists, MessagePackReader(member).nextKind == .map,
                 FilterCompiler.beginsWithOperator(member)
             {
-                guard limits.takesReadings, let typed = members.last, TypedForm.spells(member, typed) else {
+                guard limits.takesWrappers, let typed = members.last, TypeWrapper.spells(member, typed) else {
                     throw refuse(name, at: path, "cannot hold operators in its array")
                 }
-                extraReadingCount += 2
+                extraRepresentationCount += 2
             }
             if limits.refusesOperatorsInLists, member.kind == .ext, FilterCompiler.isRegex(member) {
                 patterns.append(member)
@@ -237,7 +238,7 @@ package struct FilterCompiler {
             members.append(member)
             noteComputedField(path.name, operand: member)
         }
-        try checkMemberCount(adding: count - extraReadingCount)
+        try checkMemberCount(adding: count - extraRepresentationCount)
         let alternatives = patterns.isEmpty ? nil : begin(NEXA_FILTER_OR)
         let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)

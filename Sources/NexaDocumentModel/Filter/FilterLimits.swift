@@ -13,10 +13,10 @@ package struct FilterLimits: Sendable {
     /// Whether `$in` and `$nin` refuse maps that begin with an operator. A client that sends one expects it to be executed.
     /// Without it, a regular expression in them is a value too.
     var refusesOperatorsInLists = true
-    /// Whether such a map may follow the typed value whose Extended JSON it is (`TypedForm`), and
-    /// `$readings` is known. Older versions refuse both, so a stored filter must not have them.
+    /// Whether such a map may follow the typed value whose Extended JSON it is (`TypeWrapper`), and
+    /// `$_anyOf` is known. Older versions refuse both, so a stored filter must not have them.
     /// There `$ne` also keeps their meaning, and excludes only its operand.
-    var takesReadings = true
+    var takesWrappers = true
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10
     /// Patterns of one filter. Each may take `patternMemoryMax`.
@@ -34,7 +34,7 @@ package struct FilterLimits: Sendable {
     /// For the filter of a partial index.
     package static let storedFilter: FilterLimits = {
         var limits = FilterLimits()
-        limits.takesReadings = false
+        limits.takesWrappers = false
         return limits
     }()
 

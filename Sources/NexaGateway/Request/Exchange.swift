@@ -126,7 +126,7 @@ struct Exchange: Sendable {
         return text.readableBytes == 0 ? nil : try await map(text)
     }
 
-    func map(_ text: ByteBuffer, with resolver: FormResolver = FormResolver(convertsData: false)) async throws(Problem)
+    func map(_ text: ByteBuffer, with resolver: WrapperResolver = WrapperResolver(convertsData: false)) async throws(Problem)
         -> RequestMap
     {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }

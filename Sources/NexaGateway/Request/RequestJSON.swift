@@ -17,8 +17,8 @@ struct RequestJSON: Sendable {
     /// Appends a body that is `role` to `output`. A leading byte order mark, which some Windows
     /// editors write, is ignored (RFC 8259, 8.1).
     func parse(
-        _ text: ByteBuffer, as role: FormResolver.Role = .data, _ extensions: JSONExtensions = [],
-        with resolver: FormResolver = FormResolver(convertsData: false), into output: OutputBytes
+        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = [],
+        with resolver: WrapperResolver = WrapperResolver(convertsData: false), into output: OutputBytes
     ) throws(Problem) {
         do throws(JSONError) {
             try text.readableBytesSpan.withUnsafeBytes { bytes throws(JSONError) in
@@ -31,19 +31,19 @@ struct RequestJSON: Sendable {
     }
 
     func parse(
-        _ text: ByteBuffer, as role: FormResolver.Role = .data, _ extensions: JSONExtensions = [],
-        with resolver: FormResolver = FormResolver(convertsData: false)
+        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = [],
+        with resolver: WrapperResolver = WrapperResolver(convertsData: false)
     ) throws(Problem) -> [UInt8] {
         let output = OutputBytes(capacity: text.readableBytes + 16)
         try parse(text, as: role, extensions, with: resolver, into: output)
         return Array(output.bytes)
     }
 
-    func parse(parameter: (name: String, text: String), as role: FormResolver.Role) throws(Problem) -> [UInt8] {
+    func parse(parameter: (name: String, text: String), as role: WrapperResolver.Role) throws(Problem) -> [UInt8] {
         let (text, output) = (Array(parameter.text.utf8), OutputBytes())
         do throws(JSONError) {
             try text.span.withUnsafeBytes { bytes throws(JSONError) in
-                try parse(bytes, role, [.mongoTypes, .deferredTypes], FormResolver(convertsData: true), output)
+                try parse(bytes, role, [.mongoTypes, .deferredTypes], WrapperResolver(convertsData: true), output)
             }
         } catch {
             throw Problem(error, of: "The parameter '\(parameter.name)'", text)
@@ -53,13 +53,13 @@ struct RequestJSON: Sendable {
 
     /// Only a text with Extended JSON that may stand in a condition is decoded.
     private func parse(
-        _ text: UnsafeRawBufferPointer, _ role: FormResolver.Role, _ extensions: JSONExtensions, _ resolver: FormResolver,
+        _ text: UnsafeRawBufferPointer, _ role: WrapperResolver.Role, _ extensions: JSONExtensions, _ resolver: WrapperResolver,
         _ output: OutputBytes
     ) throws(JSONError) {
         let start = output.byteCount
         guard try JSONParser.parse(text, into: output, extensions: keepsTypes ? .keptTypes : extensions) > 0 else { return }
         let parsed = UnsafeRawBufferPointer(rebasing: output.bytes[start...])
-        guard FormResolver.mayHaveConditions(parsed, as: role), let value = try? MessagePackValue(decoding: parsed) else {
+        guard WrapperResolver.mayHaveConditions(parsed, as: role), let value = try? MessagePackValue(decoding: parsed) else {
             return state.hasLostTypes.store(true, ordering: .relaxed)
         }
         var resolver = resolver

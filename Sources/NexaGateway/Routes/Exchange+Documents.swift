@@ -225,7 +225,7 @@ extension NodeRequest {
     }
 
     static func write(
-        document text: ByteBuffer, _ json: RequestJSON, as role: FormResolver.Role = .data, into output: OutputBytes
+        document text: ByteBuffer, _ json: RequestJSON, as role: WrapperResolver.Role = .data, into output: OutputBytes
     ) throws(Problem) {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         let start = output.byteCount

@@ -18,7 +18,7 @@ extension Exchange {
         let text = try await body()
         do throws(Problem) {
             return try await createIndex(
-                target, try await map(text, with: FormResolver(convertsData: false, storesFilters: true)))
+                target, try await map(text, with: WrapperResolver(convertsData: false, storesFilters: true)))
         } catch {
             // An index that was defined with the conversions of Extended JSON before is not a conflict.
             guard error.code == ErrorCode.conflict.rawValue, !json.keepsTypes else { throw error }

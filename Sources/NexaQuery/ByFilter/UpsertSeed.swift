@@ -8,7 +8,7 @@ import NexaWire
 ///     {"a": 1, "b.c": {"$eq": 2}, "n": {"$gt": 5}, "$and": [{"d": {"$in": [3]}}]}   ->   {"$set": {"a": 1, "b.c": 2, "d": 3}}
 ///
 /// An equality is implied if it is written as `$in`, `$all` or `$or` with a single value or branch.
-/// The readings of a `TypedForm` in `$in` are a single value, the first of them.
+/// The representations of a `TypeWrapper` in `$in` are a single value, the first of them.
 struct UpsertSeed {
     private struct Equality {
         let path: UnsafeRawBufferPointer
@@ -157,7 +157,7 @@ struct UpsertSeed {
                 !FilterCompiler.beginsWithOperator(value), !FilterCompiler.isRegex(value)
             {
                 fields.append(Equality(path: path, value: value, isImplied: true))
-            } else if walk.isNamed("$readings") {
+            } else if walk.isNamed("$_anyOf") {
                 for first in (ArrayAddition.elements(of: walk.value) ?? []).compactMap({ ArrayAddition.elements(of: $0)?.first })
                 {
                     collect(operators: first, on: path, isImplied: true, into: &fields)
@@ -166,13 +166,14 @@ struct UpsertSeed {
         }
     }
 
-    /// The first element of an array whose elements are all equal, or the readings of one value.
+    /// The first element of an array whose elements are all equal, or the representations of one
+    /// value.
     private static func onlyValue(of array: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         var reader = MessagePackReader(array)
         guard let count = try? reader.readArrayHeader(), count > 0, let first = try? reader.readRawValue() else { return nil }
         for _ in 1..<count {
             guard let other = try? reader.readRawValue(), valuesAreEqual(first, other) else {
-                return TypedForm.areReadings(array) ? first : nil
+                return TypeWrapper.areRepresentations(array) ? first : nil
             }
         }
         return first

@@ -17,8 +17,8 @@ extension KeyRange {
 }
 
 extension FilterBounds {
-    /// The longest list that is probed: the readings of a `TypedForm`, of which a collection usually
-    /// has one.
+    /// The longest list that is probed: the representations of a `TypeWrapper`, of which a
+    /// collection usually has one.
     private static let probedValueCountMax = 3
 
     /// Narrows each short `$in` to one value if an index shows that no match has the others. That

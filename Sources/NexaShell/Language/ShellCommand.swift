@@ -62,12 +62,12 @@ package enum ShellCommand: Equatable {
     /// TEXT_SEARCH, HYBRID_SEARCH or EXPLAIN of either, with the other fields of the request.
     case textSearch(MessageType, collection: String, fields: MessagePackValue)
     /// A command with Extended JSON that needs attention when it runs.
-    indirect case withForms(ShellCommand, StatementForms)
+    indirect case withWrappers(ShellCommand, StatementWrappers)
 
     package var isGet: Bool {
         switch self {
         case .get: true
-        case .withForms(let command, _): command.isGet
+        case .withWrappers(let command, _): command.isGet
         default: false
         }
     }

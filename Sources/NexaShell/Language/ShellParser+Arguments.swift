@@ -17,7 +17,7 @@ extension ShellParser {
             if scanner.take(")") { break }
             try scanner.expect(",", "or ')' in the arguments")
         }
-        arguments.values = try resolveForms(arguments.values, of: method, at: arguments.offset)
+        arguments.values = try resolveWrappers(arguments.values, of: method, at: arguments.offset)
         return arguments
     }
 

@@ -5,7 +5,7 @@ import NexaWire
 /// JavaScript: there are no variables, functions or operators.
 package struct ShellParser {
     var scanner: RelaxedJSON
-    var forms = StatementForms()
+    var wrappers = StatementWrappers()
     /// The statement creates an index, and has Extended JSON.
     var definesIndex = false
 
@@ -20,7 +20,7 @@ package struct ShellParser {
             parser.scanner.skipSpace()
             while parser.scanner.take(";") { parser.scanner.skipSpace() }
             if parser.scanner.isAtEnd { return commands }
-            commands.append(try keepsTypes ? parser.statement() : parser.statementWithForms())
+            commands.append(try keepsTypes ? parser.statement() : parser.statementWithWrappers())
             try parser.expectEnd()
         }
     }
@@ -62,7 +62,7 @@ package struct ShellParser {
             guard let type = MessageType.allCases.first(where: { $0.isRequest && $0 != .cursorCredit && $0.name == word }) else {
                 throw unknown("command", word, among: ShellWords.commands + ShellWords.messages, at: start)
             }
-            let payload = try resolveForms([try payload()], of: word, at: start)[0]
+            let payload = try resolveWrappers([try payload()], of: word, at: start)[0]
             try checkFields(payload, of: type, at: start)
             return .raw(type, payload)
         }

@@ -14,7 +14,7 @@ package struct RelaxedJSON {
     private var path: [String] = []
     /// Whether `{$oid: ...}` and its like keep their types.
     package var keepsTypes = false
-    /// Whether they otherwise remain maps, for a `FormResolver`, instead of being converted.
+    /// Whether they otherwise remain maps, for a `WrapperResolver`, instead of being converted.
     package var defersTypes = false
     private static let nestingMax = 100
 

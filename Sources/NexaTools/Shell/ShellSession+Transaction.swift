@@ -98,7 +98,7 @@ extension ShellSession {
     // MARK: Routing
 
     func reply(to type: MessageType, _ payload: MessagePackValue) throws -> Reply {
-        try route(type, forms.ids.isEmpty ? payload : try resolvingIDs(payload))
+        try route(type, wrappers.ids.isEmpty ? payload : try resolvingIDs(payload))
     }
 
     func route(_ type: MessageType, _ payload: MessagePackValue) throws -> Reply {

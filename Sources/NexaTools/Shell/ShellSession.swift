@@ -16,7 +16,7 @@ struct ShellSession {
     var isTimed = false
     /// See `--keep-types`.
     var keepsTypes = false
-    let forms = FormState()
+    let wrappers = WrapperState()
     /// The number of documents that a find shows if it has no limit; nil: all.
     let findLimit: Int64?
     /// The number of documents per page on a terminal.
@@ -75,7 +75,7 @@ struct ShellSession {
             Console.note("using \(name)")
         case .setting(let setting): try change(setting)
         case .script(let path): return try runScript(path)
-        case .withForms(let command, let found): return try run(command, with: found)
+        case .withWrappers(let command, let found): return try run(command, with: found)
         default:
             if results.wouldOverwrite, let collection = command.queriedCollection {
                 // Fails for a misspelt name, whose empty result would replace the file of `.output`.

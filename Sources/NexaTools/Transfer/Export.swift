@@ -108,7 +108,7 @@ struct Export: ParsableCommand {
     private func parsedFilter() throws -> (value: MessagePackValue, losesTypes: Bool)? {
         guard let filter else { return nil }
         let parsed = try Self.json(filter, "--filter", defersTypes: true)
-        var resolver = FormResolver(convertsData: true)
+        var resolver = WrapperResolver(convertsData: true)
         do { return (try resolver.resolve(parsed, as: .filter), resolver.losesTypes) } catch {
             throw ValidationError("--filter: \(error.message)")
         }
@@ -151,7 +151,7 @@ struct Export: ParsableCommand {
         if let ending = [".bz2", ".xz", ".lz4", ".zip", ".zstd", ".gzip"].first(where: file.lowercased().hasSuffix) {
             notes.append("warning: the file is not compressed: export compresses .gz and .zst, not \(ending)")
         }
-        if (try? parsedFilter())?.losesTypes == true { notes.append("warning: --filter: " + StatementForms.warning) }
+        if (try? parsedFilter())?.losesTypes == true { notes.append("warning: --filter: " + StatementWrappers.warning) }
         notes += summary.catalog.optionNotes("is not exported")
         if !summary.indexes.isEmpty {
             let statements: [String] = summary.indexes.map { CollectionCatalog.statement("CREATE_INDEX", $0) }

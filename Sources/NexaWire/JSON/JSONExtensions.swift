@@ -15,7 +15,7 @@ package struct JSONExtensions: OptionSet, Sendable {
     package static let mongoTypesInQueries = JSONExtensions(rawValue: 4)
     /// `mongoTypes` everywhere, and decimals, UUIDs, ObjectIds and regular expressions keep their types (`TypedValue`).
     package static let keptTypes = JSONExtensions(rawValue: 8)
-    /// `mongoTypes` leaves each `TypedForm` a map, for a `FormResolver`.
+    /// `mongoTypes` leaves each `TypeWrapper` a map, for a `WrapperResolver`.
     package static let deferredTypes = JSONExtensions(rawValue: 16)
 }
 

@@ -59,7 +59,7 @@ private struct FilterBoundsReader {
         let node = program.nodes[index]
         switch nexa_filter_op(node.op) {
         case NEXA_FILTER_AND: for child in children(of: index) { readNode(child, into: &bounds) }
-        case NEXA_FILTER_OR where node.operand != filterReadingsMark:
+        case NEXA_FILTER_OR where node.operand != filterAnyOfMark:
             bounds.unions.append(
                 children(of: index).map { child in
                     var branch = FilterBounds(collation: collation)
@@ -155,7 +155,7 @@ private struct FilterBoundsReader {
     private func values(of index: Int) -> (ValueRanges, FilterBounds.Condition.Certainty)? {
         let node = program.nodes[index]
         switch nexa_filter_op(node.op) {
-        case NEXA_FILTER_OR where node.operand == filterReadingsMark:
+        case NEXA_FILTER_OR where node.operand == filterAnyOfMark:
             let alternatives = children(of: index)
             let known = alternatives.compactMap(values(of:))
             guard known.count == alternatives.count else { return nil }

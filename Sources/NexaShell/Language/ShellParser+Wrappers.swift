@@ -1,7 +1,7 @@
 import NexaWire
 
-/// What became of the Extended JSON of a statement without `--keep-types`: see `FormResolver`.
-package struct StatementForms: Equatable {
+/// What became of the Extended JSON of a statement without `--keep-types`: see `WrapperResolver`.
+package struct StatementWrappers: Equatable {
     package static let warning =
         "Extended JSON such as $oid is converted to a string or a double; ObjectId(), UUID() and NumberDecimal() keep the type"
 
@@ -17,7 +17,7 @@ extension ShellParser {
     private static let methodsWithID: Set = ["put", "update", "updateOne", "delete", "deleteOne", "remove"]
 
     /// The roles of the leading arguments of a method. Those that follow are options.
-    private static func roles(of method: String) -> [FormResolver.Role] {
+    private static func roles(of method: String) -> [WrapperResolver.Role] {
         switch method {
         case "find", "findOne": [.filter, .expression]
         case "count", "countDocuments", "delete", "deleteOne", "deleteMany", "findOneAndDelete", "remove": [.filter]
@@ -30,42 +30,42 @@ extension ShellParser {
         }
     }
 
-    mutating func statementWithForms() throws(TextProblem) -> ShellCommand {
+    mutating func statementWithWrappers() throws(TextProblem) -> ShellCommand {
         let start = scanner.position
-        (forms, definesIndex, scanner.defersTypes) = (StatementForms(), false, true)
+        (wrappers, definesIndex, scanner.defersTypes) = (StatementWrappers(), false, true)
         let command = try statement()
         if definesIndex {
             var converting = self
             (converting.scanner.position, converting.scanner.defersTypes) = (start, false)
-            if let converted = try? converting.statement() { forms.convertedIndex = [converted] }
+            if let converted = try? converting.statement() { wrappers.convertedIndex = [converted] }
         }
-        return forms == StatementForms() ? command : .withForms(command, forms)
+        return wrappers == StatementWrappers() ? command : .withWrappers(command, wrappers)
     }
 
     /// Resolves the arguments of a method, or the payload of a message.
-    mutating func resolveForms(_ values: [MessagePackValue], of method: String, at offset: Int) throws(TextProblem)
+    mutating func resolveWrappers(_ values: [MessagePackValue], of method: String, at offset: Int) throws(TextProblem)
         -> [MessagePackValue]
     {
-        guard scanner.defersTypes, values.contains(where: TypedForm.occurs) else { return values }
+        guard scanner.defersTypes, values.contains(where: TypeWrapper.occurs) else { return values }
         definesIndex = ["createIndex", "ensureIndex", MessageType.createIndex.name].contains(method)
-        var (values, resolver) = (values, FormResolver(convertsData: true, storesFilters: definesIndex))
+        var (values, resolver) = (values, WrapperResolver(convertsData: true, storesFilters: definesIndex))
         resolver.typedIDs = []
         var roles = Self.roles(of: method)
         if let id = Self.id(in: values, of: method) { (values[0], roles) = (id, [.id] + roles.dropFirst()) }
         do throws(JSONError) {
             for index in values.indices {
-                let other: FormResolver.Role = method == "aggregate" ? .expression : .request
+                let other: WrapperResolver.Role = method == "aggregate" ? .expression : .request
                 values[index] = try resolver.resolve(values[index], as: index < roles.count ? roles[index] : other)
             }
         } catch {
             throw scanner.problem(error.message, at: offset)
         }
-        if resolver.losesTypes { forms.losesTypes = true }
-        forms.ids.formUnion(resolver.typedIDs ?? [])
+        if resolver.losesTypes { wrappers.losesTypes = true }
+        wrappers.ids.formUnion(resolver.typedIDs ?? [])
         return values
     }
 
-    /// The form in the first argument, if the call is for one document by its id.
+    /// The wrapper in the first argument, if the call is for one document by its id.
     private static func id(in values: [MessagePackValue], of method: String) -> MessagePackValue? {
         var id = values[0]
         if methodsWithID.contains(method) {
@@ -73,6 +73,6 @@ extension ShellParser {
         } else if method != "get" && method != "findOne" {
             return .none
         }
-        return TypedForm(id)?.key == nil ? .none : id
+        return TypeWrapper(id)?.key == nil ? .none : id
     }
 }

@@ -1,16 +1,16 @@
-// Filters in which a form matches each of its readings:
+// Filters in which a wrapper matches each of its representations:
 //
 //     {a: F}, {a: {$eq: F}}     {a: {$in: [converted, typed, F]}}, and $ne likewise with $nin
-//     {a: {$gt: F}}             {a: {$readings: [[{$gt: converted}, {$gt: typed}]]}}
+//     {a: {$gt: F}}             {a: {$_anyOf: [[{$gt: converted}, {$gt: typed}]]}}
 
-extension FormResolver {
+extension WrapperResolver {
     private typealias Entry = MessagePackValue.Entry
 
     /// A filter, or an array of filters.
     mutating func filter(_ filter: MessagePackValue) throws(JSONError) -> MessagePackValue {
-        guard TypedForm.occurs(in: filter) else { return filter }
+        guard TypeWrapper.occurs(in: filter) else { return filter }
         if filter.arrayValue != nil { return try filter.mapChildren { each throws(JSONError) in try self.filter(each) } }
-        guard TypedForm(filter) == nil else { return try data(filter) }
+        guard TypeWrapper(filter) == nil else { return try data(filter) }
         hasConditions = true
         return try filter.mapValues { name, operand throws(JSONError) in
             if ["$and", "$or", "$nor"].contains(name) { return try self.filter(operand) }
@@ -27,11 +27,11 @@ extension FormResolver {
 
     /// The condition on a field: operators, or a value that is short for one.
     private mutating func condition(_ condition: MessagePackValue) throws(JSONError) -> MessagePackValue {
-        guard TypedForm.occurs(in: condition) else { return condition }
-        if let form = TypedForm(condition), form.isRegex { return form.typed.value }
+        guard TypeWrapper.occurs(in: condition) else { return condition }
+        if let wrapper = TypeWrapper(condition), wrapper.isRegex { return wrapper.typed.value }
         let entries = Self.hasOperators(condition) ? condition.mapValue ?? [] : [Entry("$eq", condition)]
         var result: [Entry] = []
-        // Conjunctive normal form, for what has no room in `result`.
+        // Conjunctive normal wrapper, for what has no room in `result`.
         var clauses: [[Entry]] = []
         func add(_ name: String, _ operand: MessagePackValue, replacing original: Entry) {
             let isTaken = original.key != .string(name) && entries.contains { $0.key == .string(name) }
@@ -39,23 +39,23 @@ extension FormResolver {
         }
         for entry in entries {
             var operand = entry.value
-            let (name, form) = (entry.key.stringValue ?? "", TypedForm(operand))
+            let (name, wrapper) = (entry.key.stringValue ?? "", TypeWrapper(operand))
             switch name {
-            case _ where !TypedForm.occurs(in: operand): break
+            case _ where !TypeWrapper.occurs(in: operand): break
             case "$eq" where Self.isMember(operand), "$ne" where Self.isMember(operand):
                 add(name == "$eq" ? "$in" : "$nin", members([operand]), replacing: entry)
                 continue
             case "$eq":
-                clauses.append(TypedForm.readings(of: operand).map { Entry(name, $0) })
+                clauses.append(TypeWrapper.representations(of: operand).map { Entry(name, $0) })
                 continue
             case "$ne":
-                clauses += TypedForm.readings(of: operand).map { [Entry("$not", ["$eq": $0])] }
+                clauses += TypeWrapper.representations(of: operand).map { [Entry("$not", ["$eq": $0])] }
                 continue
             case "$gt", "$gte", "$lt", "$lte":
-                guard let form, storesFilters || form.equalsConversion,
-                    let bound = form.bound(isLower: name == "$gte" || name == "$lt")
+                guard let wrapper, storesFilters || wrapper.equalsConversion,
+                    let bound = wrapper.bound(isLower: name == "$gte" || name == "$lt")
                 else {
-                    clauses.append([.converted, .typed].map { Entry(name, TypedForm.resolving(operand, as: $0)) })
+                    clauses.append([.converted, .typed].map { Entry(name, TypeWrapper.resolving(operand, as: $0)) })
                     continue
                 }
                 operand = bound
@@ -65,31 +65,33 @@ extension FormResolver {
             case "$all": operand = try operand.mapChildren { member throws(JSONError) in try self.condition(member) }
             case "$in", "$nin": operand = operand.arrayValue.map(members) ?? operand
             case "$not" where Self.hasOperators(operand): operand = try self.condition(operand)
-            case "$not", "$regex": operand = TypedForm.resolving(operand, as: .typed)
+            case "$not", "$regex": operand = TypeWrapper.resolving(operand, as: .typed)
             case "$elemMatch": operand = try elementCondition(operand)
             // Coordinates, distances and divisors.
-            default: operand = TypedForm.resolving(operand, as: .converted)
+            default: operand = TypeWrapper.resolving(operand, as: .converted)
             }
             result.append(Entry(key: entry.key, value: operand))
         }
         guard !clauses.isEmpty else { return .map(result) }
         if storesFilters { return try data(condition) }
-        return .map(result + [Entry("$readings", .array(clauses.map { .array($0.map { .map([$0]) }) }))])
+        return .map(result + [Entry("$_anyOf", .array(clauses.map { .array($0.map { .map([$0]) }) }))])
     }
 
     /// The operand of `$in` or `$nin`, in which a regular expression is a pattern.
     private func members(_ values: [MessagePackValue]) -> MessagePackValue {
         .array(
             values.distinct().flatMap { value -> [MessagePackValue] in
-                guard let form = TypedForm(value) else { return TypedForm.readings(of: value) }
-                return form.isRegex ? [form.typed.value] : form.readings.dropLast(storesFilters ? 1 : 0)
+                guard let wrapper = TypeWrapper(value) else { return TypeWrapper.representations(of: value) }
+                return wrapper.isRegex ? [wrapper.typed.value] : wrapper.representations.dropLast(storesFilters ? 1 : 0)
             })
     }
 
     /// Whether `$in` compares with the value as `$eq` does.
-    private static func isMember(_ value: MessagePackValue) -> Bool { TypedForm(value)?.isRegex != true && !hasOperators(value) }
+    private static func isMember(_ value: MessagePackValue) -> Bool {
+        TypeWrapper(value)?.isRegex != true && !hasOperators(value)
+    }
 
     private static func hasOperators(_ value: MessagePackValue) -> Bool {
-        value.mapValue?.contains { $0.key.stringValue?.hasPrefix("$") == true } == true && TypedForm(value) == nil
+        value.mapValue?.contains { $0.key.stringValue?.hasPrefix("$") == true } == true && TypeWrapper(value) == nil
     }
 }

@@ -2,28 +2,29 @@ import CSupport
 import NexaWire
 
 /// The operand of an OR node whose children are comparisons on the node's own path.
-package let filterReadingsMark: UInt32 = 1
+package let filterAnyOfMark: UInt32 = 1
 
 extension FilterCompiler {
-    /// `$readings`, which `FormResolver` writes: an array of clauses that all have to hold. A clause is
-    /// an array of one map of operators, or of several comparisons of which one has to hold.
-    mutating func compileReadings(
+    /// `$_anyOf`, which `WrapperResolver` writes: an array of clauses that all have to hold. A
+    /// clause is an array of one map of operators, or of several comparisons of which one has to
+    /// hold.
+    mutating func compileAnyOf(
         _ name: UnsafeRawBufferPointer, _ path: FilterPath, _ reader: inout MessagePackReader, depth: Int, bindsKey: Bool
     ) throws(DocumentError) {
-        guard limits.takesReadings, let clauseCount = try? reader.readArrayHeader() else { throw malformedReadings(name, path) }
+        guard limits.takesWrappers, let clauseCount = try? reader.readArrayHeader() else { throw malformedAnyOf(name, path) }
         for _ in 0..<clauseCount {
-            guard let count = try? reader.readArrayHeader(), count > 0 else { throw malformedReadings(name, path) }
+            guard let count = try? reader.readArrayHeader(), count > 0 else { throw malformedAnyOf(name, path) }
             if count == 1 {
                 try compileOperators(path, &reader, depth: depth + 1, bindsKey: bindsKey)
                 continue
             }
             let node = begin(NEXA_FILTER_OR, path)
-            program.nodes[node].operand = filterReadingsMark
+            program.nodes[node].operand = filterAnyOfMark
             var bounds: [(op: nexa_filter_op, operand: UnsafeRawBufferPointer)] = []
             for _ in 0..<count {
                 try checkNodeCount()
                 guard (try? reader.readMapHeader()) == 1, let op = Self.comparisons[try key(&reader).text] else {
-                    throw malformedReadings(name, path)
+                    throw malformedAnyOf(name, path)
                 }
                 let operand = try value(&reader)
                 try compileComparison(op, path, operand, bindsKey: false)
@@ -54,7 +55,7 @@ extension FilterCompiler {
     /// excluded too.
     mutating func compileExclusion(_ path: FilterPath, _ operand: UnsafeRawBufferPointer) throws(DocumentError) {
         try compileInequality(path, operand)
-        guard limits.takesReadings, Self.beginsWithOperator(operand), let spelled = Self.value(spelledBy: operand) else { return }
+        guard limits.takesWrappers, Self.beginsWithOperator(operand), let spelled = Self.value(spelledBy: operand) else { return }
         try spelled.span.withUnsafeBytes { value throws(DocumentError) in try compileInequality(path, value) }
     }
 
@@ -64,8 +65,9 @@ extension FilterCompiler {
         end(node)
     }
 
-    /// Whether the third of the next values is a map, as the last reading of a `TypedForm` is.
-    static func beginsWithReadings(_ reader: MessagePackReader) -> Bool {
+    /// Whether the third of the next values is a map, as the last representation of a `TypeWrapper`
+    /// is.
+    static func beginsWithRepresentations(_ reader: MessagePackReader) -> Bool {
         var reader = reader
         return (try? reader.skipValue()) != nil && (try? reader.skipValue()) != nil && reader.nextKind == .map
     }
@@ -85,7 +87,7 @@ extension FilterCompiler {
         "$eq": NEXA_FILTER_EQ, "$gt": NEXA_FILTER_GT, "$gte": NEXA_FILTER_GTE, "$lt": NEXA_FILTER_LT, "$lte": NEXA_FILTER_LTE,
     ]
 
-    private func malformedReadings(_ name: UnsafeRawBufferPointer, _ path: FilterPath) -> DocumentError {
+    private func malformedAnyOf(_ name: UnsafeRawBufferPointer, _ path: FilterPath) -> DocumentError {
         refuse(name, at: path, "needs an array of arrays of comparisons, and cannot be stored")
     }
 }

@@ -1,18 +1,18 @@
-/// Resolves the `TypedForm`s of a request from HTTP or a tool that does not keep types.
+/// Resolves the `TypeWrapper`s of a request from HTTP or a tool that does not keep types.
 ///
-/// In a condition a form matches each of its readings. Anywhere else it has one meaning, the one that
-/// released programs rely on; that loses the type, which `losesTypes` reports.
-package struct FormResolver: Sendable {
+/// In a condition a wrapper matches each of its representations. Anywhere else it has one meaning,
+/// the one that released programs rely on; that loses the type, which `losesTypes` reports.
+package struct WrapperResolver: Sendable {
     /// What a value is in its request.
     package enum Role: Sendable { case request, filter, update, expression, data, id, replacement }
 
-    /// Whether forms in documents and updates are converted. Otherwise they remain objects.
+    /// Whether wrappers in documents and updates are converted. Otherwise they remain objects.
     var convertsData: Bool
     /// Filters are for a partial index. Every member of a cluster compiles those, and older versions
-    /// refuse `$readings`, and an object with a `$` in `$in`.
+    /// refuse `$_anyOf`, and an object with a `$` in `$in`.
     let storesFilters: Bool
-    /// If not nil, a form that names one document becomes its typed value and is added here, for a
-    /// caller that can look up which of the two ids exists.
+    /// If not nil, a wrapper that names one document becomes its typed value and is added here, for
+    /// a caller that can look up which of the two ids exists.
     package var typedIDs: Set<DocumentKey>?
     var hasConditions = false
     var hasLostTypes = false
@@ -22,7 +22,8 @@ package struct FormResolver: Sendable {
         (self.convertsData, self.storesFilters) = (convertsData, storesFilters)
     }
 
-    /// Whether a form was taken as something else than its typed value. An upsert inserts conversions.
+    /// Whether a wrapper was taken as something else than its typed value. An upsert inserts
+    /// conversions.
     package var losesTypes: Bool { hasLostTypes || (upserts && hasConditions) }
 
     package mutating func resolve(_ value: MessagePackValue, as role: Role) throws(JSONError) -> MessagePackValue {
@@ -33,7 +34,7 @@ package struct FormResolver: Sendable {
         case .expression: try expression(value)
         case .data: try data(value)
         case .id: try id(value)
-        case .replacement where TypedForm(value) == nil:
+        case .replacement where TypeWrapper(value) == nil:
             try value.mapValues { name, field throws(JSONError) in try self.field(name, field, of: value) }
         case .replacement: try data(value)
         }
@@ -47,12 +48,12 @@ package struct FormResolver: Sendable {
     }
 
     private mutating func id(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
-        guard typedIDs != nil, let key = TypedForm(value)?.key else { return try data(value) }
+        guard typedIDs != nil, let key = TypeWrapper(value)?.key else { return try data(value) }
         typedIDs?.insert(key)
         return key.value
     }
 
-    /// False if all forms in `value` are data, which saves decoding a large batch of documents.
+    /// False if all wrappers in `value` are data, which saves decoding a large batch of documents.
     package static func mayHaveConditions(_ value: UnsafeRawBufferPointer, as role: Role) -> Bool {
         guard role == .request, let operations = findValue("operations", in: value) else { return role != .data }
         var reader = MessagePackReader(operations)
@@ -65,7 +66,7 @@ package struct FormResolver: Sendable {
     /// The fields of the protocol, of HTTP bodies and of the shell's options.
     private mutating func request(_ request: MessagePackValue) throws(JSONError) -> MessagePackValue {
         if request.arrayValue != nil { return try request.mapChildren { each throws(JSONError) in try self.request(each) } }
-        if TypedForm(request) != nil { return try data(request) }
+        if TypeWrapper(request) != nil { return try data(request) }
         if request["upsert"] == true { upserts = true }
         return try request.mapValues { name, value throws(JSONError) in
             switch name {
@@ -93,22 +94,22 @@ package struct FormResolver: Sendable {
     }
 
     mutating func data(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
-        guard let form = TypedForm(value) else {
-            if TypedForm.read(value, MongoTypes.namesType) == true { hasLostTypes = true }
+        guard let wrapper = TypeWrapper(value) else {
+            if TypeWrapper.read(value, MongoTypes.namesType) == true { hasLostTypes = true }
             return try value.mapChildren { each throws(JSONError) in try data(each) }
         }
         hasLostTypes = true
-        return convertsData ? try form.conversion() : value
+        return convertsData ? try wrapper.conversion() : value
     }
 
     private mutating func update(_ update: MessagePackValue) throws(JSONError) -> MessagePackValue {
         if update.arrayValue != nil { return try expression(update) }
-        if TypedForm(update) != nil { return try data(update) }
+        if TypeWrapper(update) != nil { return try data(update) }
         return try update.mapValues { name, operand throws(JSONError) in
             switch name {
             case "$arrayFilters": try resolve(operand, as: .filter)
             case "$pull": try operand.mapChildren { each throws(JSONError) in try elementCondition(each) }
-            case "$pullAll": operand.mapChildren { $0.arrayValue.map { .array($0.flatMap(TypedForm.readings)) } ?? $0 }
+            case "$pullAll": operand.mapChildren { $0.arrayValue.map { .array($0.flatMap(TypeWrapper.representations)) } ?? $0 }
             case "$set", "$setOnInsert": try resolve(operand, as: .replacement)
             default: try field(name, operand, of: update)
             }
@@ -118,30 +119,30 @@ package struct FormResolver: Sendable {
     private mutating func schema(_ schema: MessagePackValue) throws(JSONError) -> MessagePackValue {
         if schema.arrayValue != nil { return try schema.mapChildren { each throws(JSONError) in try self.schema(each) } }
         return try schema.mapValues { keyword, value throws(JSONError) in
-            if keyword == "enum", let members = value.arrayValue, TypedForm.occurs(in: value) {
+            if keyword == "enum", let members = value.arrayValue, TypeWrapper.occurs(in: value) {
                 return .array(members.flatMap(enumMembers).distinct())
             }
-            guard let form = TypedForm(value) else { return try self.schema(value) }
+            guard let wrapper = TypeWrapper(value) else { return try self.schema(value) }
             let isLower = keyword == "minimum" ? schema["exclusiveMinimum"] != true : schema["exclusiveMaximum"] == true
-            guard let bound = form.bound(isLower: isLower) else { return try data(value) }
-            return keyword == "multipleOf" ? form.typed.value : bound
+            guard let bound = wrapper.bound(isLower: isLower) else { return try data(value) }
+            return keyword == "multipleOf" ? wrapper.typed.value : bound
         }
     }
 
     /// The members of `enum` have to differ in value, which the decimal 2.5 and its double do not.
     /// The object is one of them only where documents keep it.
     private func enumMembers(_ value: MessagePackValue) -> [MessagePackValue] {
-        var readings = TypedForm.readings(of: value)
-        guard readings.count == 3 else { return readings }
-        if convertsData { readings.removeLast() }
-        if TypedForm.compare(readings[0], readings[1]) == 0 { readings.remove(at: 1) }
-        return readings
+        var representations = TypeWrapper.representations(of: value)
+        guard representations.count == 3 else { return representations }
+        if convertsData { representations.removeLast() }
+        if TypeWrapper.compare(representations[0], representations[1]) == 0 { representations.remove(at: 1) }
+        return representations
     }
 
     // MARK: Pipelines and expressions
 
     mutating func expression(_ value: MessagePackValue) throws(JSONError) -> MessagePackValue {
-        if TypedForm(value) != nil { return try data(value) }
+        if TypeWrapper(value) != nil { return try data(value) }
         if value.arrayValue != nil { return try value.mapChildren { each throws(JSONError) in try expression(each) } }
         if let entries = value.mapValue, entries.count == 1, let name = entries[0].key.stringValue,
             let operands = entries[0].value.arrayValue, operands.count == 2, let rewritten = try comparison(name, operands)
@@ -163,15 +164,18 @@ package struct FormResolver: Sendable {
         }
     }
 
-    /// A comparison with a constant that contains a form; nil for any other expression.
+    /// A comparison with a constant that contains a wrapper; nil for any other expression.
     private mutating func comparison(_ name: String, _ operands: [MessagePackValue]) throws(JSONError) -> MessagePackValue? {
         guard ["$eq", "$ne", "$in", "$gt", "$gte", "$lt", "$lte", "$cmp"].contains(name) else { return .none }
         func call(_ name: String, _ operands: [MessagePackValue]) -> MessagePackValue { .map([.init(name, .array(operands))]) }
-        func literals(_ value: MessagePackValue) -> [MessagePackValue] { TypedForm.readings(of: value).map { ["$literal": $0] } }
+        func literals(_ value: MessagePackValue) -> [MessagePackValue] {
+            TypeWrapper.representations(of: value).map { ["$literal": $0] }
+        }
         let constants = operands.map(Self.constant)
         if name == "$in", constants[0] == .none {
             if let members = constants[1]?.arrayValue {
-                return call(name, [try expression(operands[0]), ["$literal": .array(members.flatMap(TypedForm.readings))]])
+                return call(
+                    name, [try expression(operands[0]), ["$literal": .array(members.flatMap(TypeWrapper.representations))]])
             }
             guard let members = operands[1].arrayValue else { return .none }
             var all: [MessagePackValue] = []
@@ -190,13 +194,13 @@ package struct FormResolver: Sendable {
         case "$ne": result = call("$not", [call("$in", [other, .array(literals(value))])])
         case "$in": result = call("$or", literals(value).map { call(name, [$0, other]) })
         default:
-            guard let form = TypedForm(value) else { return .none }
-            func compare(_ operand: MessagePackValue, with reading: TypedForm.Reading) -> MessagePackValue {
-                let bound: MessagePackValue = ["$literal": form.value(reading)]
+            guard let wrapper = TypeWrapper(value) else { return .none }
+            func compare(_ operand: MessagePackValue, with representation: TypeWrapper.Representation) -> MessagePackValue {
+                let bound: MessagePackValue = ["$literal": wrapper.value(representation)]
                 return call(name, side == 0 ? [bound, operand] : [operand, bound])
             }
-            let type: MessagePackValue = if case .uuid = form.typed { "uuid" } else { .string("\(form.typed.typeName)") }
-            if form.key != nil {
+            let type: MessagePackValue = if case .uuid = wrapper.typed { "uuid" } else { .string("\(wrapper.typed.typeName)") }
+            if wrapper.key != nil {
                 result = compare(["$convert": ["input": other, "to": type, "onError": other, "onNull": other]], with: .typed)
             } else {
                 let isTyped = call("$eq", [["$type": [other]], type])
@@ -206,15 +210,15 @@ package struct FormResolver: Sendable {
         return ["$let": ["vars": ["operand": try expression(operands[1 - side])], "in": result]]
     }
 
-    /// The value of an expression without fields, variables or operators, if it contains a form.
+    /// The value of an expression without fields, variables or operators, if it contains a wrapper.
     private static func constant(_ expression: MessagePackValue) -> MessagePackValue? {
         func isConstant(_ value: MessagePackValue) -> Bool {
-            if let entries = value.mapValue, TypedForm(value) == nil {
+            if let entries = value.mapValue, TypeWrapper(value) == nil {
                 return entries.allSatisfy { isConstant($0.key) && isConstant($0.value) }
             }
             return value.arrayValue?.allSatisfy(isConstant) ?? (value.stringValue?.hasPrefix("$") != true)
         }
         guard let value = isConstant(expression) ? expression : expression["$literal"] else { return .none }
-        return TypedForm.occurs(in: value) ? value : .none
+        return TypeWrapper.occurs(in: value) ? value : .none
     }
 }

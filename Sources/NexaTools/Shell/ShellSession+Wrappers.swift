@@ -5,16 +5,16 @@ import NexaWire
 /// Statements with Extended JSON, without `--keep-types`.
 extension ShellSession {
     /// A class, because sending a request does not mutate the session.
-    final class FormState {
+    final class WrapperState {
         var hasWarned = false
         /// Those of the running statement.
         var ids: Set<DocumentKey> = []
     }
 
-    mutating func run(_ command: ShellCommand, with found: StatementForms) throws -> Bool {
+    mutating func run(_ command: ShellCommand, with found: StatementWrappers) throws -> Bool {
         if found.losesTypes { warnOfLostTypes() }
-        forms.ids = found.ids
-        defer { forms.ids = [] }
+        wrappers.ids = found.ids
+        defer { wrappers.ids = [] }
         do {
             return try run(command)
         } catch ClientError.refused(let refusal) where refusal.code == "CONFLICT" && !found.convertedIndex.isEmpty {
@@ -22,12 +22,12 @@ extension ShellSession {
         }
     }
 
-    /// Replaces each id that was written as a form by its string, unless its document exists.
+    /// Replaces each id that was written as a wrapper by its string, unless its document exists.
     func resolvingIDs(_ request: MessagePackValue, in outer: MessagePackValue? = nil) throws -> MessagePackValue {
         if let elements = request.arrayValue { return .array(try elements.map { try resolvingIDs($0, in: outer) }) }
         guard let entries = request.mapValue else { return request }
         func resolved(_ id: MessagePackValue, isStored: Bool) throws -> MessagePackValue {
-            guard let key = DocumentKey(id), forms.ids.contains(key) else { return id }
+            guard let key = DocumentKey(id), wrappers.ids.contains(key) else { return id }
             let target = ["database", "collection"].compactMap { name in
                 (request[name] ?? outer?[name]).map { MessagePackValue.Entry(name, $0) }
             }
@@ -67,8 +67,8 @@ extension ShellSession {
     }
 
     private func warnOfLostTypes() {
-        guard !forms.hasWarned else { return }
-        forms.hasWarned = true
-        Console.note("warning: " + StatementForms.warning + ", as does --keep-types")
+        guard !wrappers.hasWarned else { return }
+        wrappers.hasWarned = true
+        Console.note("warning: " + StatementWrappers.warning + ", as does --keep-types")
     }
 }

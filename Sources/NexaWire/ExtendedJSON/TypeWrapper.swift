@@ -1,15 +1,15 @@
-/// The Extended JSON of a `TypedValue`, such as `{"$oid": "..."}`, in a request that does not keep
-/// types.
+/// What the Extended JSON specification calls a type wrapper object, such as `{"$oid": "..."}`: the
+/// JSON of a `TypedValue`, in a request that does not keep types.
 ///
 /// The same text is stored in three ways: a client or `keep_types` stores the typed value, the shell
 /// and an import its conversion, and HTTP the object itself. A condition has to match all of them.
-package struct TypedForm {
-    package enum Reading: Sendable { case converted, typed }
+package struct TypeWrapper {
+    package enum Representation: Sendable { case converted, typed }
 
     package let typed: TypedValue
     private let object: MessagePackValue
 
-    /// Nil for any other value, and for a malformed form.
+    /// Nil for any other value, and for a malformed wrapper.
     package init?(_ value: MessagePackValue) {
         guard let typed = Self.read(value, MongoTypes.keptValue) else { return nil }
         (self.typed, object) = (typed, value)
@@ -29,14 +29,16 @@ package struct TypedForm {
     /// Nil unless the type is one of ids.
     package var key: DocumentKey? { if case .decimal = typed { nil } else { DocumentKey(typed.value) } }
 
-    /// Converted, typed and as written; a reading that does not exist is omitted.
-    var readings: [MessagePackValue] { ((try? conversion()).map { [$0] } ?? []) + [typed.value] + (isRegex ? [] : [object]) }
+    /// Converted, typed and as written; a representation that does not exist is omitted.
+    var representations: [MessagePackValue] {
+        ((try? conversion()).map { [$0] } ?? []) + [typed.value] + (isRegex ? [] : [object])
+    }
 
     var isRegex: Bool { if case .regex = typed { true } else { false } }
 
-    /// A decimal without a conversion has only its typed reading.
-    package func value(_ reading: Reading) -> MessagePackValue {
-        reading == .typed ? typed.value : (try? conversion()) ?? typed.value
+    /// A decimal without a conversion has only its typed representation.
+    package func value(_ representation: Representation) -> MessagePackValue {
+        representation == .typed ? typed.value : (try? conversion()) ?? typed.value
     }
 
     /// The bound that treats a decimal and its double as equal: the smaller of the two for `>=` and
@@ -56,31 +58,32 @@ package struct TypedForm {
         Int(left.encoded().withUnsafeBytes { bytes in right.encoded().withUnsafeBytes { compareValues(bytes, $0) } })
     }
 
-    // MARK: Values that contain forms
+    // MARK: Values that contain wrappers
 
     package static func occurs(in value: MessagePackValue) -> Bool {
         if let elements = value.arrayValue { return elements.contains(where: occurs) }
-        return TypedForm(value) != nil || value.mapValue?.contains { occurs(in: $0.value) } == true
+        return TypeWrapper(value) != nil || value.mapValue?.contains { occurs(in: $0.value) } == true
     }
 
-    static func resolving(_ value: MessagePackValue, as reading: Reading) -> MessagePackValue {
-        TypedForm(value)?.value(reading) ?? value.mapChildren { resolving($0, as: reading) }
+    static func resolving(_ value: MessagePackValue, as representation: Representation) -> MessagePackValue {
+        TypeWrapper(value)?.value(representation) ?? value.mapChildren { resolving($0, as: representation) }
     }
 
     /// The distinct values that `value` stands for: converted, typed and as written, in this order.
-    static func readings(of value: MessagePackValue) -> [MessagePackValue] {
-        if let form = TypedForm(value) { return form.readings }
+    static func representations(of value: MessagePackValue) -> [MessagePackValue] {
+        if let wrapper = TypeWrapper(value) { return wrapper.representations }
         guard occurs(in: value) else { return [value] }
         return [resolving(value, as: .converted), resolving(value, as: .typed), value].distinct()
     }
 
-    /// Whether the array `list` holds the readings of one value.
-    package static func areReadings(_ list: UnsafeRawBufferPointer) -> Bool {
+    /// Whether the array `list` holds the representations of one value.
+    package static func areRepresentations(_ list: UnsafeRawBufferPointer) -> Bool {
         var reader = MessagePackReader(list)
         guard let count = try? reader.readArrayHeader(), (2...3).contains(count),
             let members = (try? MessagePackValue(decoding: list))?.arrayValue
         else { return false }
-        return MessagePackValue.array(readings(of: members[count - 1])).encoded() == MessagePackValue.array(members).encoded()
+        return MessagePackValue.array(representations(of: members[count - 1])).encoded()
+            == MessagePackValue.array(members).encoded()
     }
 
     /// Whether `object` is the Extended JSON of `value`.
