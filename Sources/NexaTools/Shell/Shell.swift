@@ -48,6 +48,8 @@ struct Shell: ParsableCommand {
         guard database != "" else { throw ValidationError("--database is empty: name a database, or leave the option out") }
         try ToolExit.guarded {
             let (address, files) = try addressAndFiles()
+            // Before connecting: an address without its scheme must not reach the default node.
+            let texts = commands + (try files.map(ScriptCheck.read))
             let isPrompted = commands.isEmpty && files.isEmpty && Console.isInputTerminal
             var target = try ShellTarget(address: address, node)
             target.options = target.options.askingForPassword()
@@ -64,7 +66,6 @@ struct Shell: ParsableCommand {
                 var conversation = Conversation(session, target)
                 return conversation.run()
             }
-            let texts = commands + (try files.map(ScriptCheck.read))
             var check = ScriptCheck(keepsTypes: keepTypes)
             // A failed `get` ends a script without having aborted its transaction.
             defer { session.failTransaction() }
