@@ -21,7 +21,7 @@ typedef struct {
     const uint8_t *classes;
     text_thread *thread;
     uint32_t language;
-    bool splits_at_dots;
+    bool splits_compounds;
     size_t position;
     void *context;
     nexa_text_visit visit;
@@ -73,12 +73,21 @@ static inline bool is_hebrew_quote(const scanner *s, const uint8_t *p) {
 }
 
 /* The end of the word that begins at p. *has_content is false for connectors alone. With `rest`, it
- * ends at a full stop between letters, and *rest is then set to the letter behind that. */
+ * ends at a full stop between letters or at inner connectors, and *rest is then set behind those. */
 static inline const uint8_t *word_end(const scanner *s, const uint8_t *p, bool *has_content, const uint8_t **rest) {
     text_class last = CLASS_CONNECTOR;
     *has_content = false;
     for (;;) {
         const character c = skip_extenders(s, &p);
+        if (rest != NULL && c.class == CLASS_CONNECTOR && last != CLASS_CONNECTOR) {
+            const uint8_t *next = p;
+            character behind = c;
+            for (; behind.class == CLASS_CONNECTOR; behind = skip_extenders(s, &next)) next += behind.len;
+            if (is_word_part(behind.class)) {
+                *rest = next;
+                return p;
+            }
+        }
         if (is_word_part(c.class)) { /* WB5, WB8 to WB10, WB13a, WB13b */
             last = c.class;
             *has_content |= last != CLASS_CONNECTOR;
@@ -142,7 +151,7 @@ static inline bool scan_words(scanner *s, const uint8_t **p) {
     for (const uint8_t *start = *p, *rest; start != NULL; start = rest) {
         bool has_content, is_stop_word;
         rest = NULL;
-        *p = word_end(s, start, &has_content, s->splits_at_dots ? &rest : NULL);
+        *p = word_end(s, start, &has_content, s->splits_compounds ? &rest : NULL);
         if (!has_content) continue;
         uint8_t term[NEXA_TEXT_TERM_MAX];
         const size_t len = nexa_text_term_of(s->thread, s->language, start, (size_t)(*p - start), s->end, term, &is_stop_word);
@@ -159,8 +168,8 @@ bool nexa_text_tokenize(uint32_t language, const void *text, size_t len, bool is
     pthread_once(&classes_once, fill_classes);
     scanner s = {
         .text = text, .end = (const uint8_t *)text + len, .classes = is_plain ? no_byte_classes : byte_classes,
-        .thread = is_plain ? NULL : nexa_text_thread(), .language = language & ~NEXA_TEXT_SPLITS_AT_DOTS,
-        .splits_at_dots = language & NEXA_TEXT_SPLITS_AT_DOTS, .context = context, .visit = visit};
+        .thread = is_plain ? NULL : nexa_text_thread(), .language = language & ~NEXA_TEXT_SPLITS_COMPOUNDS,
+        .splits_compounds = language & NEXA_TEXT_SPLITS_COMPOUNDS, .context = context, .visit = visit};
     for (const uint8_t *p = s.text; p < s.end;) {
         const character c = character_at(&s, p);
         if (c.class == CLASS_GRAM) {

@@ -20,7 +20,7 @@ extension TextAnalyzer {
         }
         var stems: Set<[UInt8]> = []
         // The prefix of a compound must not cover the compound's words.
-        let whole = TextAnalyzer(language, version: .joinsAtDots)
+        let whole = TextAnalyzer(language, version: .joinsCompounds)
         text.withUnsafeBytes { text in
             whole.forEachToken(in: text) {
                 if $0.kind == .word, !$0.term.starts(with: folded) { stems.insert([UInt8]($0.term)) }

@@ -46,11 +46,11 @@ package struct TextAnalyzer: Sendable, Equatable {
     /// An index keeps the version that created it. A change to any term needs a new one.
     package enum Version: Int, Sendable {
         /// `invoice.pdf` is one word.
-        case joinsAtDots = 1
+        case joinsCompounds = 1
         /// `invoice.pdf` is two words and a compound.
-        case splitsAtDots = 2
+        case splitsCompounds = 2
 
-        package static var latest: Version { .splitsAtDots }
+        package static var latest: Version { .splitsCompounds }
     }
 
     package static let termByteCountMax = Int(NEXA_TEXT_TERM_MAX)
@@ -61,7 +61,7 @@ package struct TextAnalyzer: Sendable, Equatable {
     let number: UInt32
 
     /// `number` with the flags of the version, for the functions that tokenize.
-    var tokenizer: UInt32 { version == .joinsAtDots ? number : number | NEXA_TEXT_SPLITS_AT_DOTS }
+    var tokenizer: UInt32 { version == .joinsCompounds ? number : number | NEXA_TEXT_SPLITS_COMPOUNDS }
 
     package init(_ language: TextLanguage, version: Version = .latest) {
         self.language = language

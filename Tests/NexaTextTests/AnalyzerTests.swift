@@ -8,7 +8,7 @@ import Testing
         ("The quick (“brown”) fox can’t jump 32.3 feet, right?", "the quick brown fox can't jump 32.3 feet right"),
         ("e-mail a:b example.com end. Next", "e mail a b example example.com com end next"),
         ("1,000.5 1,a a,b a.1 3a a3 1..2 'x'", "1,000.5 1 a a b a 1 3a a3 1 2 x"),
-        ("snake_case _x ___ a_.b", "snake_case _x a_ b"),
+        ("snake_case _x ___ a_.b", "snake snake_case case _x a_ b"), ("_a__1_ b‿c.d", "_a _a__1_ 1_ b b‿c.d c d"),
         ("soft\u{AD}ware zero\u{200B}width a.\u{301}b", "software zero width a a.b b"),
         ("צה\"ל צה״ל a\"b", "צה\"ל צה\"ל a b"),
         ("sales.team@example.com v1.2.tar．gz.", "sales sales.team team example example.com com v1.2 tar tar.gz gz"),
@@ -100,7 +100,7 @@ import Testing
     @Test func theFirstVersionKeepsACompoundAsOneWord() {
         var found: [String] = []
         bytes("see invoice.pdf").withUnsafeBytes { text in
-            TextAnalyzer(.none, version: .joinsAtDots).forEachToken(in: text) { found.append(string($0.term)) }
+            TextAnalyzer(.none, version: .joinsCompounds).forEachToken(in: text) { found.append(string($0.term)) }
         }
         #expect(found == ["see", "invoice.pdf"])
     }

@@ -133,12 +133,14 @@ def test_oversized_queries_and_documents_are_refused(link, name):
 
 
 def test_words_around_full_stops(link, name):
-    texts = ["see invoice.pdf", "report.pdf is no invoice", "sales.team@example.com", "end of line.Next sentence", "3.14", "3 to 14"]
+    texts = ["see invoice.pdf", "report.pdf is no invoice", "sales.team@example.com", "end of line.Next sentence", "3.14", "3 to 14",
+             "john_smith@mail.org", "john__2026_x"]
     ask(link, wire.BATCH_WRITE, name, documents=[{"_id": number, "text": text} for number, text in enumerate(texts)])
     ask(link, wire.CREATE_INDEX, name, keys="text", text={})
     for query, expected in {
         "invoices": [0, 1], "invoice.pdf": [0], "invoice.p*": [0], "pdf -invoice.pdf": [1], '"see invoice.pdf"': [0], "team": [2],
         "exam*": [2], '"sales.team@example.com"': [2], '"end of line"': [3], '"line next sentence"': [3], "3.14": [4], "14": [5],
+        "john": [6, 7], "smith": [6], "john_smith": [6], "2026": [7], "john_s*": [6],
     }.items():
         assert sorted(ids(ask(link, wire.TEXT_SEARCH, name, text=query))) == expected, query
         scan = {"$or": [{"$text": {"$search": query}}, {"absent": 1}]}

@@ -3,8 +3,8 @@
  *
  *   1. Words are found by the rules of UAX #29, tailored as nexa_text_class.c lists. A word has a
  *      letter or a digit. A byte that is not valid UTF-8 separates words. With
- *      NEXA_TEXT_SPLITS_AT_DOTS, a full stop between letters separates words too, and the words
- *      that such stops join also give one compound token.
+ *      NEXA_TEXT_SPLITS_COMPOUNDS, a full stop between letters and an inner underscore separate
+ *      words too, and the words that they join also give one compound token.
  *   2. Han, kana, Hangul, Thai, Lao, Khmer and Myanmar give a unigram for each character (with its
  *      marks) and a bigram for each two adjacent ones. These are normalized but not stemmed.
  *   3. A word is put in NFKC, case folded, and loses default ignorable code points.
@@ -27,7 +27,7 @@
 #define NEXA_TEXT_WORD_MAX 512
 #define NEXA_TEXT_TERM_MAX 128
 /* May be added to the `language` of nexa_text_tokenize and of the functions that call it. */
-#define NEXA_TEXT_SPLITS_AT_DOTS 0x100u
+#define NEXA_TEXT_SPLITS_COMPOUNDS 0x100u
 
 typedef enum {
     NEXA_TEXT_WORD = 0,

@@ -35,7 +35,7 @@ extension Executor {
         try fields.refuseCollation(in: "a text index")
         let name: String? = try fields.text(.name).map { String(decoding: $0, as: UTF8.self) }
         return try TextIndexDefinition(keys: keys, text: options ?? Bytes(start: nil, count: 0), name: name)
-            .with(replicationState.needsOlderFormats ? .joinsAtDots : .latest)
+            .with(replicationState.needsOlderFormats ? .joinsCompounds : .latest)
     }
 
     /// The description of a text index for clients.
