@@ -202,6 +202,20 @@ def test_a_header_that_is_none_names_the_line_and_the_flag(node, name, tmp_path)
     assert "no row begins on line 9" in check(file, "--header-row", "9", code=2)
 
 
+def test_a_repeated_name_among_rows_of_text_is_no_title(tmp_path):
+    (tmp_path / "in.csv").write_text("name,name,x\na,b,c\n")
+    said = check(tmp_path / "in.csv", code=2)
+    assert "--header-row 1 --fields 'name,column2,x'" in said and "--header-row 2" not in said
+
+
+def test_a_late_value_in_an_unnamed_column_names_the_options(node, name, tmp_path):
+    file = tmp_path / "in.csv"
+    file.write_text("a,\n" + ("x" * 1_000 + ",\n") * 70 + "y,late\n")
+    assert "column 2 has a value here, and no name; --header-row 1 --fields 'a,column2' names it" in check(file, code=1)
+    load(node, name, file, "--header-row", "1", "--fields", "a,column2")
+    assert fields(node, name)[-1] == {"a": "y", "column2": "late"}
+
+
 @pytest.mark.parametrize("header", [b"a" + b"," * 100_000, b"," * 300_000], ids=["named", "blank"])
 def test_an_absurd_header_is_refused(tmp_path, header):
     (tmp_path / "in.csv").write_bytes(header + b"\n")

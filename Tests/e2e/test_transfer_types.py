@@ -40,6 +40,19 @@ def test_conversions_are_counted_once(node, name, tmp_path):
     assert load(node, name, file, "--keep-types").stderr.splitlines() == [lost]
 
 
+def test_a_record_that_is_parsed_twice_is_counted_once(node, name, tmp_path):
+    file = written(tmp_path / "in.jsonl", f'{{"a": {{"$oid": "{OID}"}}, "b": NaN}}\n'.encode())
+    assert "converted 1 ObjectId to string;" in load(node, name, file).stderr
+
+
+def test_the_booleans_and_integers_of_pandas_are_read(node, name, tmp_path):
+    file = written(tmp_path / "in.csv", b'n,ok\n10.0,True\n,False\n-2.0,"True"\n')
+    load(node, name, file, "--infer-types", "--types", "n=int")
+    assert repr([(each["n"], each["ok"]) for each in dump(node, name)]) == "[(10, True), (None, False), (-2, 'True')]"
+    assert "'1.50' is no int" in load(node, name, written(file, b"n\n1.50\n"), "--types", "n=int", "--dry-run", code=1).stderr
+    assert "--decimal ," in load(node, name, written(file, b"n\n1.000\n"), "--types", "n=int", "--dry-run", code=1).stderr
+
+
 def test_only_undeclared_columns_of_numbers_are_reported(node, name, tmp_path):
     file = written(tmp_path / "in.csv", b"n,price,gap,zip,text,declared\n1,1.5,NA,10115,a,1\n-2,2,2,01067,b,2\n,3,3,20095,3,3\n")
     assert load(node, name, file, "--types", "declared=string").stderr == (
@@ -91,16 +104,20 @@ def test_the_filters_of_a_dump_keep_their_meaning_or_are_listed(node, name, tmp_
 
 TYPED = [7, uuid(UID), object_id(OID)]
 EXTENDED = f'{{"_id": {{"$oid": "{OID}"}}, "n": "new"}}\n{{"n": "new", "_id" : {{ "$uuid": "{UID}" }}}}\n'
+TEXTS = "".join(json.dumps({"_id": key, "n": "new"}) + "\n" for key in ("7", UID, OID))
+EXT = json.dumps({"_id": {"$ext": {"type": 97, "data": base64.b64encode(bytes.fromhex(OID)).decode()}}, "n": "new"})
 
 
 @pytest.mark.parametrize("mode", ["upsert", "replace"])
 @pytest.mark.parametrize("stored, ending, content, options", [
     (TYPED, "csv", f"_id,n\n7,new\n{UID},new\n{OID},new\n", []), (TYPED[1:], "jsonl", EXTENDED, []),
     ([OID, UID], "jsonl", EXTENDED, ["--keep-types"]), (["7"], "csv", "_id,n\n7,new\n", ["--infer-types"]),
-    ([7], "jsonl", '{"k": 7, "n": "new"}\n', ["--id-field", "k"])], ids=["cells", "converted", "kept", "inferred", "id field"])
+    ([7], "jsonl", '{"k": 7, "n": "new"}\n', ["--id-field", "k"]), (TYPED, "jsonl", TEXTS, []), ([OID], "jsonl", EXT, []),
+    ([7], "csv", "_id,n\n7,new\n", ["--types", "_id=string"]), (["7"], "msgpack", "\x82\xa3_id\x07\xa1n\xa3new", [])],
+    ids=["cells", "converted", "kept", "inferred", "id field", "strings", "$ext", "declared", "msgpack"])
 def test_a_record_reaches_the_document_with_its_id_in_another_type(node, name, tmp_path, mode, stored, ending, content, options):
     insert(node, name, [{"_id": key, "n": "old"} for key in stored])
-    said = load(node, name, written(tmp_path / f"in.{ending}", content.encode()), "--mode", mode, *options).stderr
+    said = load(node, name, written(tmp_path / f"in.{ending}", content.encode("latin-1")), "--mode", mode, *options).stderr
     assert [(each["_id"], each["n"]) for each in dump(node, name)] == [(key, "new") for key in stored]
     assert f"matched {len(stored)} record" in said
 
@@ -113,11 +130,39 @@ def test_an_insert_rejects_such_a_record(node, name, tmp_path):
 
 def test_exact_ids_and_existing_ids_are_not_matched(node, name, tmp_path):
     insert(node, name, [{"_id": key} for key in (7, 8, 9, "9", object_id(OID))])
-    load(node, name, lines(tmp_path / "in.jsonl", {"_id": "7"}, {"_id": OID}), "--mode", "replace")
-    load(node, name, written(tmp_path / "a.csv", b"_id\n8\n"), "--mode", "replace", "--types", "_id=string")
+    load(node, name, lines(tmp_path / "in.jsonl", {"_id": "7"}, {"_id": OID}), "--mode", "replace", "--exact-ids")
+    load(node, name, written(tmp_path / "a.csv", b"_id\n8\n"), "--mode", "replace", "--exact-ids")
     load(node, name, written(tmp_path / "b.csv", b"_id,n\n9,new\n"), "--mode", "replace")
     assert dump(node, name) == [{"_id": 7}, {"_id": 8}, {"_id": 9}, {"_id": OID}, {"_id": "7"}, {"_id": "8"},
                                 {"_id": "9", "n": "new"}, {"_id": object_id(OID)}]
+
+
+def test_an_empty_collection_takes_ids_as_they_are(node, name, tmp_path):
+    load(node, name, lines(tmp_path / "in.jsonl", {"_id": 7}, {"_id": "7"}), "--mode", "upsert", "--batch-size", 1, "--connections", 1)
+    assert dump(node, name) == [{"_id": 7}, {"_id": "7"}]
+
+
+def test_ids_are_matched_in_every_part_of_a_batch(node, name, tmp_path):
+    insert(node, name, [{"_id": 2}])
+    file = lines(tmp_path / "in.jsonl", *[{"_id": str(n), "text": "x" * 1_100_000} for n in range(3)])
+    load(node, name, file, "--mode", "upsert", "--batch-bytes", 8 << 20)
+    assert [(each["_id"], len(each)) for each in dump(node, name)] == [(2, 2), ("0", 2), ("1", 2)]
+
+
+@pytest.mark.parametrize("mode", ["upsert", "replace"])
+@pytest.mark.parametrize("ending, options", [("jsonl", []), ("csv", ["--skip-empty"])])
+def test_the_output_of_the_shell_is_written_back_unchanged(node, name, tmp_path, mode, ending, options):
+    documents = [{"_id": 7, "n": "a"}, {"_id": "k", "n": "b"}, {"_id": "own", "n": "c", "id": "other"}, {"_id": object_id(OID), "n": "d"}]
+    insert(node, name, documents)
+    printed = tool("shell", "--port", str(node.port), "--mode", ending, "-e", f"db.{name}.find()").stdout
+    load(node, name, written(tmp_path / f"in.{ending}", printed.encode()), "--mode", mode, *options)
+    assert dump(node, name) == documents
+
+
+def test_any_other_id_field_is_stored(node, name, tmp_path):
+    times = {"_created_at": "", "_updated_at": ""}
+    load(node, name, lines(tmp_path / "in.jsonl", {"id": "a", "_id": "a"}, {"_id": "b", **times, "id": "b"}), "--mode", "upsert")
+    assert dump(node, name) == [{"_id": "a", "id": "a"}, {"_id": "b", "id": "b"}]
 
 
 def test_a_batch_is_resent_although_its_matches_have_changed(node, name, tmp_path):

@@ -40,6 +40,8 @@ struct Import: ParsableCommand {
     @Option(help: ArgumentHelp("Field whose string or integer value becomes the _id.", valueName: "field")) var idField: String?
     @Flag(help: "Keep decimals, UUIDs, ObjectIds, regular expressions and vectors of JSON and BSON, and the type of --id-field.")
     var keepTypes: Bool = false
+    @Flag(help: "Do not match an integer, UUID or ObjectId to a document that has its text as _id, nor the reverse.")
+    var exactIds = false
 
     @Option(
         help: ArgumentHelp(
@@ -242,6 +244,7 @@ struct Import: ParsableCommand {
         plan.database = database
         plan.mode = mode
         plan.idField = idField
+        plan.hasExactIDs = exactIds
         plan.durability = durability?.rawValue
         plan.writeConcern = try concern()
         plan.limits.records = batchSize

@@ -1,3 +1,4 @@
+import Glibc
 import NexaWire
 
 /// The type to which the text of a delimited field is converted.
@@ -26,14 +27,14 @@ package enum ColumnType: String, CaseIterable, Sendable {
         case .string: break
         case .auto: try writeGuess(field, text, column, forms, into: output)
         case .int:
-            let word = try number(text, column, forms)
+            let word = Self.withoutZeroFraction(try number(text, column, forms), forms)
             if let number = Int64(word) {
                 output.writeInt(number)
             } else if let number = UInt64(word) {
                 output.writeUInt(number)
             } else {
-                let isGrouped = forms.decimalMark == nil && word.contains(".") && LocalNumber(word, mark: .comma) != .none
-                throw problem(column, text, isGrouped ? "; if the point is a thousands separator, pass --decimal ," : "")
+                let advice = "; if the point is a thousands separator, pass --decimal ,"
+                throw problem(column, text, Self.mayBeGrouped(word, forms) ? advice : "")
             }
         case .double:
             if let number = Self.specialDouble(text) { return output.writeDouble(number) }
@@ -84,6 +85,20 @@ package enum ColumnType: String, CaseIterable, Sendable {
 
     // MARK: Numbers
 
+    /// pandas writes the integers of a column with missing values as 1.0.
+    private static func withoutZeroFraction(_ word: String, _ forms: ValueForms) -> String {
+        guard word.utf8.last == 0x30, let point = word.utf8.lastIndex(where: { $0 != 0x30 }),
+            word.utf8[point] == UInt8(ascii: "."),
+            !mayBeGrouped(word, forms)
+        else { return word }
+        return String(word[..<point])
+    }
+
+    /// Whether the points of a number such as 1.000 may separate thousands.
+    private static func mayBeGrouped(_ word: String, _ forms: ValueForms) -> Bool {
+        forms.decimalMark == nil && word.utf8.dropLast(3).last == UInt8(ascii: ".") && LocalNumber(word, mark: .comma) != .none
+    }
+
     private static func specialDouble(_ text: UnsafeRawBufferPointer) -> Double? {
         guard let last = text.last, !(0x30...0x39).contains(last) else { return nil }
         return switch String(decoding: text, as: UTF8.self) {
@@ -116,7 +131,7 @@ package enum ColumnType: String, CaseIterable, Sendable {
     }
 
     /// Recognises numbers in the form of JSON, so that "007" and "+49" stay strings; with a decimal comma if the file uses it.
-    /// Also recognises TRUE and FALSE, as spreadsheets write them.
+    /// Also recognises TRUE and FALSE, as spreadsheets write them, and Python's True and False.
     private func writeGuess(
         _ field: DelimitedFields.Field, _ text: UnsafeRawBufferPointer, _ column: String, _ forms: ValueForms,
         into output: OutputBytes
@@ -137,7 +152,7 @@ package enum ColumnType: String, CaseIterable, Sendable {
             }
         } else if isNumber || Self.isWord(text) {
             if (try? JSONParser.parse(text, into: output)) != nil { return }
-        } else if text.elementsEqual("TRUE".utf8) || text.elementsEqual("FALSE".utf8) {
+        } else if text.spells("TRUE") || text.spells("FALSE") || text.spells("True") || text.spells("False") {
             return output.writeBool(first == UInt8(ascii: "T"))
         }
         output.writeString(bytes: field.bytes)
@@ -179,6 +194,11 @@ package enum ColumnType: String, CaseIterable, Sendable {
 }
 
 extension UnsafeRawBufferPointer {
+    @inline(__always)
+    func spells(_ word: StaticString) -> Bool {
+        count == word.utf8CodeUnitCount && memcmp(baseAddress!, word.utf8Start, word.utf8CodeUnitCount) == 0
+    }
+
     /// The text without spaces and tabs at its ends.
     var trimmed: UnsafeRawBufferPointer {
         var (start, end) = (startIndex, endIndex)

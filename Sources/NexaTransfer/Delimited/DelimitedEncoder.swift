@@ -28,6 +28,7 @@ struct DelimitedEncoder {
     private let skipsEmpty: Bool
     private let isFenced: Bool
     private let forms: ValueForms
+    private let naming: (fieldCount: Int, options: String)
     private let columns: [Column]
     private let hasRawCells: Bool
     /// Nil if the documents are flat.
@@ -41,6 +42,7 @@ struct DelimitedEncoder {
         skipsEmpty = input.skipsEmpty
         isFenced = input.isFenced
         forms = input.forms
+        naming = input.naming
         self.columns = columns.map { name in Column(name, input.type(of: name)) }
         hasRawCells = input.cells.hasRawCells
         layout = input.cells.hasPaths && !input.cells.isUpsert ? ColumnLayout(columns) : nil
@@ -107,33 +109,37 @@ struct DelimitedEncoder {
         var count = 0
         var written = 0
         while let field = try fields.next() {
-            guard count < columns.count else {
-                // An additional empty field is accepted: some files have a delimiter at the end of each row, or columns that
-                // were cleared.
-                if field.bytes.trimmed.isEmpty { continue }
-                throw RecordProblem(
-                    columns.count == 1
-                        ? "there are more fields than the one column: if they are one text, name another separator with --delimiter"
-                        : "there are more fields than the \(columns.count) columns")
-            }
             let place = count
             count += 1
-            if skipsEmpty && field.bytes.isEmpty { continue }
-            if columns[place].name.isEmpty {
+            guard place < columns.count, !columns[place].name.isEmpty else {
+                // An empty field needs no name: some files have a delimiter at the end of each row,
+                // or columns that were cleared.
                 if field.bytes.trimmed.isEmpty { continue }
-                throw RecordProblem("column \(count) has a value here, and no name")
+                throw unnamedValue(at: place)
             }
+            if skipsEmpty && field.bytes.isEmpty { continue }
             output.append(columns[place].key)
             written += 1
             let valueStart: Int = output.byteCount
             try write(field, column: place, into: output)
             if layout != nil { row.ranges[place] = valueStart..<output.byteCount }
         }
-        guard count == columns.count else {
+        guard count >= columns.count else {
             let found = count == 1 ? "is one field" : "are \(count) fields"
             throw RecordProblem("there \(found) instead of \(columns.count); --skip-rows skips lines that are not data")
         }
         if written != columns.count { MapHeader.replace(at: start, newCount: written, in: output) }
+    }
+
+    private func unnamedValue(at place: Int) -> RecordProblem {
+        if place < max(naming.fieldCount, columns.count) {
+            let advice = naming.options.isEmpty ? "" : "; \(naming.options) names it"
+            return RecordProblem("column \(place + 1) has a value here, and no name\(advice)")
+        }
+        return RecordProblem(
+            columns.count == 1
+                ? "there are more fields than the one column: if they are one text, name another separator with --delimiter"
+                : "there are more fields than the \(columns.count) columns")
     }
 
     @inline(__always)

@@ -85,6 +85,8 @@ struct DelimitedHead {
             if let rule = data.first, rule.isRule { data = data.dropFirst() }
             let header = try HeaderRow(rows[place], plan, followedBy: Array(data))
             columns = header.columns
+            let fieldCount = rows[place].fields.count
+            plan.naming = (fieldCount, HeaderRow.renaming(rows[place], columns, width: fieldCount))
             if let remark = header.remark { remarks.append(remark) }
             let last = rows[data.startIndex - 1]
             byteCount = last.end

@@ -45,9 +45,11 @@ struct HeaderRow {
         var seen: Set<String> = []
         if let twice = columns.firstIndex(where: { !$0.isEmpty && !seen.insert($0).inserted }) {
             let name = printable(columns[twice], characterCountMax: 60)
+            let other = Self.hasLikelierHeader(data) ? "; or, \(Self.advice(header, data, columns))" : ""
             throw Self.problem(
                 header,
-                "names a column twice: '\(name)', which is column \(twice + 1) as well; \(Self.advice(header, data, columns))")
+                "names a column twice: '\(name)', which is column \(twice + 1) as well; "
+                    + "\(Self.renaming(header, columns, width: data.map(\.width).max() ?? 0)) gives them other names\(other)")
         }
         let wider = data.filter { $0.width > columns.count }
         if let row = wider.first, wider.count * 2 > data.count {
@@ -76,10 +78,7 @@ struct HeaderRow {
         let unnamed = used.sorted()
         guard let first = unnamed.first else { return }
         let firstNamed = columns.firstIndex { !$0.isEmpty } ?? -1
-        let hasBetter = data.prefix(Self.shownColumnCount).contains { $0.width == width && $0.looksLikeNames }
-        let isTitle =
-            unnamed.count { $0 > firstNamed } > columns.count { !$0.isEmpty }
-            || hasBetter && data.count > 1 && data.count(where: \.looksLikeNames) * 2 <= data.count
+        let isTitle = unnamed.count { $0 > firstNamed } > columns.count { !$0.isEmpty } || Self.hasLikelierHeader(data)
         if isTitle && plan.headerLine == nil {
             throw Self.problem(
                 header,
@@ -96,6 +95,13 @@ struct HeaderRow {
         remark = "with \(counted(unnamed.count, "unnamed column")) as \(list) (--header-row with --fields renames columns)"
     }
 
+    /// Whether one of the first rows looks like names, and most rows do not.
+    private static func hasLikelierHeader(_ data: [RowSample.Row]) -> Bool {
+        let width = data.map(\.width).max() ?? 0
+        return data.count > 1 && data.prefix(shownColumnCount).contains { $0.width == width && $0.looksLikeNames }
+            && data.count(where: \.looksLikeNames) * 2 <= data.count
+    }
+
     private static func problem(_ header: RowSample.Row, _ what: String) -> RecordProblem {
         RecordProblem("the header row (line \(header.line)) \(what)")
     }
@@ -108,7 +114,12 @@ struct HeaderRow {
             let shown = printable(names, characterCountMax: 80) + (better.width > shownColumnCount ? ", ..." : "")
             return "if line \(better.line) names the columns ('\(shown)'), pass --header-row \(better.line)"
         }
-        return "--header-row \(header.line) --fields '\(proposal(columns, width))' gives them other names"
+        return "\(renaming(header, columns, width: width)) gives them other names"
+    }
+
+    /// The options that give each of `width` columns a name of its own.
+    static func renaming(_ header: RowSample.Row, _ columns: [String], width: Int) -> String {
+        "--header-row \(header.line) --fields '\(proposal(columns, width))'"
     }
 
     /// The names in the header, with replacements for missing and repeated ones.

@@ -34,7 +34,7 @@ struct NumericColumns: Sendable {
             if let number = Int64(text) {
                 guard String(number) == text else { return nil }
                 integerCount += 1
-            } else if text.contains(where: ".,eE".contains), !LocalNumber.isAddress(text.utf8),
+            } else if text.utf8.contains(where: ".,eE".utf8.contains), !LocalNumber.isAddress(text.utf8),
                 LocalNumber(text, mark: nil) != .none
             {
                 otherCount += 1

@@ -84,6 +84,10 @@ struct RowSample {
 extension String {
     /// The text without spaces, tabs and no-break spaces at its ends.
     var trimmed: String {
+        // Characters are slow, and most texts have nothing to trim.
+        if let first = utf8.first, let last = utf8.last, (0x21..<0x80).contains(first), (0x21..<0x80).contains(last) {
+            return self
+        }
         let isSpace = { (character: Character) in character == " " || character == "\t" || character == "\u{A0}" }
         guard let first = firstIndex(where: { !isSpace($0) }), let last = lastIndex(where: { !isSpace($0) }) else { return "" }
         return String(self[first...last])

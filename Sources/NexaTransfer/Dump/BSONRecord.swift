@@ -30,7 +30,7 @@ enum BSONRecord {
     /// column.
     static func isTimeSeriesBucket(_ record: UnsafeRawBufferPointer) -> Bool {
         let output = OutputBytes()
-        try? encode(record, depthMax: nestingDepthMax, types: .keptTypes, TypeScan(keepsTypes: true), into: output)
+        try? encode(record, depthMax: nestingDepthMax, types: .keptTypes, ConversionLog(), into: output)
         guard let control = RecordEncoder.find("control", in: output.bytes) else { return false }
         return withExtendedLifetime(output) {
             RecordEncoder.find("data", in: output.bytes).map { MessagePackReader($0).nextKind == .map } == true
@@ -39,14 +39,14 @@ enum BSONRecord {
         }
     }
 
-    /// Appends the document as MessagePack, and notes its conversions in `scan`.
+    /// Appends the document as MessagePack, and notes its conversions in `log`.
     static func encode(
-        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ scan: TypeScan, into output: OutputBytes
+        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ log: ConversionLog, into output: OutputBytes
     ) throws(RecordProblem) {
         guard let json = json(record) else { throw RecordProblem("it is not valid BSON, or has a string that is not UTF-8") }
         defer { bson_free(json.baseAddress) }
         do throws(RecordProblem) {
-            try JSONRecord.encode(UnsafeRawBufferPointer(json), depthMax: depthMax, types: types, scan, into: output)
+            try JSONRecord.encode(UnsafeRawBufferPointer(json), depthMax: depthMax, types: types, log, into: output)
         } catch {
             // An offset in the JSON means nothing to the user.
             throw RecordProblem(error.reason)

@@ -21,6 +21,8 @@ struct BatchRequest {
         var ids: [UInt64] = []
         /// In a dry run, the index in the batch of the record of each of `ids`.
         var idRecords: [Int] = []
+        /// Its records whose ids have a counterpart of a type that `prepare` was given.
+        var candidates: [IDMatching.Candidate] = []
         /// The index of the first record for the next part.
         var next: Int
     }
@@ -44,7 +46,7 @@ struct BatchRequest {
     }
 
     /// Prepares the part after `last` and rejects invalid records. A part without documents is the last one and is not sent.
-    func prepare(_ batch: RecordBatch, after last: Part?, documentByteCountMax: Int) -> Part {
+    func prepare(_ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = []) -> Part {
         var part = Part(number: last.map { $0.number + 1 } ?? 0, next: last?.next ?? 0)
         documents.removeAll()
         let partByteCountMax = min(Self.partByteCount, documentByteCountMax)
@@ -83,7 +85,11 @@ struct BatchRequest {
                 if InputFindings.hasOwnTimes(document) { batch.outcome.findings.hasOwnTimes = true }
                 part.records.append(UInt32(index))
                 encoder.count(index, of: batch)
-                if let id { part.ids.append(id) }
+                guard let id else { continue }
+                part.ids.append(id)
+                if let candidate = IDMatching.candidate(index, document: document, among: types) {
+                    part.candidates.append(candidate)
+                }
             } catch {
                 reject(index, of: batch, error)
             }
@@ -106,32 +112,22 @@ struct BatchRequest {
         }
     }
 
-    /// The sorted hashes of the ids in a batch whose first part is `first`. The records of further parts, which few batches
-    /// have, are parsed once more for this.
-    func ids(of batch: RecordBatch, first: Part) -> [UInt64] {
-        var ids = first.ids
+    /// The sorted hashes of the ids in a batch whose first part is `first`, and its candidates. The
+    /// records of further parts, which few batches have, are parsed once more for this.
+    func ids(of batch: RecordBatch, first: Part, matching types: IDTypes = []) -> (
+        hashes: [UInt64], candidates: [IDMatching.Candidate]
+    ) {
+        var (ids, candidates) = (first.ids, first.candidates)
         for index in first.next..<batch.records.count where !encoder.isBlank(batch.record(index)) {
             scratch.removeAll()
-            if let id = try? encode(index, of: batch, into: scratch) { ids.append(id) }
+            guard let id = try? encode(index, of: batch, into: scratch) else { continue }
+            ids.append(id)
+            if batch.notes[index] == nil, let candidate = IDMatching.candidate(index, document: scratch.bytes, among: types) {
+                candidates.append(candidate)
+            }
         }
         ids.sort()
-        return ids
-    }
-
-    /// The records whose ids have a counterpart of one of these types. Parses the batch once more.
-    func counterparts(in batch: RecordBatch, among types: IDTypes) -> [(index: Int, id: DocumentKey, counterpart: DocumentKey)] {
-        // In JSON only Extended JSON gives ids that are matched.
-        if plan.idField == nil, [.json, .jsonl].contains(plan.input.format), !batch.bytes.contains(UInt8(ascii: "$")) {
-            return []
-        }
-        return batch.records.indices.compactMap { index in
-            scratch.removeAll()
-            guard batch.notes[index] == nil, !encoder.isBlank(batch.record(index)),
-                (try? encoder.encode(batch.record(index), number: 0, into: scratch)) != nil, !encoder.hasExactID,
-                let id = RecordEncoder.key(of: scratch.bytes)
-            else { return nil }
-            return IDMatching.counterpart(of: id, among: types).map { (index, id, $0) }
-        }
+        return (ids, candidates)
     }
 
     /// Returns the hash of the record's own id.

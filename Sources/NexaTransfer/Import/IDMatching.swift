@@ -14,47 +14,31 @@ struct IDTypes: OptionSet, Equatable, Sendable {
 /// Finds the stored document of a record whose id has another type than the document's.
 ///
 /// The counterpart of an integer, a UUID or an ObjectId is its text, and the reverse. A record
-/// takes the counterpart of its id if the type of the id depends on the options of the import, no
-/// document has the id, and one has the counterpart. Ids whose type the input fixes are never
-/// matched, so an export with both `7` and `"7"` is restored as two documents.
+/// takes the counterpart of its id if no document has the id and one has the counterpart. Only the
+/// types that the collection had before the import count, so an export with both `7` and `"7"` is
+/// restored into an empty collection as two documents.
 struct IDMatching {
+    typealias Candidate = (index: Int, id: DocumentKey, counterpart: DocumentKey)
+
     private static let lookupCountMax = 1_000
     private static let smallestIDs: [(type: IDTypes, id: MessagePackValue)] = [
         (.integer, .int(.min)), (.string, ""), (.uuid, TypedValue.uuid(Array(repeating: 0, count: 16)).value),
         (.objectID, TypedValue.objectID(Array(repeating: 0, count: 12)).value),
     ]
 
-    private let plan: ImportPlan
-    /// The types that counterparts can have in this import.
-    private let possibleTypes: IDTypes
+    let plan: ImportPlan
 
-    init(_ plan: ImportPlan, columns: [String]) {
-        self.plan = plan
-        possibleTypes = Self.counterpartTypes(plan.input, idField: plan.idField, columns: columns)
+    /// The record `index` as a candidate, if the id of its document has a counterpart of one of these
+    /// types. Does not allocate if all ids, stored and imported, have the same type.
+    static func candidate(_ index: Int, document: UnsafeRawBufferPointer, among types: IDTypes) -> Candidate? {
+        guard !types.isEmpty, let id = RecordEncoder.find("_id", in: document),
+            MessagePackReader(id).nextKind == .string ? types != .string : types.contains(.string), let key = DocumentKey(id: id)
+        else { return nil }
+        return counterpart(of: key, among: types).map { (index, key, $0) }
     }
 
-    private static func counterpartTypes(_ input: InputPlan, idField: String?, columns: [String]) -> IDTypes {
-        let typed: IDTypes = [.integer, .uuid, .objectID]
-        let column = idField ?? "_id"
-        if input.types[column] == .string { return [] }
-        if input.format.isVectors || idField != nil && !input.keepsTypes { return typed }
-        if input.format.isDelimited {
-            if idField == nil && !columns.contains(column) { return [] }
-            switch input.types[column] ?? (input.kind == .xlsx ? .auto : input.defaultType) {
-            case .string: return typed
-            case .auto: return typed.union(.string)
-            default: return .string
-            }
-        }
-        if input.keepsTypes { return .string }
-        return input.kind == .msgpack ? [] : [.uuid, .objectID]
-    }
-
-    /// The counterpart of an id, if it has one of these types.
-    static func counterpart(of key: DocumentKey, among types: IDTypes) -> DocumentKey? {
-        guard case .string(let text) = key.value else {
-            return types.contains(.string) ? DocumentKey(bytes: key.description.utf8) : nil
-        }
+    private static func counterpart(of key: DocumentKey, among types: IDTypes) -> DocumentKey? {
+        guard case .string(let text) = key.value else { return DocumentKey(bytes: key.description.utf8) }
         if types.contains(.integer), let number = Int128(text), String(number) == text {
             if let signed = Int64(exactly: number) { return DocumentKey(.int(signed)) }
             if let unsigned = UInt64(exactly: number) { return DocumentKey(.uint(unsigned)) }
@@ -66,10 +50,10 @@ struct IDMatching {
 
     // MARK: Requests
 
-    /// The types of counterparts that the collection has. Reads at most one key for each.
+    /// The types of the collection's ids; none if ids are exact. Reads at most one key for each.
     func storedTypes(_ connection: ClientConnection) throws(ClientError) -> IDTypes {
         var stored: IDTypes = []
-        for (type, smallest) in Self.smallestIDs where possibleTypes.contains(type) {
+        for (type, smallest) in Self.smallestIDs where !plan.hasExactIDs {
             do throws(ClientError) {
                 if try !ids(["$gte": smallest], limit: 1, connection).isEmpty { stored.insert(type) }
             } catch .refused(let refusal) where refusal.code == "BAD_FILTER" {
@@ -80,9 +64,7 @@ struct IDMatching {
     }
 
     /// The counterparts to use in place of the ids, by the index of the record.
-    func matches(
-        _ candidates: [(index: Int, id: DocumentKey, counterpart: DocumentKey)], _ connection: ClientConnection
-    ) throws(ClientError) -> [Int: DocumentKey] {
+    func matches(_ candidates: [Candidate], _ connection: ClientConnection) throws(ClientError) -> [Int: DocumentKey] {
         var matches: [Int: DocumentKey] = [:]
         for start in stride(from: 0, to: candidates.count, by: Self.lookupCountMax) {
             let some = candidates[start...].prefix(Self.lookupCountMax)

@@ -23,6 +23,8 @@ package struct InputPlan: Sendable {
     package var skipsSpaces = false
     /// The names of the columns, if they differ from the content of the header row.
     var foundNames = ""
+    /// The number of fields in the header row, and the options that give a name to each.
+    var naming: (fieldCount: Int, options: String) = (0, "")
     /// Names of the columns of a delimited file without a header row, or replacements for those in it.
     package var columns: [String] = []
     /// The line with the names of the columns; nil: the first row, unless `columns` is given.
@@ -88,6 +90,8 @@ package struct ImportPlan: Sendable {
     package var mode = ImportMode.insert
     /// The field whose value becomes the document's `_id`.
     package var idField: String?
+    /// Whether an id never stands for the same id in another type (`IDMatching`).
+    package var hasExactIDs = false
     package var durability: String?
     package var writeConcern: WriteConcern?
     package var limits = BatchLimits()
@@ -140,7 +144,7 @@ package struct ImportPlan: Sendable {
             ("--literal-names", input.cells.hasPaths ? "false" : ""), ("--raw-cells", input.cells.hasRawCells ? "true" : ""),
             ("--batch-size", String(limits.records)), ("--batch-bytes", String(limits.bytes)),
             ("--field", input.vectorField == "vector" ? "" : input.vectorField), ("--ids", input.ids?.hash ?? ""),
-            ("--keep-types", input.keepsTypes ? "true" : ""),
+            ("--keep-types", input.keepsTypes ? "true" : ""), ("--exact-ids", hasExactIDs ? "true" : ""),
             ("--records", input.records.map { $0.isEmpty ? "." : $0.joined(separator: ".") } ?? ""),
         ]
     }

@@ -51,7 +51,7 @@ final class ImportSender {
         self.topology = topology
         endpoint = leader
         backoff = Backoff(.bulkWrite, limit: .seconds(plan.retrySeconds))
-        matching = IDMatching(plan, columns: columns)
+        matching = IDMatching(plan: plan)
         request = BatchRequest(plan, columns: columns, importID: importID)
     }
 
@@ -106,12 +106,9 @@ final class ImportSender {
     private func send(_ batch: RecordBatch) throws(TransferError) {
         if pace.nanoseconds > 0 { exchange.pause(nanoseconds: pace.nanoseconds) }
         let connection = try connected()
-        try matchIDs(of: batch, connection)
-        batch.outcome = BatchOutcome()
         doubts.removeAll()
-        var part = try prepare(batch, after: nil)
+        var (part, ids) = try prepareFirst(batch, connection)
         if part.records.isEmpty { return try settle(batch) }
-        let ids = request.ids(of: batch, first: part)
         if ids.isEmpty { batch.rewrite = .none }
         exchange.declare(batch, ids: ids)
         while true {
@@ -134,16 +131,27 @@ final class ImportSender {
         }
     }
 
-    /// Costs nothing unless the collection had ids of a type to match when the import began. The
-    /// first sender to learn these types does so before any sender writes.
-    private func matchIDs(of batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) {
+    /// The first part of a batch, and the hashes of its ids. A batch costs a query only if it has
+    /// candidates for `IDMatching`, and is parsed again only if one of them matches.
+    private func prepareFirst(_ batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) -> (
+        BatchRequest.Part, [UInt64]
+    ) {
+        // The first sender to learn these types does so before any sender writes.
         if exchange.storedIDTypes == nil {
             exchange.noteStored(try client { () throws(ClientError) in try matching.storedTypes(connection) })
         }
-        guard let types = exchange.storedIDTypes, !types.isEmpty else { return }
-        let candidates = request.counterparts(in: batch, among: types)
-        while !candidates.isEmpty && !sent.isEmpty { try receive() }
-        batch.matchedIDs = try client { () throws(ClientError) in try matching.matches(candidates, connection) }
+        var types = exchange.storedIDTypes ?? []
+        batch.matchedIDs.removeAll()
+        while true {
+            batch.outcome = BatchOutcome()
+            let part = try prepare(batch, after: nil, matching: types)
+            let (ids, candidates) = request.ids(of: batch, first: part, matching: types)
+            if candidates.isEmpty { return (part, ids) }
+            while !sent.isEmpty { try receive() }
+            batch.matchedIDs = try client { () throws(ClientError) in try matching.matches(candidates, connection) }
+            if batch.matchedIDs.isEmpty { return (part, ids) }
+            types = []
+        }
     }
 
     private func settle(_ batch: RecordBatch) throws(TransferError) {
@@ -164,8 +172,10 @@ final class ImportSender {
         }
     }
 
-    private func prepare(_ batch: RecordBatch, after last: BatchRequest.Part?) throws(TransferError) -> BatchRequest.Part {
-        let part = request.prepare(batch, after: last, documentByteCountMax: documentByteCountMax)
+    private func prepare(_ batch: RecordBatch, after last: BatchRequest.Part?, matching types: IDTypes = []) throws(TransferError)
+        -> BatchRequest.Part
+    {
+        let part = request.prepare(batch, after: last, documentByteCountMax: documentByteCountMax, matching: types)
         if plan.onError == .stop, let first = batch.outcome.rejects.first { throw .refused(first) }
         return part
     }

@@ -25,7 +25,7 @@ struct InputFindings: Sendable {
         if matchedIDCount > 0 {
             warnings.append(
                 "matched \(counted(matchedIDCount, "record")) to existing documents that have the same _id in another type; "
-                    + "the documents keep their ids")
+                    + "the documents keep their ids (--exact-ids keeps such records apart)")
         }
         if hasOwnTimes {
             warnings.append(
@@ -36,12 +36,16 @@ struct InputFindings: Sendable {
     }
 
     static func hasOwnTimes(_ document: UnsafeRawBufferPointer) -> Bool {
-        isOwnTime(RecordEncoder.find("_created_at", in: document)) || isOwnTime(RecordEncoder.find("_updated_at", in: document))
+        var reader = MessagePackReader(document)
+        for _ in 0..<((try? reader.readMapHeader()) ?? 0) {
+            guard let name = try? reader.readStringBytes(), let value = try? reader.readRawValue() else { break }
+            if name.spells("_created_at") || name.spells("_updated_at"), isOwnTime(value) { return true }
+        }
+        return false
     }
 
     /// False for an empty value, and for the node's format, 2026-12-31T08:30:00.000000.
-    private static func isOwnTime(_ value: UnsafeRawBufferPointer?) -> Bool {
-        guard let value else { return false }
+    private static func isOwnTime(_ value: UnsafeRawBufferPointer) -> Bool {
         var reader: MessagePackReader = MessagePackReader(value)
         guard reader.nextKind == .string, let text = try? reader.readStringBytes() else { return reader.nextKind != .null }
         if text.count != 26 { return !text.isEmpty }

@@ -1,32 +1,9 @@
+import NexaWire
+
 /// Counts the values that an import does not store as the input has them, so that it can report
 /// each kind once. Has a fixed size and does not allocate.
 struct Conversions: Sendable {
-    enum Kind: Int, CaseIterable {
-        case objectID, uuid, decimal, regex, vector, idField
-        case binarySubtype, symbol, undefined, timestamp, legacyRegex, code, dbPointer, keyBound
-
-        /// Whether `--keep-types` avoids the conversion.
-        var isAvoidable: Bool { rawValue <= Self.idField.rawValue }
-
-        fileprivate var wording: (noun: String, result: String) {
-            switch self {
-            case .objectID: ("ObjectId", "to string")
-            case .uuid: ("UUID", "to string")
-            case .decimal: ("decimal", "to double")
-            case .regex: ("regular expression", "to object")
-            case .vector: ("BSON vector", "to binary that vector search cannot use")
-            case .idField: ("key", "from --id-field to string")
-            case .binarySubtype: ("binary value", "to binary without the subtype")
-            case .symbol: ("$symbol value", "to string")
-            case .undefined: ("$undefined value", "to null")
-            case .timestamp: ("$timestamp value", "to object")
-            case .legacyRegex: ("$regex value", "to object")
-            case .code: ("$code value", "to object")
-            case .dbPointer: ("$dbPointer value", "to object")
-            case .keyBound: ("$minKey or $maxKey value", "to object")
-            }
-        }
-    }
+    typealias Kind = ConversionLog.Kind
 
     private var counts: SIMD16<UInt64> = .zero
 
@@ -45,6 +22,27 @@ struct Conversions: Sendable {
             }
             let remedy = isAvoidable ? "--keep-types keeps these types" : "NexaDB has no such types"
             return parts.isEmpty ? nil : "warning: converted \(parts.joined(separator: ", ")); \(remedy)"
+        }
+    }
+}
+
+extension ConversionLog.Kind {
+    fileprivate var wording: (noun: String, result: String) {
+        switch self {
+        case .objectID: ("ObjectId", "to string")
+        case .uuid: ("UUID", "to string")
+        case .decimal: ("decimal", "to double")
+        case .regex: ("regular expression", "to object")
+        case .vector: ("BSON vector", "to binary that vector search cannot use")
+        case .idField: ("key", "from --id-field to string")
+        case .binarySubtype: ("binary value", "to binary without the subtype")
+        case .symbol: ("$symbol value", "to string")
+        case .undefined: ("$undefined value", "to null")
+        case .timestamp: ("$timestamp value", "to object")
+        case .legacyRegex: ("$regex value", "to object")
+        case .code: ("$code value", "to object")
+        case .dbPointer: ("$dbPointer value", "to object")
+        case .keyBound: ("$minKey or $maxKey value", "to object")
         }
     }
 }

@@ -8,26 +8,18 @@ enum JSONRecord {
         record.first != UInt8(ascii: "{") && JSONBlank.end(in: record, from: 0) == record.count
     }
 
-    /// Appends the value as MessagePack, and notes its conversions in `scan`.
+    /// Appends the value as MessagePack; `log` then holds its conversions. Common deviations from
+    /// JSON are accepted in a second attempt, only if the strict parser fails, so that valid files
+    /// cost nothing more.
     static func encode(
-        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ scan: TypeScan, into output: OutputBytes
+        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ log: ConversionLog, into output: OutputBytes
     ) throws(RecordProblem) {
-        // An error is reported for the original text, whose offsets the user can find.
-        if let text = scan.scan(record), (try? parse(text, depthMax: depthMax, types: types, into: output)) != nil { return }
-        try parse(record, depthMax: depthMax, types: types, into: output)
-    }
-
-    /// Common deviations from JSON are accepted in a second attempt, only if the strict parser
-    /// fails, so that valid files cost nothing more.
-    private static func parse(_ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, into output: OutputBytes)
-        throws(RecordProblem)
-    {
         do throws(JSONError) {
-            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types)
+            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types, log: log)
             return
-        } catch {}
+        } catch { log.removeAll() }
         do throws(JSONError) {
-            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips])
+            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips], log: log)
         } catch {
             throw JSONFault.problem(error, in: record)
         }

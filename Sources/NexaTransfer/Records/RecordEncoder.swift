@@ -19,7 +19,7 @@ struct RecordEncoder {
     private let depthMax: Int
     private let types: JSONExtensions
     private let keepsTypes: Bool
-    private let scan: TypeScan
+    private let log = ConversionLog()
 
     /// `depthMax`: the limit for nested lists and maps in a document.
     init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
@@ -34,7 +34,6 @@ struct RecordEncoder {
         self.importID = importID
         self.depthMax = depthMax
         keepsTypes = input.keepsTypes
-        scan = TypeScan(keepsTypes: input.keepsTypes)
         types = input.keepsTypes ? .keptTypes : .mongoTypes
     }
 
@@ -57,11 +56,11 @@ struct RecordEncoder {
         throws(RecordProblem) -> UInt64?
     {
         let start = output.byteCount
-        scan.beginRecord()
+        log.removeAll()
         do throws(RecordProblem) {
             switch format {
             case .jsonl, .json, .geojson:
-                try JSONRecord.encode(record, depthMax: depthMax, types: types, scan, into: output)
+                try JSONRecord.encode(record, depthMax: depthMax, types: types, log, into: output)
                 if !documentPath.isEmpty { try JSONRecord.keepDocument(at: documentPath, from: start, in: output) }
             case .csv, .tsv:
                 try delimited.encode(record, into: output)
@@ -69,13 +68,14 @@ struct RecordEncoder {
             case .xlsx:
                 try sheet?.encode(record, into: output)
                 try check(UnsafeRawBufferPointer(rebasing: output.bytes[start...]))
-            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, scan, into: output)
+            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, log, into: output)
             case .msgpack:
                 output.writeRaw(record)
                 try check(record)
             case .npy, .fvecs: try vectors?.encode(record, number: number, into: output)
             }
             let hash = try ensureID(number, at: start, output)
+            if hash != nil { ComputedID.remove(fromDocumentAt: start, in: output) }
             guard let matchedID, let id = Self.find("_id", in: UnsafeRawBufferPointer(rebasing: output.bytes[start...])) else {
                 return hash
             }
@@ -92,11 +92,8 @@ struct RecordEncoder {
     /// Adds the record that was encoded last to the census of its batch.
     func count(_ index: Int, of batch: RecordBatch) {
         delimited.count(index, of: batch)
-        for kind in scan.conversions { batch.outcome.findings.conversions[kind] += 1 }
+        for kind in log.kinds { batch.outcome.findings.conversions[kind] += 1 }
     }
-
-    /// Whether the id of the record that was encoded last has the same type with any options.
-    var hasExactID: Bool { idField == nil && !format.base.isDelimited && !format.base.isVectors && !scan.hasTypedID }
 
     func quoteFault(in record: UnsafeRawBufferPointer) -> RecordProblem? {
         format == .csv || format == .tsv ? delimited.quoteFault(in: record) : nil
@@ -183,7 +180,7 @@ struct RecordEncoder {
         guard MessagePackReader(value).nextKind != .float, let key: DocumentKey = DocumentKey(id: value), !key.bytes.isEmpty
         else { throw RecordProblem("'\(name)' is neither a string nor an integer, so it cannot be an id") }
         if keepsTypes { return key.value }
-        if MessagePackReader(value).nextKind != .string { scan.conversions.append(.idField) }
+        if MessagePackReader(value).nextKind != .string { log.append(.idField) }
         return .string(key.description)
     }
 

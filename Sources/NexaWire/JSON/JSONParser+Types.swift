@@ -20,6 +20,11 @@ extension JSONParser {
                     if replacement == nil {
                         replacement = try MongoTypes.value(key, reader, entryCount: count, keepsTypes: keepsTypes)
                     }
+                    if let log, let vector = note(key, reader, entryCount: count, replacement, in: log) {
+                        output.truncate(to: start)
+                        vector.encode(into: output)
+                        return true
+                    }
                 }
             } catch {
                 throw self.error(error.reason, at: open)
@@ -34,6 +39,25 @@ extension JSONParser {
         return true
     }
 
+    /// Logs the type that the map loses, if any. Returns the vector to write in place of `replacement`.
+    private func note(
+        _ key: String, _ reader: MessagePackReader, entryCount: Int, _ replacement: MessagePackValue?, in log: ConversionLog
+    ) -> BSONVector? {
+        var kind = ConversionLog.Kind(key: key, isReplaced: replacement != nil)
+        if kind == nil, let replacement, let subtype = MongoTypes.binary(key, reader, entryCount: entryCount)?.subtype {
+            switch (replacement, subtype) {
+            case (_, 0): break
+            case (.binary, BSONVector.subtype) where !keepsTypes: kind = .vector
+            case (.binary(let bytes), _):
+                if subtype == BSONVector.subtype, let vector = BSONVector(bytes) { return vector }
+                kind = .binarySubtype
+            default: kind = .uuid
+            }
+        }
+        if let kind, !(keepsTypes && kind.isAvoidable) { log.append(kind) }
+        return nil
+    }
+
     private func firstKeyIsEscaped(_ open: Int) -> Bool {
         guard let quote = text[open...].firstIndex(of: UInt8(ascii: "\"")) else { return false }
         return text[quote + 1] == UInt8(ascii: "\\")
@@ -43,7 +67,7 @@ extension JSONParser {
     private func own(_ key: String, _ value: MessagePackReader) throws(JSONError) -> MessagePackValue? {
         var value = value
         if key == "$ext" { return try ext(&value) }
-        guard ["$binary", "$double"].contains(key), let text = try? value.readString() else { return nil }
+        guard key == "$binary" || key == "$double", let text = try? value.readString() else { return nil }
         switch (key, text) {
         case ("$binary", _):
             guard let bytes = Base64.decode(text) else { throw error("$binary is not base64") }

@@ -17,6 +17,7 @@ package struct JSONParser {
     private let readsQueries: Bool
     private let forgivesSlips: Bool
     let output: OutputBytes
+    let log: ConversionLog?
 
     /// The MessagePack bytes of the one JSON value in `text`.
     package static func parse(_ text: UnsafeRawBufferPointer, depthMax: Int = nestingDepthMax) throws(JSONError) -> [UInt8] {
@@ -43,12 +44,15 @@ package struct JSONParser {
 
     /// Appends the MessagePack bytes of the one JSON value in `text` to `output`; on failure `output` is as before.
     /// Returns the number of maps of Extended JSON that `extensions` has left maps.
+    /// `log` is for the records of an import; with it, `.keptTypes` also decodes each `BSONVector`.
     @discardableResult
     package static func parse(
-        _ text: UnsafeRawBufferPointer, into output: OutputBytes, depthMax: Int = nestingDepthMax, extensions: JSONExtensions = []
+        _ text: UnsafeRawBufferPointer, into output: OutputBytes, depthMax: Int = nestingDepthMax,
+        extensions: JSONExtensions = [],
+        log: ConversionLog? = nil
     ) throws(JSONError) -> Int {
         let start = output.byteCount
-        var parser = JSONParser(text: text, depthMax: depthMax, extensions: extensions, output: output)
+        var parser = JSONParser(text: text, depthMax: depthMax, extensions: extensions, output: output, log: log)
         do throws(JSONError) {
             try parser.document()
             // One pass of the C scanner finds what the grammar does not forbid: strings that are not UTF-8, and keys that stand
@@ -64,7 +68,10 @@ package struct JSONParser {
         }
     }
 
-    private init(text: UnsafeRawBufferPointer, depthMax: Int, extensions: JSONExtensions, output: OutputBytes) {
+    private init(
+        text: UnsafeRawBufferPointer, depthMax: Int, extensions: JSONExtensions, output: OutputBytes, log: ConversionLog?
+    ) {
+        self.log = log
         self.text = text
         self.depthMax = depthMax
         keepsTypes = extensions.contains(.keptTypes)

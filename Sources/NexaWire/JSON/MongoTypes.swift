@@ -37,13 +37,15 @@ package enum MongoTypes {
         _ key: String, _ reader: MessagePackReader, entryCount: Int, keepsTypes: Bool
     ) throws(Fault) -> MessagePackValue? {
         var reader = reader
-        if entryCount == 2 { return try oldBinary(key, &reader, keepsTypes) }
+        if entryCount == 2 || key == "$binary" {
+            guard let (base64, subtype) = binary(key, reader, entryCount: entryCount) else { return nil }
+            return try bytes(base64, subtype, keepsTypes)
+        }
         switch key {
         case "$oid": return text(&reader).flatMap(TypedValue.init(objectID:)).map { .string($0.text) }
         case "$numberLong", "$numberInt": return try integer(&reader)
         case "$numberDouble": return text(&reader).flatMap(double).map { .double($0) }
         case "$numberDecimal": return try text(&reader).flatMap { text throws(Fault) in try decimal(text) }
-        case "$binary": return try binary(&reader, keepsTypes)
         case "$uuid": return text(&reader).flatMap(TypedValue.init(uuid:)).map { .string($0.text) }
         case "$symbol": return text(&reader).map { .string($0) }
         case "$undefined": return (try? reader.readBool()) == true ? .null : nil
@@ -136,9 +138,9 @@ package enum MongoTypes {
     }
 
     /// The digits from the first that is not zero to the last that is not.
-    private static func significand(_ text: String) -> Substring {
-        var digits = text.prefix { $0 != "e" && $0 != "E" }.filter { $0.isNumber }.drop { $0 == "0" }
-        while digits.last == "0" { digits.removeLast() }
+    private static func significand(_ text: String) -> ArraySlice<UInt8> {
+        var digits = text.utf8.prefix { $0 | 0x20 != UInt8(ascii: "e") }.filter { (0x30...0x39).contains($0) }.drop { $0 == 0x30 }
+        while digits.last == 0x30 { digits.removeLast() }
         return digits
     }
 
@@ -159,27 +161,24 @@ package enum MongoTypes {
 
     // MARK: Bytes
 
-    /// `{"base64": "...", "subType": "00"}`
-    private static func binary(_ reader: inout MessagePackReader, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
-        guard let (base64, subtype) = pair("base64", "subType", &reader) else { return nil }
-        return try bytes(base64, subtype, keepsTypes)
-    }
-
-    /// `{"$binary": "...", "$type": "00"}`
-    private static func oldBinary(_ key: String, _ reader: inout MessagePackReader, _ keepsTypes: Bool) throws(Fault)
-        -> MessagePackValue?
-    {
-        guard key == "$binary" || key == "$type", let first = text(&reader), let other = text(&reader), let second = text(&reader)
-        else { return nil }
-        switch (key, other) {
-        case ("$binary", "$type"): return try bytes(first, second, keepsTypes)
-        case ("$type", "$binary"): return try bytes(second, first, keepsTypes)
-        default: return nil
+    /// `{"$binary": {"base64": "...", "subType": "00"}}` or `{"$binary": "...", "$type": "00"}`, in
+    /// either order.
+    static func binary(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> (base64: String, subtype: UInt8)? {
+        var reader = reader
+        var parts: (String, String)?
+        if entryCount == 1 {
+            if key == "$binary" { parts = pair("base64", "subType", &reader) }
+        } else if key == "$binary" || key == "$type", let first = text(&reader), let other = text(&reader),
+            let second = text(&reader)
+        {
+            if (key, other) == ("$binary", "$type") { parts = (first, second) }
+            if (key, other) == ("$type", "$binary") { parts = (second, first) }
         }
+        guard let (base64, digits) = parts, digits.utf8.count <= 2, let subtype = UInt8(digits, radix: 16) else { return nil }
+        return (base64, subtype)
     }
 
-    private static func bytes(_ base64: String, _ subtype: String, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
-        guard (1...2).contains(subtype.utf8.count), let subtype = UInt8(subtype, radix: 16) else { return nil }
+    private static func bytes(_ base64: String, _ subtype: UInt8, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
         guard let bytes = Base64.decode(base64) else { throw Fault("$binary is not base64") }
         // The order of the bytes of subtype 3, which is older, depends on the language that wrote them.
         guard subtype == 4 && bytes.count == 16 else { return .binary(bytes) }

@@ -84,9 +84,8 @@ package enum TypedValue: Sendable {
     /// The usual text of the value, without its type.
     package var text: String {
         switch self {
-        case .uuid(let bytes):
-            [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { Self.hexadecimal(bytes[$0]) }.joined(separator: "-")
-        case .objectID(let bytes): Self.hexadecimal(bytes[...])
+        case .uuid(let bytes): Self.hexadecimal(bytes, isGrouped: true)
+        case .objectID(let bytes): Self.hexadecimal(bytes, isGrouped: false)
         case .decimal(let number): number.text
         case .regex(let pattern, let options): "/\(pattern)/\(options)"
         }
@@ -115,16 +114,33 @@ package enum TypedValue: Sendable {
 
     private static func isOption(_ byte: UInt8) -> Bool { (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) }
 
-    private static func hexadecimal(_ bytes: ArraySlice<UInt8>) -> String {
+    /// `isGrouped`: with the hyphens of a UUID.
+    private static func hexadecimal(_ bytes: [UInt8], isGrouped: Bool) -> String {
         let digits: StaticString = "0123456789abcdef"
-        return String(
-            decoding: bytes.flatMap { [digits.utf8Start[Int($0 >> 4)], digits.utf8Start[Int($0 & 15)]] }, as: UTF8.self)
+        return String(unsafeUninitializedCapacity: 2 * bytes.count + 4) { text in
+            var count = 0
+            for (index, byte) in bytes.enumerated() {
+                if isGrouped, (4...10).contains(index), index % 2 == 0 {
+                    text[count] = UInt8(ascii: "-")
+                    count += 1
+                }
+                (text[count], text[count + 1]) = (digits.utf8Start[Int(byte >> 4)], digits.utf8Start[Int(byte & 15)])
+                count += 2
+            }
+            return count
+        }
     }
 
     private static func bytes(hexadecimal text: [UInt8], count: Int) -> [UInt8]? {
+        func digit(_ byte: UInt8) -> UInt8? {
+            byte &- 0x30 < 10 ? byte &- 0x30 : (byte | 0x20) &- 0x61 < 6 ? (byte | 0x20) &- 0x57 : nil
+        }
         guard text.count == 2 * count else { return nil }
-        let digits = text.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-        guard digits.count == text.count else { return nil }
-        return (0..<count).map { UInt8(digits[2 * $0] << 4 | digits[2 * $0 + 1]) }
+        var bytes = [UInt8](repeating: 0, count: count)
+        for index in bytes.indices {
+            guard let high = digit(text[2 * index]), let low = digit(text[2 * index + 1]) else { return nil }
+            bytes[index] = high << 4 | low
+        }
+        return bytes
     }
 }
