@@ -1,7 +1,7 @@
 import NexaBlockingClient
 import NexaWire
 
-/// Types of `_id`. The raw values are stored in state files.
+/// Types of `_id`. The raw values are in sort order, and are stored in state files.
 struct IDTypes: OptionSet, Equatable, Sendable {
     let rawValue: UInt8
 
@@ -9,6 +9,14 @@ struct IDTypes: OptionSet, Equatable, Sendable {
     static let string = IDTypes(rawValue: 2)
     static let uuid = IDTypes(rawValue: 4)
     static let objectID = IDTypes(rawValue: 8)
+
+    static func of(_ id: DocumentKey) -> IDTypes {
+        switch id.value {
+        case .string: .string
+        case .ext(let type, _): type == ExtensionType.uuid ? .uuid : .objectID
+        default: .integer
+        }
+    }
 }
 
 /// Finds the stored document of a record whose id has another type than the document's.
@@ -21,8 +29,9 @@ struct IDMatching {
     typealias Candidate = (index: Int, id: DocumentKey, counterpart: DocumentKey)
 
     private static let lookupCountMax = 1_000
+    /// In sort order. No counterpart is a string that sorts before "-".
     private static let smallestIDs: [(type: IDTypes, id: MessagePackValue)] = [
-        (.integer, .int(.min)), (.string, ""), (.uuid, TypedValue.uuid(Array(repeating: 0, count: 16)).value),
+        (.integer, .int(.min)), (.string, "-"), (.uuid, TypedValue.uuid(Array(repeating: 0, count: 16)).value),
         (.objectID, TypedValue.objectID(Array(repeating: 0, count: 12)).value),
     ]
 
@@ -50,12 +59,15 @@ struct IDMatching {
 
     // MARK: Requests
 
-    /// The types of the collection's ids; none if ids are exact. Reads at most one key for each.
+    /// The types of the collection's ids; none if ids are exact. Reads at most one key for each: it
+    /// asks for the next id of any type, because a range within one type may scan the other types.
     func storedTypes(_ connection: ClientConnection) throws(ClientError) -> IDTypes {
         var stored: IDTypes = []
-        for (type, smallest) in Self.smallestIDs where !plan.hasExactIDs {
+        for (type, smallest) in Self.smallestIDs where !plan.hasExactIDs && stored.rawValue < type.rawValue {
+            guard let bound = DocumentKey(smallest) else { continue }
             do throws(ClientError) {
-                if try !ids(["$gte": smallest], limit: 1, connection).isEmpty { stored.insert(type) }
+                guard let next = try ids(bound.filter("$gte"), limit: 1, connection).first else { break }
+                stored.insert(.of(next))
             } catch .refused(let refusal) where refusal.code == "BAD_FILTER" {
                 // The node's version does not know this type.
             }
@@ -69,7 +81,7 @@ struct IDMatching {
         for start in stride(from: 0, to: candidates.count, by: Self.lookupCountMax) {
             let some = candidates[start...].prefix(Self.lookupCountMax)
             let wanted = some.flatMap { [$0.id.value, $0.counterpart.value] }
-            let stored = try ids(["$in": .array(wanted)], limit: wanted.count, connection)
+            let stored = try ids(["_id": ["$in": .array(wanted)]], limit: wanted.count, connection)
             for each in some where stored.contains(each.counterpart) && !stored.contains(each.id) {
                 matches[each.index] = each.counterpart
             }
@@ -77,11 +89,11 @@ struct IDMatching {
         return matches
     }
 
-    private func ids(_ condition: MessagePackValue, limit: Int, _ connection: ClientConnection) throws(ClientError)
+    private func ids(_ filter: MessagePackValue, limit: Int, _ connection: ClientConnection) throws(ClientError)
         -> Set<DocumentKey>
     {
         let query: MessagePackValue = [
-            "database": .string(plan.database), "collection": .string(plan.collection), "filters": ["_id": condition],
+            "database": .string(plan.database), "collection": .string(plan.collection), "filters": filter,
             "projection": ["_id"], "limit": .int(Int64(limit)),
         ]
         let documents = try connection.request(.query, query).payload["documents"]?.arrayValue ?? []

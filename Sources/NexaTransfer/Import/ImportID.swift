@@ -9,27 +9,36 @@ import NexaWire
 ///     [80 bits]  random
 package struct ImportID: Equatable, Sendable {
     package let bytes: [UInt8]
+    /// The digits that all derived document ids begin with.
+    private let documentIDPrefix: [UInt8]
 
     package init() {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         let milliseconds = UInt64(now.tv_sec) * 1000 + UInt64(now.tv_nsec) / 1_000_000
         let time = (0..<6).map { UInt8(truncatingIfNeeded: milliseconds >> (40 - 8 * UInt64($0))) }
-        bytes = time + (0..<10).map { _ in UInt8.random(in: .min ... .max) }
+        self.init(bytes: time + (0..<10).map { _ in UInt8.random(in: .min ... .max) })
     }
 
     /// From 32 hexadecimal digits.
     package init?(text: String) {
         let digits = text.utf8.map { Character(Unicode.Scalar($0)).hexDigitValue }
         guard digits.count == 32, !digits.contains(nil) else { return nil }
-        bytes = stride(from: 0, to: 32, by: 2).map { UInt8(digits[$0]! << 4 | digits[$0 + 1]!) }
+        self.init(bytes: stride(from: 0, to: 32, by: 2).map { UInt8(digits[$0]! << 4 | digits[$0 + 1]!) })
     }
 
     package var text: String {
         bytes.map { byte in String(byte >> 4, radix: 16) + String(byte & 15, radix: 16) }.joined()
     }
 
-    private init(bytes: [UInt8]) { self.bytes = bytes }
+    private init(bytes: [UInt8]) {
+        func digits(_ range: Range<Int>, count: Int) -> [UInt8] {
+            let value = bytes[range].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+            return (0..<count).reversed().map { Self.digit(of: value, place: $0) }
+        }
+        self.bytes = bytes
+        documentIDPrefix = digits(0..<6, count: 9) + digits(6..<9, count: 5)
+    }
 
     /// The id for the `op_id`s of a batch in which these records have matched ids. The node refuses
     /// an `op_id` with other bytes than before, and the matches may differ when a batch is resent.
@@ -55,31 +64,22 @@ package struct ImportID: Equatable, Sendable {
 
     /// Writes the id for the record `number`, as a string, if the record has none.
     package func writeDocumentID(_ number: UInt64, into output: OutputBytes) {
-        var milliseconds: UInt64 = 0
-        for byte in bytes[..<6] { milliseconds = milliseconds << 8 | UInt64(byte) }
-        let random = UInt64(bytes[6]) << 16 | UInt64(bytes[7]) << 8 | UInt64(bytes[8])
         output.writeStringHeader(Self.documentIDByteCount)
-        output.append(count: Self.documentIDByteCount) { room in
-            Self.write(milliseconds, digitCount: 9, to: UnsafeMutableRawBufferPointer(rebasing: room[0..<9]))
-            Self.write(random, digitCount: 5, to: UnsafeMutableRawBufferPointer(rebasing: room[9..<14]))
-            Self.write(number, digitCount: 8, to: UnsafeMutableRawBufferPointer(rebasing: room[14...]))
+        output.append(documentIDPrefix)
+        output.append(count: 8) { room in
+            for index in 0..<8 { room[index] = Self.digit(of: number, place: 7 - index) }
         }
     }
 
     /// Whether `writeDocumentID` made this key. Then the stored document with this key comes from this import.
     package func made(_ key: UnsafeRawBufferPointer) -> Bool {
-        guard key.count == Self.documentIDByteCount else { return false }
-        let mine = OutputBytes(capacity: 64)
-        writeDocumentID(0, into: mine)
-        return mine.bytes.dropFirst().prefix(14).elementsEqual(key.prefix(14))
+        key.count == Self.documentIDByteCount && key.starts(with: documentIDPrefix)
     }
 
-    private static func write(_ value: UInt64, digitCount: Int, to target: UnsafeMutableRawBufferPointer) {
+    /// `place` 0 is the least significant digit.
+    @inline(__always)
+    private static func digit(of value: UInt64, place: Int) -> UInt8 {
         let alphabet: StaticString = "0123456789abcdefghjkmnpqrstvwxyz"
-        var rest = value
-        for index in stride(from: digitCount - 1, through: 0, by: -1) {
-            target[index] = alphabet.utf8Start[Int(rest & 31)]
-            rest >>= 5
-        }
+        return alphabet.utf8Start[Int(value >> (5 * place) & 31)]
     }
 }

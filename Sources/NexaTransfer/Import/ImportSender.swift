@@ -1,4 +1,3 @@
-import CSupport
 import NexaBlockingClient
 import NexaWire
 
@@ -231,7 +230,7 @@ final class ImportSender {
     private func read(_ payload: UnsafeRawBufferPointer, _ answered: Sent) throws(TransferError) {
         let records = answered.part.records
         guard
-            let count = Self.field("count", payload).flatMap({ bytes in
+            let count = RecordEncoder.find("count", in: payload).flatMap({ bytes in
                 var reader = MessagePackReader(bytes)
                 return try? reader.readInt64()
             })
@@ -264,14 +263,9 @@ final class ImportSender {
     }
 
     private static func errors(in payload: UnsafeRawBufferPointer) throws(TransferError) -> [MessagePackValue] {
-        guard let list = field("errors", payload) else { return [] }
+        guard let list = RecordEncoder.find("errors", in: payload) else { return [] }
         guard let errors = try? MessagePackValue(decoding: list).arrayValue else { throw unreadable }
         return errors
-    }
-
-    private static func field(_ name: StaticString, _ payload: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        let found = nexa_mp_map_find(payload.baseAddress, payload.count, name.utf8Start, name.utf8CodeUnitCount)
-        return found.ptr.map { UnsafeRawBufferPointer(start: $0, count: found.len) }
     }
 
     // MARK: Doubts

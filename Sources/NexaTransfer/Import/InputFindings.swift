@@ -36,16 +36,12 @@ struct InputFindings: Sendable {
     }
 
     static func hasOwnTimes(_ document: UnsafeRawBufferPointer) -> Bool {
-        var reader = MessagePackReader(document)
-        for _ in 0..<((try? reader.readMapHeader()) ?? 0) {
-            guard let name = try? reader.readStringBytes(), let value = try? reader.readRawValue() else { break }
-            if name.spells("_created_at") || name.spells("_updated_at"), isOwnTime(value) { return true }
-        }
-        return false
+        isOwnTime(RecordEncoder.find("_created_at", in: document)) || isOwnTime(RecordEncoder.find("_updated_at", in: document))
     }
 
     /// False for an empty value, and for the node's format, 2026-12-31T08:30:00.000000.
-    private static func isOwnTime(_ value: UnsafeRawBufferPointer) -> Bool {
+    private static func isOwnTime(_ value: UnsafeRawBufferPointer?) -> Bool {
+        guard let value else { return false }
         var reader: MessagePackReader = MessagePackReader(value)
         guard reader.nextKind == .string, let text = try? reader.readStringBytes() else { return reader.nextKind != .null }
         if text.count != 26 { return !text.isEmpty }

@@ -184,6 +184,13 @@ struct RecordEncoder {
         return .string(key.description)
     }
 
+    @inline(__always)
+    static func find(_ name: StaticString, in document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        let found = nexa_mp_map_find(document.baseAddress, document.count, name.utf8Start, name.utf8CodeUnitCount)
+        return found.ptr.map { UnsafeRawBufferPointer(start: $0, count: found.len) }
+    }
+
+    @_disfavoredOverload
     static func find(_ name: String, in document: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         var name = name
         let found = name.withUTF8 { nexa_mp_map_find(document.baseAddress, document.count, $0.baseAddress, $0.count) }
