@@ -17,7 +17,7 @@ type Op struct {
 
 // InsertOp stores a new document.
 func InsertOp(document any, opts ...Option) Op {
-	r := newOperation("create").set("data", document)
+	r := newOperation("create").setNew(document)
 	if _, conditions := partition(opts, "collection"); len(conditions) > 0 {
 		r.reject("an insert takes no filter or other condition: %q", conditions[0].name)
 	}

@@ -55,7 +55,7 @@ func (c *Collection[T]) request(command Command) *request {
 // Insert stores a new document and returns its key, as text if it is not a string; Create returns
 // it in its own type. An existing key is ErrDuplicateKey.
 func (c *Collection[T]) Insert(ctx context.Context, document T, opts ...Option) (string, error) {
-	key, err := result[any](ctx, c.request(CommandCreate).set("data", document).set("return", "id").with(opts))
+	key, err := result[any](ctx, c.request(CommandCreate).setNew(document).set("return", "id").with(opts))
 	text, mismatch := codec.KeyText(key)
 	if mismatch != nil {
 		err = newError(ErrProtocol, "invalid response").because(mismatch)
@@ -65,7 +65,7 @@ func (c *Collection[T]) Insert(ctx context.Context, document T, opts ...Option) 
 
 // Create is Insert, but returns the document as it was stored.
 func (c *Collection[T]) Create(ctx context.Context, document T, opts ...Option) (T, error) {
-	r := c.request(CommandCreate).set("data", document)
+	r := c.request(CommandCreate).setNew(document)
 	revision, opts := partition(opts, "rev")
 	if revision != nil || find(c.defaults, "rev") != nil {
 		// The node honors it, although the request table does not list it.

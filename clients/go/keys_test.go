@@ -62,3 +62,30 @@ func TestAStructWithAnIntegerKey(t *testing.T) {
 	equal(t, len(points), 1)
 	try(c.Get(ctx, points[0]))(t)
 }
+
+type keyed[K any] struct {
+	ID K `nexadb:"_id,omitempty"`
+}
+
+func TestAnUnsetKeyIsGeneratedInItsDeclaredType(t *testing.T) {
+	c := fresh[keyed[ObjectID]](t)
+	id := try(c.Create(ctx, keyed[ObjectID]{}))(t).ID
+	try(c.InsertMany(ctx, make([]keyed[ObjectID], 2)))(t)
+	ok(t, c.Put(ctx, id, keyed[ObjectID]{}))
+	equal(t, len(try(c.FindAll(ctx, M{}))(t)), 3)
+
+	type named struct {
+		ID *UUID `nexadb:"id"`
+	}
+	uuids := NewCollection[named](c.client, c.name+"_uuids")
+	created := try(uuids.Create(ctx, named{}))(t)
+	equal(t, created.ID[6]>>4, byte(4))
+	equal(t, try(uuids.Get(ctx, *created.ID))(t), created)
+	texts := NewCollection[keyed[string]](c.client, c.name+"_texts")
+	equal(t, len(try(texts.Create(ctx, keyed[string]{}))(t).ID), 16)
+
+	numbers := NewCollection[keyed[int]](c.client, c.name+"_numbers")
+	try(numbers.Insert(ctx, keyed[int]{7}))(t)
+	fails(t, errOf(numbers.Create(ctx, keyed[int]{})), ErrValidation, "cannot be generated")
+	equal(t, try(numbers.FindAll(ctx, M{}))(t), []keyed[int]{{7}})
+}

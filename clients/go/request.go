@@ -43,6 +43,7 @@ type request struct {
 	opID       []byte
 	// hasCollation keeps the request from a node that would ignore the field.
 	hasCollation bool
+	isInsert     bool // an unset key of "data" is generated
 
 	place    *streamPlace // nil unless it waits for a stream
 	deadline time.Time    // zero for none
@@ -67,6 +68,12 @@ func (r *request) set(name string, value any) *request {
 		return r.reject("%s has no field %q%s", r.spec.name, name, suggestion(name, r.spec.fields))
 	}
 	return r.add(name, value)
+}
+
+// setNew adds the document of an insert.
+func (r *request) setNew(document any) *request {
+	r.isInsert = true
+	return r.set("data", document)
 }
 
 // add encodes a field. It refuses the values that the node would take for a default or for "all".
@@ -104,7 +111,9 @@ func (r *request) add(name string, value any) *request {
 	case "collation":
 		r.hasCollation = true
 	case "data":
-		mode = codec.Document
+		if mode = codec.Document; r.isInsert {
+			mode = codec.NewDocument
+		}
 	case "filters", "pipeline":
 		mode = codec.Filter
 	}

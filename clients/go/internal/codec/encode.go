@@ -23,9 +23,13 @@ const (
 	Plain Mode = iota
 	// Document omits the fields of the outermost struct that the node maintains.
 	Document
+	// NewDocument is Document, and generates a key that the outermost struct leaves unset.
+	NewDocument
 	// Filter refuses to omit a field, which would drop a condition.
 	Filter
 )
+
+func (m Mode) isDocument() bool { return m == Document || m == NewDocument }
 
 // pointerChainMax ends a cycle that consists of pointers alone, and so adds no level.
 const pointerChainMax = 32
@@ -143,7 +147,7 @@ func (e *encoder) entry(name string, v reflect.Value, levels int) error {
 		v = v.Elem()
 	}
 	err := e.string(name)
-	if name == "$sort" && e.mode != Document && v.Kind() == reflect.Map && v.Len() > 1 {
+	if name == "$sort" && !e.mode.isDocument() && v.Kind() == reflect.Map && v.Len() > 1 {
 		err = errors.New("a map has no order: use nexadb.Sort")
 	}
 	if err == nil {
@@ -159,13 +163,20 @@ func (e *encoder) structure(v reflect.Value, info *typeInfo, levels int) error {
 	if info.err != nil {
 		return info.err
 	}
-	isDocument := e.mode == Document && levels == e.top
+	isDocument := e.mode.isDocument() && levels == e.top
+	var key E
+	if isDocument && e.mode == NewDocument {
+		var err error
+		if key, err = newKey(v, info); err != nil {
+			return err
+		}
+	}
 	kept := make([]*field, 0, 32)
 	for i := range info.fields {
 		f := &info.fields[i]
 		switch {
 		case isDocument && (f.name == "_rev" || f.name == "_created_at" || f.name == "_updated_at"):
-		case !f.omitEmpty || !isEmpty(v.FieldByIndex(f.index)):
+		case f.name == key.Key || !f.omitEmpty || !isEmpty(v.FieldByIndex(f.index)):
 			kept = append(kept, f)
 		case e.mode == Filter:
 			return within(f.name, errors.New("omitempty would drop it from the filter"))
@@ -173,7 +184,11 @@ func (e *encoder) structure(v reflect.Value, info *typeInfo, levels int) error {
 	}
 	_ = e.out.EncodeMapLen(len(kept))
 	for _, f := range kept {
-		if err := e.entry(f.name, v.FieldByIndex(f.index), levels); err != nil {
+		value := v.FieldByIndex(f.index)
+		if f.name == key.Key {
+			value = reflect.ValueOf(key.Value)
+		}
+		if err := e.entry(f.name, value, levels); err != nil {
 			return err
 		}
 	}
