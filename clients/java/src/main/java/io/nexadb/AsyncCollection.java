@@ -86,14 +86,14 @@ public final class AsyncCollection<T> {
      */
     public CompletableFuture<String> insert(T document) {
         return scope.run(RequestType.CREATE,
-                () -> fields().append("data", Mapper.toDocument(document)).append("return", "id"),
+                () -> fields().append("data", Mapper.toNewDocument(document)).append("return", "id"),
                 frame -> Keys.text(Keys.expect(frame.value())));
     }
 
     /** Inserts a document and returns it as stored, with its key and times. */
     public CompletableFuture<T> create(T document) {
         return scope.run(RequestType.CREATE,
-                () -> fields().append("data", Mapper.toDocument(document)), frame -> convert(frame.value()));
+                () -> fields().append("data", Mapper.toNewDocument(document)), frame -> convert(frame.value()));
     }
 
     /** Inserts or replaces the document with this key. */
@@ -167,7 +167,7 @@ public final class AsyncCollection<T> {
 
     /** Inserts documents in one request. If it is not atomic, the result lists the failures. */
     public CompletableFuture<BatchResult> insertMany(List<? extends T> documents, BatchWriteOptions options) {
-        return batch(() -> fields(options).append("documents", each("documents", documents, Mapper::toDocument)));
+        return batch(() -> fields(options).append("documents", each("documents", documents, Mapper::toNewDocument)));
     }
 
     /** Applies all writes or none. */

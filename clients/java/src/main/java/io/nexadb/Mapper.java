@@ -141,7 +141,7 @@ final class Mapper {
         return fields;
     }
 
-    /** Returns the fields to store. A record's null key lets the node generate one. */
+    /** Returns the fields to store, without a record's null key. */
     static Map<?, ?> toDocument(Object value) {
         if (value instanceof Map<?, ?> map) {
             return map;
@@ -155,6 +155,32 @@ final class Mapper {
         // A stored _rev would hide the real revision from later reads.
         fields.remove("_rev");
         return fields;
+    }
+
+    /** Like {@link #toDocument}, for an insert: a record's null key is generated in its declared type. */
+    static Map<?, ?> toNewDocument(Object value) {
+        Map<?, ?> stored = toDocument(value);
+        if (!(value instanceof Record) || !(stored instanceof Document fields)) {
+            return stored;
+        }
+        Shape shape = SHAPES.get(value.getClass());
+        String name = shape.names().contains("_id") ? "_id" : "id";
+        if (!shape.names().contains(name) || fields.containsKey(name)) {
+            return fields;
+        }
+        Type type = shape.types().get(shape.names().indexOf(name));
+        if (type instanceof ParameterizedType generic && generic.getRawType() == Optional.class) {
+            type = generic.getActualTypeArguments()[0];
+        }
+        // The node takes id as the key, or else generates a string.
+        Object chosen = fields.getOrDefault("id", "");
+        if (!(type instanceof Class<?> target) || target.isInstance(chosen) || convertPlain(chosen, target) != null) {
+            return fields;
+        } else if (target == ObjectId.class || target == UUID.class) {
+            return fields.append(name, target == UUID.class ? UUID.randomUUID() : ObjectId.generate());
+        }
+        throw new ValidationException(
+                name + " is null, and a key of type " + target.getSimpleName() + " cannot be generated: set it");
     }
 
     static <T> T fromDocument(Document document, Class<T> type) {
@@ -273,7 +299,9 @@ final class Mapper {
         } else if (target == BigInteger.class) {
             result = BigInteger.valueOf(number.longValue());
         } else if (target == BigDecimal.class && Double.isFinite(number.doubleValue())) {
-            result = exact(number);
+            // The shortest digits that identify a float. Its binary expansion may not fit a decimal.
+            BigDecimal shortest = new BigDecimal(number.toString());
+            return shortest.compareTo(exact(number)) == 0 ? exact(number) : shortest;
         } else {
             return null;
         }

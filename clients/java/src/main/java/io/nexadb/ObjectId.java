@@ -2,8 +2,11 @@ package io.nexadb;
 
 import io.nexadb.errors.ValidationException;
 import java.io.Serializable;
+import java.security.SecureRandom;
 import java.time.Instant;
+import java.util.HexFormat;
 import java.util.Locale;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
 /**
@@ -13,6 +16,9 @@ import java.util.regex.Pattern;
  */
 public record ObjectId(String hex) implements Serializable {
     private static final Pattern DIGITS = Pattern.compile("[0-9a-fA-F]{24}");
+    private static final HexFormat HEX = HexFormat.of();
+    private static final String PROCESS = HEX.toHexDigits(new SecureRandom().nextLong(), 10);
+    private static final AtomicInteger COUNTER = new AtomicInteger(new SecureRandom().nextInt());
 
     /** Checks the digits and converts them to lower case. */
     public ObjectId {
@@ -20,6 +26,16 @@ public record ObjectId(String hex) implements Serializable {
             throw new ValidationException("an ObjectId is 24 hexadecimal digits, not " + hex);
         }
         hex = hex.toLowerCase(Locale.ROOT);
+    }
+
+    /**
+     * Returns a new ObjectId.
+     *
+     * @return the current second, a random value of this process and a counter
+     */
+    public static ObjectId generate() {
+        return new ObjectId(HEX.toHexDigits(Instant.now().getEpochSecond(), 8) + PROCESS
+                + HEX.toHexDigits(COUNTER.incrementAndGet(), 6));
     }
 
     /**

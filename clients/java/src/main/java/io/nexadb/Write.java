@@ -59,7 +59,7 @@ public final class Write {
         checked.replaceAll((name, value) -> switch (name) {
             case "key" -> Arguments.key(value);
             case "collection" -> Arguments.name(name, (String) value);
-            case "data" -> Mapper.toDocument(value);
+            case "data" -> fields.containsKey("key") ? Mapper.toDocument(value) : Mapper.toNewDocument(value);
             default -> Arguments.present(name, value);
         });
         return checked;

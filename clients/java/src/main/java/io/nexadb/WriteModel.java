@@ -81,7 +81,11 @@ public final class WriteModel {
     Document encoded(int depth) {
         Document checked = new Document(fields);
         checked.replaceAll((name, value) -> new Encoder.Raw(Encoder.encode(
-                name.equals("data") ? Mapper.toDocument(value) : Arguments.present(name, value), depth)));
+                name.equals("data") ? document(value) : Arguments.present(name, value), depth)));
         return checked;
+    }
+
+    private Map<?, ?> document(Object value) {
+        return type == RequestType.BATCH_WRITE ? Mapper.toNewDocument(value) : Mapper.toDocument(value);
     }
 }

@@ -37,9 +37,34 @@ public class KeysTest {
     record User(@Field("_id") int id, String name) {
     }
 
+    record Order(@Field("_id") ObjectId key, Object id) {
+    }
+
+    record Device(Optional<UUID> id) {
+    }
+
+    record Counter(@Field("_id") Long id) {
+    }
+
     @After
     public void close() {
         client.close();
+    }
+
+    @Test
+    public void aNullKeyIsGeneratedInItsDeclaredType() {
+        NexaCollection<Order> orders = c.as(Order.class);
+        Order unset = new Order(null, null);
+        ObjectId key = orders.create(new Order(null, "external")).key();
+        orders.insertMany(List.of(unset, unset));
+        orders.write(List.of(Write.insert(unset), Write.put(key, unset)));
+        orders.bulkWrite(List.of(WriteModel.insertOne(unset), WriteModel.replaceOne(Map.of("_id", key), unset)), true);
+        Support.fails(ValidationException.class, "cannot be generated",
+                () -> c.as(Counter.class).create(new Counter(null)));
+        assertEquals(5, orders.query(Map.of()).size());
+
+        UUID id = c.as(Device.class).create(new Device(Optional.empty())).id().orElseThrow();
+        assertEquals(id, c.get(id).orElseThrow().get("_id"));
     }
 
     @Test

@@ -157,6 +157,8 @@ public class MappingTest {
         assertEquals(new Extension((byte) 99, new byte[] {'a', 0, 'i'}),
                 roundTrip(Pattern.compile("a", Pattern.CASE_INSENSITIVE)));
         assertEquals(Long.valueOf(2), Document.of("n", new BigDecimal("2.00")).get("n", Long.class));
+        assertEquals(new BigDecimal("19.9"), Document.of("n", 19.9).get("n", BigDecimal.class));
+        assertEquals(new BigDecimal("0.1"), Document.of("n", 0.1f).get("n", BigDecimal.class));
         assertEquals(new BigDecimal("2"), Document.of("n", 2L).get("n", BigDecimal.class));
         Support.fails(MappingException.class, "does not fit",
                 () -> Document.of("n", new BigDecimal("0.1")).get("n", Double.class));
