@@ -5,12 +5,13 @@ from __future__ import annotations
 import datetime
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Optional
+from uuid import UUID
 
 import msgpack
 import pydantic
 import pytest
 
-from nexadb import NexaClient, ReplaceOne
+from nexadb import InsertOne, NexaClient, ObjectId, ReplaceOne, ValidationError
 from nexadb._core import codec
 from nexadb._core.typed import Shape
 
@@ -128,3 +129,30 @@ def test_writing_back_stores_no_computed_id(node, name, shape, method):
         server = ["_id", "_created_at", "_updated_at"]
         expected = {"computed": ["id", *server, "name"], "stored": [*server, "name", "id"], "new": [*server, "name", "id"]}
         assert {each["_id"]: list(each) for each in db.find(name)} == expected
+
+
+@dataclass
+class Invoice:
+    _id: ObjectId | None = None
+
+
+class Device(pydantic.BaseModel):
+    id: UUID | None = None
+
+
+class Counter(pydantic.BaseModel):
+    id: int | None = None
+
+
+@pytest.mark.parametrize(("shape", "kind"), [(Invoice, ObjectId), (Device, UUID)])
+def test_an_unset_key_is_generated_in_its_declared_type(node, name, shape, kind):
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        things = db.collection(name, shape)
+        things.insert_one(shape())
+        key, _ = things.insert_many([shape(), shape()])
+        things.bulk_write([InsertOne(shape())])
+        db.batch_write(name, operations=[{"op": "create", "data": shape()}])
+        things.put(key, shape())
+        with pytest.raises(ValidationError, match="cannot be generated"):
+            db.collection(name, Counter).insert_one(Counter())
+        assert [type(each["_id"]) for each in db.find(name)] == [kind] * 5

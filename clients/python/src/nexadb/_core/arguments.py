@@ -18,12 +18,18 @@ from . import requests
 from .calls import Call
 from .codec import encode, replacement
 from .conditions import check_operations, packed_conditions
+from .generated_keys import with_key
 
 log = logging.getLogger("nexadb")
 _EMPTY_MAP = encode({})
 
 
 def packed_document(data: object) -> bytes:
+    """Encodes the document of an insert."""
+    return _packed_map(with_key(data))
+
+
+def _packed_map(data: object) -> bytes:
     packed = encode(data)
     if not (0x80 <= packed[0] <= 0x8F or packed[0] in (0xDE, 0xDF)):
         raise invalid(f"a document is a map, not a {type(data).__name__}", "data")
@@ -31,12 +37,12 @@ def packed_document(data: object) -> bytes:
 
 
 def packed_replacement(data: object) -> bytes:
-    return packed_document(replacement(data))
+    return _packed_map(replacement(data))
 
 
 def packed_update(updates: object) -> bytes:
     """Encodes fields or operators, or the stages of a pipeline."""
-    return encode(cast("object", updates)) if isinstance(updates, (list, tuple)) else packed_document(updates)
+    return encode(cast("object", updates)) if isinstance(updates, (list, tuple)) else _packed_map(updates)
 
 
 def packed_key(key: object) -> bytes:
@@ -140,10 +146,11 @@ def batch_call(
     if (documents is None) == (operations is None):
         raise invalid("either documents or operations", "documents")
     if documents is not None:
-        return engine.call(requests.batch_write(encode(list(documents)), options), collection, database=database)
+        return engine.call(requests.batch_write(encode([with_key(each) for each in documents]), options), collection, database=database)
     items = list(operations or ())
     has_guards = check_operations(items)
-    items = [{**each, "data": replacement(each["data"])} if each.get("op") == "put" and "data" in each else each for each in items]
+    for action, prepare in (("put", replacement), ("create", with_key)):
+        items = [{**each, "data": prepare(each["data"])} if each.get("op") == action and "data" in each else each for each in items]
     call = engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)
     call.has_guards = has_guards
     return call

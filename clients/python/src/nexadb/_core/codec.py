@@ -113,14 +113,21 @@ def replacement(document: object) -> object:
     A dataclass or model that was read may have a computed `id`, but lacks the server's other fields.
     Beside one of those, which it drops, the node omits that `id` if the replaced document has none.
     """
+    fields = fields_of(document)
+    if fields is None:
+        return document
+    return {**fields, "_updated_at": None} if "id" in fields else fields
+
+
+def fields_of(document: object) -> dict[str, Any] | None:
+    """The fields of a dataclass or model, and None for anything else."""
     if isinstance(document, dict) or not (dataclasses.is_dataclass(document) or hasattr(document, "model_dump")):
-        return cast("object", document)
+        return None
     try:
-        fields: Any = _plain(document)
+        fields = _plain(document)
     except _UNSTORABLE:
-        return document  # Encoding it reports the error.
-    has_id = isinstance(fields, dict) and "id" in fields
-    return cast("object", {**fields, "_updated_at": None} if has_id else fields)
+        return None  # Encoding it reports the error.
+    return cast("dict[str, Any]", fields) if isinstance(fields, dict) else None
 
 
 def _plain_array(value: Any) -> object:

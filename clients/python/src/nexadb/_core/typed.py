@@ -48,10 +48,10 @@ def _instance(shape: Any, fields: dict[str, Any]) -> Any:
 @functools.lru_cache(maxsize=1024)
 def _fields(shape: Any) -> dict[str, Converter | None]:
     """The arguments of a dataclass. Resolved on first use, so that classes may refer to each other."""
-    return {each.name: _converter(_annotation(shape, each)) for each in dataclasses.fields(shape) if each.init}
+    return {each.name: _converter(field_annotation(shape, each)) for each in dataclasses.fields(shape) if each.init}
 
 
-def _annotation(shape: Any, field: dataclasses.Field[Any]) -> Any:
+def field_annotation(shape: Any, field: dataclasses.Field[Any]) -> Any:
     """Resolves one field by itself: another may name a class that only the type checker imports."""
     owner: type[Any] = next(each for each in shape.__mro__ if field.name in getattr(each, "__annotations__", ()))
     alone = type("_Field", (), {"__annotations__": {"value": field.type}, "__module__": owner.__module__})
