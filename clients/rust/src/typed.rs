@@ -2,6 +2,9 @@
 
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::LazyLock;
+use std::time::UNIX_EPOCH;
 
 use serde::{de, Deserialize, Deserializer, Serialize, Serializer};
 
@@ -85,6 +88,35 @@ extension!(Uuid, 96, "expected a UUID");
 extension!(ObjectId, 97, "expected an ObjectId");
 extension!(Decimal, 98, "expected a decimal");
 extension!(Regex, 99, "expected a regular expression");
+
+fn random<const SIZE: usize>() -> [u8; SIZE] {
+    let mut bytes = [0; SIZE];
+    getrandom::getrandom(&mut bytes).expect("the operating system provides random bytes");
+    bytes
+}
+
+impl Uuid {
+    /// Returns a random UUID, of version 4.
+    pub fn generate() -> Self {
+        let mut bytes = random();
+        (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
+        Self(bytes)
+    }
+}
+
+impl ObjectId {
+    /// Returns a new ObjectId: the current second, a random value of this process and a counter.
+    pub fn generate() -> Self {
+        static PROCESS: LazyLock<([u8; 5], AtomicU32)> =
+            LazyLock::new(|| (random(), u32::from_be_bytes(random()).into()));
+        let seconds = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as u32;
+        let mut bytes = [0; 12];
+        bytes[..4].copy_from_slice(&seconds.to_be_bytes());
+        bytes[4..9].copy_from_slice(&PROCESS.0);
+        bytes[9..].copy_from_slice(&PROCESS.1.fetch_add(1, Ordering::Relaxed).to_be_bytes()[1..]);
+        Self(bytes)
+    }
+}
 
 /// A regular expression. In a filter it matches strings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -18,8 +18,10 @@ use crate::{key, Document, Error, RequestType, Watch};
 
 /// A collection whose documents are read and written as `T`. The handle is cheap to clone.
 ///
-/// A field named `_id` holds the key; if it is missing or `None`, the node generates one. A field
-/// named `_rev` receives the revision of a read with `rev(true)`, and is never stored.
+/// A field named `_id` holds the key; if it is missing or `None`, the node generates a string.
+/// Serde does not reveal the type of a `None` that it writes, so set a key of another type, or use
+/// [`insert_and_get`](Self::insert_and_get). A field named `_rev` receives the revision of a read
+/// with `rev(true)`, and is never stored.
 ///
 /// A key is a string, an integer, a [`Uuid`](crate::Uuid) or an [`ObjectId`](crate::ObjectId), or
 /// a type that is serialized as one. `7` and `"7"` are different keys.
@@ -99,9 +101,19 @@ impl<T: Serialize> Collection<T> {
 }
 
 impl<T: DeserializeOwned> Collection<T> {
-    /// Like [`insert`](Self::insert), but returns the document as it was stored.
+    /// Like [`insert`](Self::insert), but returns the document as it was stored. An unset key is
+    /// generated in the type that `T` declares: a string, an [`ObjectId`](crate::ObjectId) or a
+    /// [`Uuid`](crate::Uuid). Any other is a [`Validation`](crate::ErrorKind::Validation) error.
     pub fn insert_and_get(&self, document: &impl Serialize) -> Create<T> {
-        Create(self.call(RequestType::Create, Reply::value).with_document("data", document))
+        let mut call = self.call(RequestType::Create, Reply::value).with_document("data", document);
+        let fields = &mut call.command.fields;
+        match fields.check().and_then(|()| fields.get("data").map_or(Ok(None), key::generate::<T>))
+        {
+            Ok(Some(keyed)) => fields.set_document("data", &keyed),
+            Ok(None) => {}
+            Err(error) => fields.fail(error),
+        }
+        Create(call)
     }
 
     /// Returns the document with this key.

@@ -110,6 +110,18 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     })
 }
 
+/// Whether `T` can read this value in this field. It is decoded alone, so that any other failure,
+/// such as a missing field, has an empty path.
+pub fn accepts<T: DeserializeOwned>(name: &str, value: &Value) -> bool {
+    let mut bytes = Vec::new();
+    put_map(&mut bytes, 1);
+    put(&mut bytes, name);
+    put(&mut bytes, value);
+    let mut deserializer = Deserializer::from_read_ref(&bytes).with_human_readable();
+    let result = serde_path_to_error::deserialize::<_, T>(&mut deserializer);
+    result.err().is_none_or(|error| error.path().iter().next().is_none())
+}
+
 fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {
     let mut segments = path.iter();
     let key = loop {

@@ -74,3 +74,25 @@ async fn an_incomplete_write_has_its_last_key() {
     let details = error.details();
     assert_eq!(details["next"].as_u64().unwrap() + 1, details["modified"].as_u64().unwrap());
 }
+
+#[tokio::test]
+async fn an_unset_key_is_generated_in_the_type_that_reads_it() {
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Keyed<K> {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        _id: Option<K>,
+        n: u8,
+    }
+
+    let c = collection::<Keyed<ObjectId>>();
+    let unset = Keyed::<ObjectId> { _id: None, n: 1 };
+    let first = c.insert_and_get(&unset).await.unwrap()._id.unwrap();
+    assert_ne!(c.insert_and_get(&unset).await.unwrap()._id.unwrap(), first);
+    let refused = c.with_type::<Keyed<i64>>().insert_and_get(&unset).await;
+    fails(refused, ErrorKind::Validation, "cannot be generated");
+    assert_eq!(c.find(doc! {}).to_vec().await.unwrap().len(), 2);
+    let uuid = c.with_type::<Keyed<Uuid>>().insert_and_get(&unset).await.unwrap()._id.unwrap();
+    assert_eq!(uuid.0[6] >> 4, 4);
+    let text = c.with_type::<Keyed<String>>().insert_and_get(&unset).await.unwrap()._id.unwrap();
+    assert_eq!(text.len(), 16);
+}
