@@ -29,7 +29,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     /// has one. If the key exists, the error is `duplicateKey`.
     @discardableResult
     public func create(_ element: Element) async throws(NexaError) -> Element {
-        let request = Request.create(database: database, collection: name, data: try encode(element))
+        let request = Request.create(database: database, collection: name, data: try encodeNew(element))
         return try await decode(client.write(request))
     }
 
@@ -37,7 +37,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     @discardableResult
     public func insert(_ element: Element) async throws(NexaError) -> String {
         let request = Request.create(
-            database: database, collection: name, data: try encode(element), returning: "id")
+            database: database, collection: name, data: try encodeNew(element), returning: "id")
         let reply = try await client.write(request)
         let id = try reply.value()
         guard let text = (id.documentValue?["id"] ?? id.documentValue?["_id"] ?? id).keyText else {
@@ -121,7 +121,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         _ elements: [Element], atomic: Bool = true, ordered: Bool = true
     ) async throws(NexaError) -> BatchResult {
         let documents: EncodedValue
-        do throws(NexaError) { documents = try EncodedValue(documents: elements) } catch { throw client.failedWrite(error) }
+        do throws(NexaError) { documents = try EncodedValue(newDocuments: elements) } catch { throw client.failedWrite(error) }
         let request = Request.batchWrite(
             database: database, collection: name, documents: documents, atomic: atomic, ordered: ordered)
         return BatchResult(try await client.write(request).document())
@@ -156,6 +156,10 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
 
     func encode(_ element: Element) throws(NexaError) -> EncodedValue {
         do throws(NexaError) { return try EncodedValue(document: element) } catch { throw client.failedWrite(error) }
+    }
+
+    private func encodeNew(_ element: Element) throws(NexaError) -> EncodedValue {
+        do throws(NexaError) { return try EncodedValue(newDocument: element) } catch { throw client.failedWrite(error) }
     }
 
     private func decode(_ reply: Reply) throws(NexaError) -> Element { try reply.decode(Element.self) }

@@ -8,6 +8,10 @@ import Testing
         var visits: Int
     }
 
+    private struct Keyed<Key: Codable & Sendable>: Codable {
+        var _id: Key?
+    }
+
     /// In key order.
     private let keys: [DocumentValue] = [.int(.min), 0, 7, .uint(.max), "7", UUIDValue().keyValue, ObjectID().keyValue]
 
@@ -42,6 +46,20 @@ import Testing
             #expect(try await users.delete(id))
             let bulk = try await things.bulkWrite([.insertOne(["_id": 7]), .updateOne(["_id": 8], ["n": 1], upsert: true)])
             #expect(bulk.insertedIDs == [0: 7] && bulk.upsertedIDs == [1: 8])
+        }
+    }
+
+    @Test func aNilKeyIsGeneratedInItsDeclaredType() async throws {
+        try await ClientNode.run { client, _ in
+            let things = client.collection("things")
+            let orders = things.of(Keyed<ObjectID>.self)
+            let id = try #require(try await orders.create(Keyed())._id)
+            #expect(try await orders.replaceOne(["_id": .objectID(id)], Keyed()).matched == 1)
+            let batch = try await orders.createMany([Keyed(), Keyed()])
+            #expect(batch.idValues.compactMap { $0?.objectIDValue }.count == 2)
+            #expect(try await things.of(Keyed<UUIDValue>.self).create(Keyed())._id != nil)
+            await #expect(throws: NexaError.self) { try await things.of(Keyed<Int>.self).insert(Keyed()) }
+            #expect(try await things.count() == 4)
         }
     }
 

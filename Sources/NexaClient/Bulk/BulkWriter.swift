@@ -65,7 +65,7 @@ public actor BulkWriter<Element: Codable & Sendable> {
         output.writeString(operation)
         output.writeString("data")
         do throws(NexaError) {
-            try Request.encodeDocument(element, into: output)
+            try Request.encodeNewDocument(element, into: output)
         } catch {
             output.truncate(to: start)
             throw error

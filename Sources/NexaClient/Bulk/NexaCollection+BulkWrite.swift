@@ -56,7 +56,7 @@ extension NexaCollection {
         for (index, model) in models.enumerated() {
             do throws(NexaError) {
                 if case .insert(let element) = model.action {
-                    let document: EncodedValue = try EncodedValue(document: element)
+                    let document: EncodedValue = try EncodedValue(newDocument: element)
                     if count == insertCountMax || documents.byteCount + document.output.byteCount > insertByteCountMax {
                         closeBatch()
                     }

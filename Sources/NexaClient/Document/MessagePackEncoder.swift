@@ -13,6 +13,8 @@ package final class MessagePackEncoder {
     fileprivate var codingPath: [any CodingKey] = []
     /// The nil optionals that were left out. They are recorded only if this is not nil.
     var omittedFields: [OmittedField]?
+    /// The nil `_id` of the outermost value, or else its nil `id`.
+    var omittedKey: (name: String, type: Any.Type)?
 
     /// An array or map whose number of elements is not known yet.
     fileprivate struct Scope {
@@ -185,52 +187,55 @@ private struct MapEncoding<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     // The default implementations skip nil without a trace. Each type is a separate requirement.
     mutating func encodeIfPresent(_ value: Bool?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Bool.self) }
     }
     mutating func encodeIfPresent(_ value: String?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, String.self) }
     }
     mutating func encodeIfPresent(_ value: Double?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Double.self) }
     }
     mutating func encodeIfPresent(_ value: Float?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Float.self) }
     }
     mutating func encodeIfPresent(_ value: Int?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Int.self) }
     }
     mutating func encodeIfPresent(_ value: Int8?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Int8.self) }
     }
     mutating func encodeIfPresent(_ value: Int16?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Int16.self) }
     }
     mutating func encodeIfPresent(_ value: Int32?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Int32.self) }
     }
     mutating func encodeIfPresent(_ value: Int64?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Int64.self) }
     }
     mutating func encodeIfPresent(_ value: UInt?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, UInt.self) }
     }
     mutating func encodeIfPresent(_ value: UInt8?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, UInt8.self) }
     }
     mutating func encodeIfPresent(_ value: UInt16?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, UInt16.self) }
     }
     mutating func encodeIfPresent(_ value: UInt32?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, UInt32.self) }
     }
     mutating func encodeIfPresent(_ value: UInt64?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, UInt64.self) }
     }
     mutating func encodeIfPresent<Value: Encodable>(_ value: Value?, forKey key: Key) throws {
-        if let value { try encode(value, forKey: key) } else { omit(key) }
+        if let value { try encode(value, forKey: key) } else { omit(key, Value.self) }
     }
 
-    private func omit(_ key: Key) {
+    private func omit(_ key: Key, _ type: Any.Type) {
+        if handle.index == 0, key.stringValue == "_id" || key.stringValue == "id" && state.omittedKey == nil {
+            state.omittedKey = (key.stringValue, type)
+        }
         state.omittedFields?.append(OmittedField(path: codingPath.map(\.stringValue) + [key.stringValue]))
     }
 

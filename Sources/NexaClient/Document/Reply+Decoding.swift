@@ -130,7 +130,7 @@ extension Request {
         try encodeDocument(value, with: MessagePackEncoder(into: output))
     }
 
-    fileprivate static func encodeDocument<Value: Encodable>(_ value: Value, with encoder: MessagePackEncoder) throws(NexaError) {
+    static func encodeDocument<Value: Encodable>(_ value: Value, with encoder: MessagePackEncoder) throws(NexaError) {
         let start = encoder.output.byteCount
         do {
             try encoder.encode(value)

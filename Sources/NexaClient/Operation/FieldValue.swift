@@ -40,9 +40,11 @@ struct EncodedValue {
 
     init(document: some Encodable) throws(NexaError) { try Request.encodeDocument(document, into: output) }
 
-    init(documents: [some Encodable]) throws(NexaError) {
+    init(newDocument: some Encodable) throws(NexaError) { try Request.encodeNewDocument(newDocument, into: output) }
+
+    init(newDocuments documents: [some Encodable]) throws(NexaError) {
         output.writeArrayHeader(documents.count)
-        for document in documents { try Request.encodeDocument(document, into: output) }
+        for document in documents { try Request.encodeNewDocument(document, into: output) }
     }
 
     /// An array of `count` values that are already encoded.
