@@ -16,7 +16,8 @@ enum ComputedID {
         let entryStart = reader.position
         guard let computed = value("id") else { return }
         let entryEnd = reader.position
-        guard let id = value("_id"), value("_created_at") != nil, value("_updated_at") != nil,
+        guard let id = value("_id"), value("_created_at").map({ MessagePackReader($0).nextKind }) == .string,
+            value("_updated_at") != nil,
             computed.elementsEqual(id) || DocumentKey(id: computed)?.description == DocumentKey(id: id)?.description
         else { return }
         let rest = [UInt8](output.bytes[entryEnd...])
