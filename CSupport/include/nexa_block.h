@@ -88,6 +88,9 @@ void nexa_block_cursor_first(nexa_block_cursor *cursor);
 void nexa_block_cursor_seek(nexa_block_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn);
 /* The cursor must be valid; behind the end it becomes invalid. */
 void nexa_block_cursor_next(nexa_block_cursor *cursor);
+/* Moves to the entry before `ordinal`, at most `entry_count`; invalid for 0. Keys share a prefix
+ * with their predecessor, so this decodes forward from the restart point. */
+void nexa_block_cursor_before(nexa_block_cursor *cursor, uint32_t ordinal);
 
 /* Builds one block after another. Memory grows with the blocks, up to `byte_count_max` a block. */
 typedef struct nexa_block_builder nexa_block_builder;

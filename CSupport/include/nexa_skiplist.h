@@ -100,10 +100,6 @@ uint64_t nexa_skiplist_entry_count(const nexa_skiplist *list);
 uint64_t nexa_skiplist_estimate(
     const nexa_skiplist *list, const uint8_t *lower, size_t lower_len, const uint8_t *upper, size_t upper_len);
 
-/* Finds an entry with a key below `key` and at most a few dozen entries between the two. False: no entry is below `key`, or only
- * the first few of the list are. */
-bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t key_len, nexa_entry *entry);
-
 /* Finds an entry `leaf_count` leaves, at least one, after that of `key`. False: there are fewer. */
 bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry);
 
@@ -124,5 +120,10 @@ void nexa_skiplist_cursor_first(nexa_skiplist_cursor *cursor);
 void nexa_skiplist_cursor_seek(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn);
 /* The cursor must be valid; behind the end it becomes invalid. */
 void nexa_skiplist_cursor_next(nexa_skiplist_cursor *cursor);
+/* To the last entry whose key is below `key`. */
+void nexa_skiplist_cursor_seek_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len);
+/* The cursor must be valid; before the first entry it becomes invalid. Leaves have no backward
+ * links, so leaving one costs a search. */
+void nexa_skiplist_cursor_prev(nexa_skiplist_cursor *cursor);
 
 #endif

@@ -369,12 +369,14 @@ static inline void stand_on(nexa_block_cursor *cursor, const header *header) {
     cursor->next_offset = header_end(block, header);
 }
 
-void nexa_block_cursor_first(nexa_block_cursor *cursor) {
-    cursor->ordinal = 0;
-    cursor->value_offset = restart_value_offset(cursor->block, 0);
-    header header = read_header(cursor->block, restart_offset(cursor->block, 0));
+static inline void stand_on_restart(nexa_block_cursor *cursor, uint32_t restart) {
+    cursor->ordinal = restart * cursor->block->restart_interval;
+    cursor->value_offset = restart_value_offset(cursor->block, restart);
+    header header = read_header(cursor->block, restart_offset(cursor->block, restart));
     stand_on(cursor, &header);
 }
+
+void nexa_block_cursor_first(nexa_block_cursor *cursor) { stand_on_restart(cursor, 0); }
 
 void nexa_block_cursor_next(nexa_block_cursor *cursor) {
     if (++cursor->ordinal >= cursor->block->entry_count) {
@@ -384,6 +386,13 @@ void nexa_block_cursor_next(nexa_block_cursor *cursor) {
     cursor->value_offset += cursor->entry.value_len;
     header header = read_header(cursor->block, cursor->next_offset);
     stand_on(cursor, &header);
+}
+
+void nexa_block_cursor_before(nexa_block_cursor *cursor, uint32_t ordinal) {
+    cursor->entry.valid = false;
+    if (ordinal == 0) return;
+    stand_on_restart(cursor, (ordinal - 1) / cursor->block->restart_interval);
+    while (cursor->ordinal < ordinal - 1) nexa_block_cursor_next(cursor);
 }
 
 void nexa_block_cursor_seek(nexa_block_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn) {

@@ -531,3 +531,50 @@ void nexa_skiplist_cursor_next(nexa_skiplist_cursor *cursor) {
         return;
     }
 }
+
+/* Moves a place that is not the first of its leaf back by one. False: the leaf has changed. */
+static bool step_back(const nexa_skiplist *list, place *place) {
+    const leaf *leaf = leaf_at(list, place->leaf);
+    place->entry = atomic_load_explicit(&leaf->entry[--place->index], memory_order_acquire);
+    return leaf_end_read(leaf, place->version);
+}
+
+/* Finds the last entry below the target. A split may have moved it to the right of the leaf that
+ * the search finds. False: the target is outdated, or a leaf has changed. */
+static bool read_below(const nexa_skiplist *list, const target *target, place *last) {
+    *last = (place){.entry = NIL};
+    for (uint32_t at = nexa_skiplist_find_leaf(list, target); at != NIL; at = next_leaf(leaf_at(list, at), 0)) {
+        place found;
+        if (!read_leaf(list, at, target, &found)) return false;
+        if (found.index > 0) {
+            *last = found;
+            if (!step_back(list, last)) return false;
+        }
+        if (found.entry != NIL) break;
+    }
+    return true;
+}
+
+static void stand_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn) {
+    for (;;) {
+        place place;
+        const target target = make_target(cursor->list, key, key_len, lsn);
+        if (!read_below(cursor->list, &target, &place)) continue;
+        stand_on(cursor, &place);
+        return;
+    }
+}
+
+void nexa_skiplist_cursor_seek_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len) {
+    nexa_skiplist_settle(cursor->list);
+    stand_below(cursor, key, key_len, UINT64_MAX);
+}
+
+void nexa_skiplist_cursor_prev(nexa_skiplist_cursor *cursor) {
+    place place = {.leaf = cursor->leaf, .version = cursor->version, .index = cursor->index};
+    if (place.index > 0 && step_back(cursor->list, &place)) {
+        stand_on(cursor, &place);
+    } else {
+        stand_below(cursor, cursor->entry.key, cursor->entry.key_len, cursor->entry.lsn);
+    }
+}

@@ -32,16 +32,6 @@ uint64_t nexa_skiplist_estimate(
     }
 }
 
-bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t key_len, nexa_entry *entry) {
-    nexa_skiplist_settle(list);
-    target target = make_target(list, key, key_len, UINT64_MAX);
-    uint32_t low = leaf_at(list, nexa_skiplist_find_leaf(list, &target))->low;
-    entry->valid = false;
-    if (low == NIL) return false;
-    describe(node_at(list, low), entry);
-    return nexa_key_compare(entry->key, entry->key_len, key, key_len) < 0;
-}
-
 bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry) {
     nexa_skiplist_settle(list);
     target target = make_target(list, key, key_len, UINT64_MAX);

@@ -30,6 +30,7 @@ struct PipelineSource {
     ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
         request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys }
+        request.isReverseKeyOrder = sort?.sort.isReverseKeyOrder == true
         request.count = sort?.neededCount
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil

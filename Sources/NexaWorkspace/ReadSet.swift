@@ -41,6 +41,14 @@ package final class ReadSet: Sendable {
         }
     }
 
+    /// A reverse scan has stopped at `key`.
+    package func narrow(_ handle: Int, from key: UnsafeRawBufferPointer) {
+        lock.withLock {
+            usedByteCount += max(0, key.count - intervals[handle].lower.count)
+            intervals[handle].lower = Array(key)
+        }
+    }
+
     private func append(_ interval: KeyInterval) -> Int? {
         guard usedByteCount <= byteCountMax else { return nil }
         usedByteCount += Self.overheadByteCount + interval.lower.count + (interval.upper?.count ?? 0)

@@ -96,6 +96,19 @@ package final class WriteSet: @unchecked Sendable {
         return visible(compareKeys(next.key, entry.key) > 0 ? next : descend(to: entry.key, after: true) { _, _ in }, at: version)
     }
 
+    /// The same for the last key below `key`. Costs two searches: there are no backward links.
+    package func last(below key: UnsafeRawBufferPointer, at version: Version) -> Entry? {
+        var bound: UnsafeRawBufferPointer = key
+        while true {
+            var previous: Entry = head
+            _ = descend(to: bound, after: false) { previous = $1 }
+            guard previous.address != head.address else { return nil }
+            // That is the oldest version of its key.
+            if previous.version <= version { return first(from: previous.key, at: version) }
+            bound = previous.key
+        }
+    }
+
     private func visible(_ start: Entry?, at version: Version) -> Entry? {
         var entry: Entry? = start
         while let current = entry, current.version > version { entry = current.next(0) }

@@ -43,7 +43,7 @@ package struct KeyRange: Sendable, Equatable {
         if lower.map({ $0.lexicographicallyPrecedes(key) }) ?? true { lower = key }
     }
 
-    mutating func require(below key: [UInt8]) {
+    package mutating func require(below key: [UInt8]) {
         if upper.map({ key.lexicographicallyPrecedes($0) }) ?? true { upper = key }
     }
 

@@ -11,6 +11,8 @@ import NexaWire
 package struct MatchRequest {
     /// Nil: any order. Ties are broken by document key; an empty array means key order.
     package var order: [SortSpec.Key]?
+    /// `order`, if there is one, is descending `_id`, which a backward collection scan provides.
+    package var isReverseKeyOrder: Bool = false
     /// The order is that of the filter's `$near`, and `order` is ignored. It needs `context`.
     package var isNearestFirst: Bool = false
     /// The number of matches needed, including skipped ones; nil: all.
@@ -85,6 +87,8 @@ extension MatchScan {
         let reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
         var keyRange = keyRange
         if let start = request.start, request.order?.isEmpty ?? false { keyRange.begin(behind: start.key) }
+        let isBackward: Bool = request.isReverseKeyOrder && request.order != nil && keyRange.exactKeys == nil
+        if isBackward, let start = request.start { keyRange.require(below: start.key) }
         if let key = request.behind { keyRange.begin(behind: key) }
         if !filter.keyAlternatives.isEmpty, keyRange.exactKeys == nil {
             keyRange = try keyRange.narrowed(toPresentOf: filter.keyAlternatives, collection, snapshot, reader)
@@ -127,8 +131,8 @@ extension MatchScan {
                 self.init(.index(scan), filter, choice.plan, presence, isCountable: choice.isCountable)
                 if request.hint == nil {
                     fallback = Fallback(
-                        entryCountMax: choice.entryCountMax, collection: collection, keyRange: keyRange,
-                        plan: QueryPlan(collection: keyRange, filter, order: request.order))
+                        entryCountMax: choice.entryCountMax, collection: collection, keyRange: keyRange, isBackward: isBackward,
+                        plan: QueryPlan(collection: keyRange, filter, order: isBackward ? [] : request.order))
                 }
                 return
             }
@@ -147,7 +151,9 @@ extension MatchScan {
             self.init(.keys(KeyScan(engine, snapshot, reader, collection, keys: keys, count: count)), filter, plan, presence)
             return
         }
-        self.init(.collection(CollectionScan(snapshot, reader, collection, range: keyRange)), filter, plan, presence)
+        if isBackward { plan.order = .key }
+        let scan = CollectionScan(snapshot, reader, collection, range: keyRange, isBackward: isBackward)
+        self.init(.collection(scan), filter, plan, presence)
         self.rejectedRanges = rejectedRanges
     }
 
@@ -171,6 +177,7 @@ extension MatchScan {
         let entryCountMax: Int
         let collection: Collection
         let keyRange: KeyRange
+        let isBackward: Bool
         var plan: QueryPlan
     }
 }

@@ -50,7 +50,7 @@ package struct QueryPlan: Equatable, Sendable {
     package enum Order: String, Sendable {
         /// No order was requested.
         case none
-        /// The requested order is that of the keys, in which documents are read anyway.
+        /// The requested order is that of the keys or its reverse, in which documents are read anyway.
         case key
         /// The requested order is that of the index entries.
         case index

@@ -4,7 +4,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// A scan of the documents of one collection in key order, at one snapshot, which can pause for any time.
+/// A scan of the documents of one collection in key order or its reverse, at one snapshot, which can pause for any time.
 ///
 /// From `stand` to `park` it holds the memtables and tables that the engine had at `stand`. `park` releases them, and keeps only
 /// the snapshot and the key to go on at. Confined to one thread at a time.
@@ -18,6 +18,8 @@ final class CollectionScan: DocumentSource {
     /// Where to go on after `park`: the engine's key of the next document.
     private var resumeKey: [UInt8]?
     private var isAtEnd = false
+    /// Such a scan cannot be divided or moved.
+    private(set) var isBackward = false
 
     /// A scan of the keys in `range`, at the newest of `atLeast` and what is visible now.
     convenience init(_ engine: Engine, _ collection: Collection, range: KeyRange = KeyRange(), atLeast: LSN) {
@@ -25,7 +27,8 @@ final class CollectionScan: DocumentSource {
     }
 
     /// A scan between the bounds of `range`; exact keys are for `KeyScan`. From here on only the scan uses the reader.
-    init(_ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, range: KeyRange) {
+    init(_ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, range: KeyRange, isBackward: Bool = false) {
+        self.isBackward = isBackward
         self.snapshot = snapshot
         self.reader = reader
         let space = collection.keySpace
@@ -66,19 +69,32 @@ final class CollectionScan: DocumentSource {
         let fresh = reader.makeIterator(lowerBound: resumeKey ?? lower, upperBound: upper, at: lsn)
         reader.release()
         fresh.releaseUnneededMemTables()
-        do { try fresh.seekToFirst() } catch { throw DocumentError(error) }
+        do throws(StorageError) {
+            if isBackward {
+                let end = upper
+                try end.span.withUnsafeBytes { end throws(StorageError) in try fresh.seek(below: end) }
+            } else {
+                try fresh.seekToFirst()
+            }
+        } catch { throw DocumentError(error) }
         iterator = fresh
         return fresh
     }
 
     @inline(__always)
     func advance(_ documents: EngineIterator) throws(DocumentError) {
-        do { try documents.next() } catch { throw DocumentError(error) }
+        do { if isBackward { try documents.prev() } else { try documents.next() } } catch { throw DocumentError(error) }
     }
 
     func park() {
         guard let iterator else { return reader.release() }
-        if iterator.isValid { resumeKey = Array(iterator.key) } else { isAtEnd = true }
+        if !iterator.isValid {
+            isAtEnd = true
+        } else if isBackward {
+            upper = Array(iterator.key) + [0]
+        } else {
+            resumeKey = Array(iterator.key)
+        }
         self.iterator = nil
     }
 }

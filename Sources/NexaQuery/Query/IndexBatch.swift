@@ -59,25 +59,21 @@ package struct IndexBatch: ~Copyable {
         return true
     }
 
-    /// Reverses the order of the values; entries with the same values keep their order. `isCut`: some entries with the first
-    /// values may be missing, so these values are left out, and are the answer.
-    mutating func reverse(isCut: Bool) -> [UInt8]? {
-        var reversed: ContiguousArray<Entry> = []
-        reversed.reserveCapacity(entries.count)
-        var end = entries.count
-        while end > 0 {
-            var start = end - 1
-            while start > 0, areEqual(bytes(entries[start - 1].values), bytes(entries[end - 1].values)) { start -= 1 }
-            if start == 0 && isCut {
-                let first = Array(bytes(entries[0].values))
-                entries = reversed
-                return first
-            }
-            for place in start..<end { reversed.append(entries[place]) }
-            end = start
+    /// Removes the entries at the end that have these values, and returns whether there were any.
+    mutating func removeLast(withValues values: UnsafeRawBufferPointer) -> Bool {
+        let count = entries.count
+        while let last = entries.last, areEqual(bytes(last.values), values) { entries.removeLast() }
+        return entries.count < count
+    }
+
+    /// Reverses each group of entries with equal values.
+    mutating func reverseTies() {
+        var start = 0
+        for end in 1..<entries.count + 1
+        where end == entries.count || !areEqual(bytes(entries[end].values), bytes(entries[start].values)) {
+            if end - start > 1 { entries[start..<end].reverse() }
+            start = end
         }
-        entries = reversed
-        return nil
     }
 
     /// The key of the last document, if the documents come in the order of their keys.

@@ -262,7 +262,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
             if entries.isValid, interval.upper.withUnsafeBytes({ isBelow(entries.key, $0) }) { return true }
             self.interval = nil
         }
-        switch try order.next(engine, reader, at: snapshot.lsn, &batch, collection, firstEntries) {
+        switch try order.next(reader, at: snapshot.lsn, &batch, collection) {
         case .interval(let next):
             interval = next
             resumeKey = nil
@@ -273,6 +273,9 @@ package final class IndexScan: DocumentSource, SourceDocuments {
             }
         case .batch: break
         case .end: endRun()
+        case .damage:
+            let name = "index '\(runs[run].index.definition.name)'"
+            throw .corruption(Corruption(file: name, offset: 0, reason: "an entry is damaged", remedy: "run `nexadb check`"))
         }
         return false
     }

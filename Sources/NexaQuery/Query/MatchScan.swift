@@ -70,7 +70,9 @@ package struct MatchScan {
             scan.entryCount > fallback.entryCountMax
         else { return }
         source = .collection(
-            CollectionScan(scan.snapshot, engine.makeReader(for: scan.snapshot), fallback.collection, range: fallback.keyRange))
+            CollectionScan(
+                scan.snapshot, engine.makeReader(for: scan.snapshot), fallback.collection, range: fallback.keyRange,
+                isBackward: fallback.isBackward))
         plan = fallback.plan
         progress = FilterProgress()
         self.fallback = nil
@@ -133,7 +135,9 @@ package struct MatchScan {
 
     /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
     package func isDivisible(_ context: WorkContext) -> Bool {
-        guard parallel == nil, case .collection = source, let parallelism = context.parallelism else { return false }
+        guard parallel == nil, case .collection(let scan) = source, !scan.isBackward, let parallelism = context.parallelism else {
+            return false
+        }
         if case .keys = plan.access { return false }
         return scannedCount >= parallelism.serialDocumentCount && context.mayStartHelper
     }

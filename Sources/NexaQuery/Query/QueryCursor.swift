@@ -99,6 +99,7 @@ package final class QueryCursor {
         var request = MatchRequest()
         request.isNearestFirst = near != nil
         request.order = limit == 0 ? nil : order
+        request.isReverseKeyOrder = sort?.isReverseKeyOrder == true
         let wantedCount = saturatingSum(saturatingSum(limit, spec.skip), isPage ? 1 : 0)
         request.count = limit == 0 || wantedCount == .max ? nil : wantedCount
         request.countsOnly = limit == 0

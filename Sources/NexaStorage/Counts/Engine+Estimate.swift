@@ -33,39 +33,6 @@ extension Engine {
     }
 }
 
-extension Engine {
-    /// A key from `lower` on and below `upper`, with some hundred entries from there to `upper` at most: a range is read
-    /// backwards in such pieces, each of them forwards. `lower` must be below `upper`.
-    package func pieceStart(
-        before upper: [UInt8], notBelow lower: [UInt8], mayBlock: Bool = true
-    ) throws(StorageError) -> [UInt8] {
-        let view = views.load().view
-        defer { withExtendedLifetime(view) {} }
-        return try upper.withBytes { (upper) throws(StorageError) in
-            var start = lower
-            func consider(_ key: UnsafeRawBufferPointer) { if !isBelow(key, start) { start = Array(key) } }
-            for slot in view.memTables where !slot.table.isEmpty { if let key = slot.table.keyBefore(upper) { consider(key) } }
-            for level in 0..<Version.levelCount {
-                let slots = view.version.bounds.level(level)
-                let first = level == 0 ? 0 : TableBounds.firstIndex(in: slots, notBelow: upper)
-                // In L0 any table may have the key. In another level it is in the table at `first`, or, when that begins behind
-                // `upper`, in the one before it.
-                for slot in level == 0 ? slots[...] : slots[max(0, first - 1)..<min(slots.count, first + 1)] {
-                    if compareKeys(slot.largest, upper) < 0 {
-                        consider(slot.largest)
-                    } else if compareKeys(slot.smallest, upper) < 0,
-                        let index = try slot.table.takeUnretainedValue().reader(mayBlock: mayBlock).index
-                    {
-                        let ordinal = index.ordinal(upper, .max)
-                        consider(ordinal > 0 ? index.separator(ordinal - 1).key : slot.smallest)
-                    }
-                }
-            }
-            return start
-        }
-    }
-}
-
 extension TableBounds.Slot {
     fileprivate func estimatedCount(
         _ lower: UnsafeRawBufferPointer, _ upper: UnsafeRawBufferPointer, _ mayBlock: Bool

@@ -14,7 +14,7 @@ package final class EngineIterator {
     private let position: LSN
     private let options: TableReadOptions
     private var merged: UserIterator?
-    /// The entry of `merged`'s source, which is read without reference counting.
+    /// The entry of `merged`, which is read without reference counting.
     private var entry: UnsafeMutablePointer<nexa_entry>!
     /// All writes up to its position are in the view, so no memtable gets an entry that it would show.
     var isSettled: Bool = false
@@ -22,8 +22,8 @@ package final class EngineIterator {
     var skipping: SkippedEntries?
     /// Its writes are merged in, and what is walked is recorded in its read set.
     var transaction: TransactionView?
-    /// The range of the read set that began with the last seek. It reaches to `upperBound` until the
-    /// next seek or the iterator's end narrows it, so `next` has nothing to record.
+    /// The range of the read set that began with the last seek. It reaches to the bound until the
+    /// next seek or the iterator's end narrows it, so a step has nothing to record.
     private var readRange: Int?
 
     init(view: View, lowerBound: [UInt8]?, upperBound: [UInt8]?, at lsn: LSN, _ options: TableReadOptions) {
@@ -37,14 +37,16 @@ package final class EngineIterator {
     deinit { narrowReadRange() }
 
     private func narrowReadRange() {
-        if let range = readRange.take(), isValid { transaction?.workspace.reads?.narrow(range, through: key) }
+        guard let range = readRange.take(), isValid, let reads = transaction?.workspace.reads else { return }
+        if standing.isReverse { reads.narrow(range, from: key) } else { reads.narrow(range, through: key) }
     }
 
     @inline(never)
-    private func recordSeek(to start: [UInt8]) {
+    private func recordSeek(to start: [UInt8], below end: [UInt8]? = nil) {
         narrowReadRange()
         guard let upperBound else { preconditionFailure("a transaction scans only within a collection or index") }
-        readRange = transaction?.workspace.reads?.add(from: start, below: upperBound)
+        readRange = transaction?.workspace.reads?.add(
+            from: start, below: end.map { isBelow($0, upperBound) ? $0 : upperBound } ?? upperBound)
     }
 
     /// The iterator is at an entry.
@@ -88,13 +90,25 @@ package final class EngineIterator {
     package func seekToFirst() throws(StorageError) {
         if transaction != nil { recordSeek(to: lowerBound ?? []) }
         try opened().seekToFirst()
+        entry = standing.entry
     }
 
     /// To the first entry at or after `key`.
     package func seek(to key: UnsafeRawBufferPointer) throws(StorageError) {
         if transaction != nil { recordSeek(to: Array(key)) }
         try opened().seek(to: key)
+        entry = standing.entry
     }
+
+    /// To the last entry below `key`, within the bounds. Only `prev` may follow, up to the next seek.
+    package func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
+        if transaction != nil { recordSeek(to: lowerBound ?? [], below: Array(key)) }
+        try opened().seek(below: key)
+        entry = standing.entry
+    }
+
+    /// To the previous entry; the iterator must be valid.
+    package func prev() throws(StorageError) { try standing.prev() }
 
     /// To the next entry; the iterator must be valid.
     package func next() throws(StorageError) { try standing.next() }
@@ -129,12 +143,10 @@ package final class EngineIterator {
         var iterator = UserIterator(
             source: source, tombstones: tombstones.filter { !$0.isEmpty }, at: position, lowerBound: lowerBound,
             upperBound: upperBound)
-        entry = source.entry
         (iterator.skipping, iterator.isSettled) = (skipping, isSettled)
         if let transaction, transaction.version > 0 {
             let overlay: OverlayIterator = OverlayIterator(iterator, transaction)
             iterator = UserIterator(source: overlay, tombstones: [], at: .max, lowerBound: lowerBound, upperBound: upperBound)
-            entry = overlay.entry
         }
         merged = iterator
         return iterator

@@ -228,14 +228,3 @@ final class EmptyRanges: Sendable {
         return last - first > 1 ? .max : bit(first) | bit(last)
     }
 }
-
-extension Engine {
-    /// As `pieceStart(before:notBelow:mayBlock:)`. A range that is known to be empty at `lsn` counts as nothing.
-    package func pieceStart(
-        before upper: [UInt8], notBelow lower: [UInt8], at lsn: LSN, mayBlock: Bool
-    ) throws(StorageError) -> [UInt8] {
-        let start: [UInt8] = try pieceStart(before: upper, notBelow: lower, mayBlock: mayBlock)
-        guard let below = skipping.emptyRanges.start(before: start, at: lsn) else { return start }
-        return isBelow(lower, below) ? try pieceStart(before: below, notBelow: lower, mayBlock: mayBlock) : lower
-    }
-}

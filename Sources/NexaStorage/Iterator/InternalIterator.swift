@@ -57,10 +57,18 @@ package class InternalIterator {
     /// To the next entry; the iterator must be valid.
     package func next() throws(StorageError) { preconditionFailure("abstract") }
 
+    /// To the last entry whose key is below `key`, as Pebble's `SeekLT`. A seek fixes the direction:
+    /// only `prev` may follow this one, and only `next` the others.
+    package func seek(below key: UnsafeRawBufferPointer) throws(StorageError) { preconditionFailure("abstract") }
+    /// To the previous entry, so the versions of a key come oldest first; the iterator must be valid.
+    package func prev() throws(StorageError) { preconditionFailure("abstract") }
+
     func releaseValue() {}
     func reloadValue() throws(StorageError) {}
 
     /// Moves over entries that a range tombstone of `tombstone` hides: to the first entry at or behind `end`, or, where this
     /// source may hold newer entries than the tombstone, not at all. False: did not move.
     func skipHidden(to end: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool { false }
+    /// The same in reverse, toward the tombstone's `start`, which is not above the current key.
+    func skipHidden(below start: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool { false }
 }

@@ -77,6 +77,37 @@ package final class LevelIterator: InternalIterator {
         return true
     }
 
+    package override func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
+        entry.pointee.valid = false
+        tableIndex = firstTable(endingAtOrAfter: key)
+        ordinal = 0
+        if tableIndex < tables.count, let index = tables[tableIndex].index {
+            ordinal = index.ordinal(key, .max)
+            if ordinal < index.count {
+                try attach()
+                nexa_block_cursor_seek(cursor, key.bytePointer, key.count, .max)
+                return try prev()
+            }
+        }
+        try enterPreviousBlock()
+    }
+
+    package override func prev() throws(StorageError) {
+        nexa_block_cursor_before(cursor, cursor.pointee.ordinal)
+        if !entry.pointee.valid { try enterPreviousBlock() }
+    }
+
+    override func skipHidden(below start: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool {
+        guard entry.pointee.valid, tables[tableIndex].info.lsnMax < tombstone else { return false }
+        // An earlier table may hold newer entries.
+        var first = tableIndex
+        while first > 0, tables[first - 1].info.lsnMax < tombstone { first -= 1 }
+        try tables[first].info.smallest.withBytes { (smallest) throws(StorageError) in
+            try seek(below: compareKeys(smallest, start) > 0 ? smallest : start)
+        }
+        return true
+    }
+
     override func releaseValue() {
         pin.release()
         (holdsLargeBlock, isValueReleased) = (false, true)
@@ -140,8 +171,20 @@ package final class LevelIterator: InternalIterator {
         cache.prefetchEntries(context: context, offset: index.offset(ordinal + 1))
     }
 
+    /// To the last entry before the block at (tableIndex, ordinal), which need not exist.
+    private func enterPreviousBlock() throws(StorageError) {
+        while ordinal == 0 {
+            guard tableIndex > 0 else { return }
+            tableIndex -= 1
+            ordinal = tables[tableIndex].index?.count ?? 0
+        }
+        ordinal -= 1
+        try attach(isReverse: true)
+        nexa_block_cursor_before(cursor, cursor.pointee.block.pointee.entry_count)
+    }
+
     /// Puts the cursor on the block at (tableIndex, ordinal), invalid.
-    private func attach() throws(StorageError) {
+    private func attach(isReverse: Bool = false) throws(StorageError) {
         let table = tables[tableIndex]
         guard let index = table.index else { return }
         if holdsLargeBlock, pin.block(context: table.footer.fileContext, offset: index.offset(ordinal)) == nil { releaseValue() }
@@ -151,7 +194,7 @@ package final class LevelIterator: InternalIterator {
         {
             block = cached
         } else if readAhead == nil {
-            if options.mayBlock { window.willRead(ordinal, of: index, in: table) }
+            if options.mayBlock { window.willRead(ordinal, of: index, in: table, isReverse: isReverse) }
             block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
         } else {
             guard options.mayBlock else { throw .wouldBlock }

@@ -23,6 +23,8 @@ package final class MergingIterator: InternalIterator {
     private var headCount = 0
     /// The better of the root's two children in the heap; 0: to be found.
     private var runnerUp = 0
+    /// All ones in reverse: inverted prefixes make the same heap a max-heap.
+    private var prefixMask: UInt64 = 0
     /// Some child has held a large block.
     private var hasLargeBlocks: Bool = false
 
@@ -35,28 +37,36 @@ package final class MergingIterator: InternalIterator {
     deinit { heads.deallocate() }
 
     package override func seekToFirst() throws(StorageError) {
-        invalidate()
-        for child in children {
-            try child.seekToFirst()
-            releaseLargeBlock(of: child)
-        }
-        try rebuild()
+        try seekAll(isReverse: false) { (child) throws(StorageError) in try child.seekToFirst() }
     }
 
     package override func seek(_ key: UnsafeRawBufferPointer, _ lsn: LSN) throws(StorageError) {
+        try seekAll(isReverse: false) { (child) throws(StorageError) in try child.seek(key, lsn) }
+    }
+
+    package override func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
+        try seekAll(isReverse: true) { (child) throws(StorageError) in try child.seek(below: key) }
+    }
+
+    private func seekAll(isReverse: Bool, _ seek: (InternalIterator) throws(StorageError) -> Void) throws(StorageError) {
         invalidate()
+        prefixMask = isReverse ? .max : 0
         for child in children {
-            try child.seek(key, lsn)
+            try seek(child)
             releaseLargeBlock(of: child)
         }
         try rebuild()
     }
 
-    package override func next() throws(StorageError) {
+    package override func next() throws(StorageError) { try step(isReverse: false) }
+    package override func prev() throws(StorageError) { try step(isReverse: true) }
+
+    @inline(__always)
+    private func step(isReverse: Bool) throws(StorageError) {
         let index: Int = heads[0].child
         var failure: StorageError?
         let holdsLargeBlock: Bool = heads[0].iterator._withUnsafeGuaranteedRef { child in
-            do throws(StorageError) { try child.next() } catch { failure = error }
+            do throws(StorageError) { if isReverse { try child.prev() } else { try child.next() } } catch { failure = error }
             return child.holdsLargeBlock
         }
         if let failure {
@@ -71,9 +81,21 @@ package final class MergingIterator: InternalIterator {
     }
 
     override func skipHidden(to end: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool {
+        try skipAll { (child) throws(StorageError) in
+            compareKeys(child.key, end) < 0 ? try child.skipHidden(to: end, by: tombstone) : false
+        }
+    }
+
+    override func skipHidden(below start: UnsafeRawBufferPointer, by tombstone: LSN) throws(StorageError) -> Bool {
+        try skipAll { (child) throws(StorageError) in
+            compareKeys(child.key, start) >= 0 ? try child.skipHidden(below: start, by: tombstone) : false
+        }
+    }
+
+    private func skipAll(_ skip: (InternalIterator) throws(StorageError) -> Bool) throws(StorageError) -> Bool {
         var moved = false
-        for child in children where child.isValid && compareKeys(child.key, end) < 0 {
-            if try child.skipHidden(to: end, by: tombstone) { moved = true }
+        for child in children where child.isValid {
+            if try skip(child) { moved = true }
             if moved { releaseLargeBlock(of: child) }
         }
         guard moved else { return false }
@@ -114,14 +136,14 @@ package final class MergingIterator: InternalIterator {
     private func isBeforeByKey(_ left: Head, _ right: Head) -> Bool {
         let (a, b) = (left.entry.pointee, right.entry.pointee)
         let order = nexa_internal_compare(a.key, Int(a.key_len), a.lsn, b.key, Int(b.key_len), b.lsn)
-        return order == 0 ? left.child < right.child : order < 0
+        return (order == 0 ? left.child < right.child : order < 0) == (prefixMask == 0)
     }
 
     private func rebuild() throws(StorageError) {
         headCount = 0
         for (index, child) in children.enumerated() where child.isValid {
             let entry = child.entry
-            let prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len))
+            let prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len)) ^ prefixMask
             (heads + headCount).initialize(to: Head(prefix: prefix, entry: entry, child: index, iterator: .passUnretained(child)))
             headCount += 1
         }
@@ -132,10 +154,11 @@ package final class MergingIterator: InternalIterator {
     }
 
     /// The child in front has moved: puts it where it belongs.
+    @inline(__always)
     private func settle() {
         let entry = heads[0].entry
         if entry.pointee.valid {
-            heads[0].prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len))
+            heads[0].prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len)) ^ prefixMask
             guard headCount > 1 else { return show() }
             if runnerUp == 0 { runnerUp = headCount > 2 && isBefore(heads[2], heads[1]) ? 2 : 1 }
             if isBefore(heads[0], heads[runnerUp]) { return show() }

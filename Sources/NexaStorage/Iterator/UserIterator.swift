@@ -2,14 +2,21 @@ import CSupport
 import NexaSystem
 import NexaTable
 
-/// What a reader at an LSN sees: one entry a key, deletes and range deletes applied, within bounds, in ascending order.
+/// What a reader at an LSN sees: one entry a key, deletes and range deletes applied, within bounds, in either order.
 ///
 /// Long runs of deleted keys are reported to `skipping`, and passed with one seek once they are known there.
 ///
-/// The source stands on the entry that is shown, and nothing is copied but keys to tell versions apart.
+/// Going forward, the source stands on the entry that is shown, and only keys are copied. In reverse
+/// it has to pass a key to know its newest version, so the value is copied too, as in Pebble.
 /// Confined to one thread. After a thrown error the iterator is invalid until the next seek.
 package final class UserIterator {
     private let source: InternalIterator
+    /// The current entry: the source's, or `copied`. It changes only with a seek.
+    private(set) var entry: UnsafeMutablePointer<nexa_entry>
+    /// In reverse: `savedKey` and `savedValue`. Allocated by the first such seek.
+    private var copied: UnsafeMutablePointer<nexa_entry>?
+    private var savedValue = ByteBuffer()
+    var isReverse: Bool { entry == copied }
     private let lsnLimit: LSN
     private let tombstones: VisibleTombstones?
     private let lowerBound: [UInt8]?
@@ -25,7 +32,7 @@ package final class UserIterator {
     var skipping: SkippedEntries?
     /// The source has all writes up to the iterator's LSN.
     var isSettled: Bool = false
-    /// Where the current run of deleted keys begins: at this key, or behind it.
+    /// Where the current run of deleted keys begins: at this key, or next to it.
     private var runStart = ByteBuffer()
     private var shownCount: Int = 0
     /// Deletions and old versions that were read in vain, and about where they begin.
@@ -66,6 +73,7 @@ package final class UserIterator {
         upperBound: [UInt8]? = nil
     ) {
         self.source = source
+        entry = source.entry
         self.lsnLimit = lsn
         self.tombstones = VisibleTombstones(tombstones, at: lsn, lowerBound: lowerBound, upperBound: upperBound)
         self.lowerBound = lowerBound
@@ -75,22 +83,24 @@ package final class UserIterator {
 
     deinit {
         if let firstSkipped, skippedCount >= max(256, 4 * shownCount) {
-            skipping?.note(skippedCount, from: firstSkipped, through: savedKey.bytes)
+            let ends: [[UInt8]] = [firstSkipped, Array(savedKey.bytes)].sorted(by: isBelow)
+            ends[1].withUnsafeBytes { skipping?.note(skippedCount, from: ends[0], through: $0) }
         }
+        copied?.deallocate()
     }
 
     /// Key of the entry; valid until the iterator moves.
-    package var key: UnsafeRawBufferPointer { source.key }
+    package var key: UnsafeRawBufferPointer { .init(start: entry.pointee.key, count: Int(entry.pointee.key_len)) }
 
     /// Value of the entry; valid until the iterator moves.
-    package var value: UnsafeRawBufferPointer { source.value }
+    package var value: UnsafeRawBufferPointer { .init(start: entry.pointee.value, count: Int(entry.pointee.value_len)) }
 
     /// LSN of the write that made the entry.
-    package var lsn: LSN { source.lsn }
+    package var lsn: LSN { entry.pointee.lsn }
 
     /// To the first visible key within the bounds.
     package func seekToFirst() throws(StorageError) {
-        isValid = false
+        (isValid, entry) = (false, source.entry)
         if let lowerBound {
             try lowerBound.withBytes { (bytes) throws(StorageError) in
                 try source.seek(bytes, .max)
@@ -105,7 +115,7 @@ package final class UserIterator {
     /// To the first visible key at or after `key`.
     package func seek(to key: UnsafeRawBufferPointer) throws(StorageError) {
         if let lowerBound, isBelow(key, lowerBound) { return try seekToFirst() }
-        isValid = false
+        (isValid, entry) = (false, source.entry)
         try source.seek(key, .max)
         try showNext(from: key)
     }
@@ -189,9 +199,90 @@ package final class UserIterator {
         if run.cost > 0 { report(run, includesStart: sought != nil) }
     }
 
-    /// Asks less and less often while the answer is nil.
+    // MARK: Reverse
+
+    /// To the last visible key below `key`. Only `prev` may follow.
+    package func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
+        if upperBound != nil, compareKeys(key, upperBytes.bytes) > 0 { return try seek(below: upperBytes.bytes) }
+        if copied == nil { copied = .allocate(capacity: 1) }
+        (isValid, entry) = (false, copied!)
+        savedKey.set(key)
+        try source.seek(below: savedKey.bytes)
+        try showPrevious()
+    }
+
+    /// To the previous visible key; the iterator must be valid. After an error it is invalid.
+    package func prev() throws(StorageError) {
+        precondition(isValid && isReverse, "prev() on an iterator that is not positioned in reverse")
+        isValid = false
+        shownCount &+= 1
+        try showPrevious()
+    }
+
+    /// The source stands on its last entry below `savedKey`.
+    private func showPrevious() throws(StorageError) {
+        var run = Run()
+        var hidden = 0
+        runStart.set(savedKey.bytes)
+        while source.isValid {
+            if let lowerBound, isBelow(source.key, lowerBound) { break }
+            guard let newest = try passKey(&run) else { continue }
+            let key = savedKey.bytes
+            let isHidden = tombstones?.hides(key, newest.lsn) ?? false
+            if !isHidden, newest.kind == .put {
+                let value = savedValue.bytes
+                entry.pointee = nexa_entry(
+                    key: key.bytePointer, value: value.bytePointer, key_len: UInt32(key.count), value_len: UInt32(value.count),
+                    lsn: newest.lsn, kind: OpKind.put.rawValue, valid: true)
+                isValid = true
+                break
+            }
+            run.keyCount &+= 1
+            run.cost &+= 1
+            deletedCount &+= 1
+            if run.keyCount == run.nextLookUp, let start = emptyRangeEnd(from: key, &run) {
+                if let lowerBound, !isBelow(lowerBound, start) { break }
+                try start.withBytes { (start) throws(StorageError) in try source.seek(below: start) }
+            } else if isHidden, let fragment = tombstones?.current, source.isValid, !isBelow(source.key, fragment.start) {
+                hidden += 1
+                guard hidden % UserIterator.stepsBetweenSkips == 1 else { continue }
+                try fragment.start.withBytes { (start) throws(StorageError) in
+                    if try source.skipHidden(below: start, by: fragment.lsn) { hidden = 0 }
+                }
+            }
+        }
+        if run.cost > 0 { report(run, includesStart: false) }
+    }
+
+    /// Moves the source back over all versions of its key, and saves the key and the newest version
+    /// that this reader sees, if there is one.
+    private func passKey(_ run: inout Run) throws(StorageError) -> (kind: OpKind, lsn: LSN)? {
+        var newest: (kind: OpKind, lsn: LSN)?
+        savedKey.set(source.key)
+        var isAtKey: Bool { source.isValid && compareKeys(source.key, savedKey.bytes) == 0 }
+        func save() {
+            guard source.lsn <= lsnLimit else { return }
+            newest = (source.kind, source.lsn)
+            savedValue.set(source.value)
+        }
+        for _ in 0..<UserIterator.stepsBeforeSeek {
+            save()
+            try source.prev()
+            guard isAtKey else { return newest }
+            run.cost &+= 1
+        }
+        try source.seek(savedKey.bytes, lsnLimit)
+        if isAtKey { save() }
+        try source.seek(below: savedKey.bytes)
+        return newest
+    }
+
+    // MARK: Runs of deleted keys
+
+    /// The far end of a known empty range at `key`. Asks less and less often while the answer is nil.
     private func emptyRangeEnd(from key: UnsafeRawBufferPointer, _ run: inout Run) -> [UInt8]? {
-        let end: [UInt8]? = skipping?.emptyRanges.end(from: key, at: lsnLimit)
+        let ranges: EmptyRanges? = skipping?.emptyRanges
+        let end: [UInt8]? = isReverse ? ranges?.start(before: Array(key), at: lsnLimit) : ranges?.end(from: key, at: lsnLimit)
         run.lookUpDistance = end == nil ? min(run.lookUpDistance + 1, 64) : 1
         run.nextLookUp += run.lookUpDistance
         if end != nil { run.cost += Self.seekCost }
@@ -206,6 +297,10 @@ package final class UserIterator {
             run.keyCount > 0, isSettled, let skipping
         else { return }
         reportedRunCount += 1
+        guard !isReverse else {
+            let lower: [UInt8] = isValid ? Array(savedKey.bytes) + [0] : lowerBound ?? Array(savedKey.bytes)
+            return skipping.emptyRanges.note(from: lower, below: Array(runStart.bytes), at: lsnLimit)
+        }
         let lower: [UInt8] = Array(runStart.bytes) + (includesStart ? [] : [0])
         let upper: [UInt8] = isValid ? Array(source.key) : upperBound ?? Array(savedKey.bytes) + [0]
         skipping.emptyRanges.note(from: lower, below: upper, at: lsnLimit)

@@ -146,13 +146,6 @@ package final class MemTable: @unchecked Sendable {
         Int(nexa_skiplist_estimate(list, lower.bytePointer, lower.count, upper.bytePointer, upper.count))
     }
 
-    /// A key a few dozen entries before `key`; nil: there are no more than that.
-    func keyBefore(_ key: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        var entry = nexa_entry()
-        guard nexa_skiplist_before(list, key.bytePointer, key.count, &entry) else { return nil }
-        return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
-    }
-
     /// A key `leafCount` times a few dozen entries after `key`; nil: there are no more than that.
     func keyAfter(_ key: UnsafeRawBufferPointer, leafCount: Int) -> UnsafeRawBufferPointer? {
         var entry: nexa_entry = nexa_entry()

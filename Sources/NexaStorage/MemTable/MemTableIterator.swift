@@ -22,4 +22,8 @@ final class MemTableIterator: InternalIterator {
         nexa_skiplist_cursor_seek(cursor, key.bytePointer, key.count, lsn)
     }
     override func next() throws(StorageError) { nexa_skiplist_cursor_next(cursor) }
+    override func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
+        nexa_skiplist_cursor_seek_below(cursor, key.bytePointer, key.count)
+    }
+    override func prev() throws(StorageError) { nexa_skiplist_cursor_prev(cursor) }
 }

@@ -26,12 +26,26 @@ final class OverlayIterator: InternalIterator {
         try next()
     }
 
-    override func next() throws(StorageError) {
+    override func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
         entry.pointee.valid = false
+        own = view.workspace.writes.last(below: key, at: view.version)
+        try base.seek(below: key)
+        current = (false, false)
+        try prev()
+    }
+
+    override func next() throws(StorageError) { try step(isReverse: false) }
+    override func prev() throws(StorageError) { try step(isReverse: true) }
+
+    private func step(isReverse: Bool) throws(StorageError) {
+        entry.pointee.valid = false
+        let writes: WriteSet = view.workspace.writes
         repeat {
-            if current.isBase { try base.next() }
-            if current.isOwn { own = view.workspace.writes.next(after: own!, at: view.version) }
-            let order: Int = own.map { base.isValid ? Int(compareKeys($0.key, base.key)) : -1 } ?? 1
+            if current.isBase { if isReverse { try base.prev() } else { try base.next() } }
+            if current.isOwn {
+                own = isReverse ? writes.last(below: own!.key, at: view.version) : writes.next(after: own!, at: view.version)
+            }
+            let order: Int = own.map { base.isValid ? Int(compareKeys($0.key, base.key)) * (isReverse ? -1 : 1) : -1 } ?? 1
             current = (order <= 0, order >= 0 && base.isValid)
         } while current.isOwn && own!.isDelete
         guard current.isOwn || current.isBase else { return }

@@ -40,13 +40,16 @@ package struct ReadAheadWindow {
         return start..<end
     }
 
-    /// Called before an iterator that may wait for the disk reads a block that is not cached.
-    package mutating func willRead(_ ordinal: Int, of index: TableIndex, in table: TableReader) {
-        let block: Range<UInt64> = index.offset(ordinal)..<index.offset(ordinal + 1)
-        guard let range = advance(to: block, context: table.footer.fileContext, dataEnd: index.offset(index.count)) else {
-            return
+    /// Called before an iterator that may wait for the disk reads a block that is not cached. In
+    /// reverse, offsets count from the end of the data.
+    package mutating func willRead(_ ordinal: Int, of index: TableIndex, in table: TableReader, isReverse: Bool = false) {
+        let dataEnd: UInt64 = index.offset(index.count)
+        func oriented(_ range: Range<UInt64>) -> Range<UInt64> {
+            isReverse ? dataEnd - range.upperBound..<dataEnd - range.lowerBound : range
         }
-        table.file.readAhead(range)
+        let block: Range<UInt64> = oriented(index.offset(ordinal)..<index.offset(ordinal + 1))
+        guard let range = advance(to: block, context: table.footer.fileContext, dataEnd: dataEnd) else { return }
+        table.file.readAhead(oriented(range))
         table.cache.reads.readAheadByteCount.add(UInt64(range.count), ordering: .relaxed)
     }
 }

@@ -61,4 +61,18 @@ extension Engine {
         }
         return found
     }
+
+    /// The entries below `upper`, read in reverse, and the number of deleted keys that were passed.
+    package func reversedContents(at lsn: LSN, from lower: [UInt8]? = nil, to upper: [UInt8]) throws
+        -> (entries: [(key: [UInt8], value: [UInt8])], deletedCount: Int)
+    {
+        let iterator = makeReader().makeIterator(lowerBound: lower, upperBound: upper, at: lsn)
+        var found: [(key: [UInt8], value: [UInt8])] = []
+        try upper.withUnsafeBytes { try iterator.seek(below: $0) }
+        while iterator.isValid {
+            found.append((Array(iterator.key), Array(iterator.value)))
+            try iterator.prev()
+        }
+        return (found, iterator.deletedCount)
+    }
 }

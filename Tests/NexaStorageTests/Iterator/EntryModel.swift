@@ -110,6 +110,18 @@ extension UserIterator {
     var current: TestEntry { TestEntry(key: Array(key), lsn: lsn, value: Array(value)) }
 
     func seek(to key: [UInt8]) throws { try key.withUnsafeBytes { try seek(to: $0) } }
+    func seek(below key: [UInt8]) throws { try key.withUnsafeBytes { try seek(below: $0) } }
+
+    /// All entries, read in reverse.
+    func descend() throws -> [TestEntry] {
+        var result: [TestEntry] = []
+        try seek(below: [0xFF, 0xFF])
+        while isValid {
+            result.append(current)
+            try prev()
+        }
+        return result
+    }
 }
 
 extension MemTable {

@@ -48,24 +48,19 @@ import Testing
         try engine.close()
     }
 
-    @Test func readingBackwardPassesAnEmptyRangeInOnePiece() throws {
+    @Test func readingBackwardPassesAnEmptyRangeWithOneSeek() throws {
         let engine = try open()
         for number in 0..<1500 { try engine.write { $0.put(Self.key(number), [1]) } }
         let snapshot = engine.makeSnapshot(atLeast: engine.appliedLSN)
         for number in 1..<1500 { try engine.write { $0.delete(Self.key(number)) } }
-        func pieceCount(at lsn: LSN) throws -> Int {
-            let lower = Array("jobs".utf8)
-            var (end, count) = (Array("jobt".utf8), 0)
-            while end != lower {
-                let start = try engine.pieceStart(before: end, notBelow: lower, at: lsn, mayBlock: true)
-                _ = try engine.contents(at: lsn, from: start, to: end)
-                (end, count) = (start, count + 1)
-            }
-            return count
+        func read(at lsn: LSN) throws -> (count: Int, deleted: Int) {
+            let (entries, deleted) = try engine.reversedContents(at: lsn, from: Array("jobs".utf8), to: Array("jobt".utf8))
+            return (entries.count, deleted)
         }
-        #expect(try pieceCount(at: engine.appliedLSN) > 20)
-        #expect(try pieceCount(at: engine.appliedLSN) <= 3)
-        #expect(try pieceCount(at: snapshot.lsn) > 20)
+        #expect(try read(at: engine.appliedLSN) == (1, 1499))
+        let again = try read(at: engine.appliedLSN)
+        #expect(again.count == 1 && again.deleted <= 3)
+        #expect(try read(at: snapshot.lsn) == (1500, 0))
         try engine.close()
     }
 
@@ -102,8 +97,11 @@ import Testing
                 let (lsn, expected) = states[generator.below(states.count)]
                 let range = generator.chance(0.3) ? 0..<300 : number..<number + generator.below(200)
                 let isWhole = range == 0..<300
-                let found = try engine.contents(
-                    at: lsn, from: isWhole ? nil : key(range.lowerBound), to: isWhole ? nil : key(range.upperBound))
+                let (lower, upper) = isWhole ? (nil, nil) : (key(range.lowerBound), key(range.upperBound)) as ([UInt8]?, [UInt8]?)
+                let found =
+                    generator.chance(0.5)
+                    ? try engine.contents(at: lsn, from: lower, to: upper)
+                    : try engine.reversedContents(at: lsn, from: lower, to: upper ?? [0xFF]).entries.reversed()
                 try #require(found.map(\.key) == expected.filter(range.contains).sorted().map(key))
             }
         }

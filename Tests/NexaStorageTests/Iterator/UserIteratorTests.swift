@@ -88,19 +88,24 @@ import Testing
             try iterator.next()
         }
         try #require(forward == expected)
+        try #require(try iterator.descend() == expected.reversed())
         var position: Int?
+        var isReverse = false
         for _ in 0..<60 {
             let key = EntryModel.randomKey(&generator, 150)
-            switch generator.below(position == nil ? 2 : 6) {
+            switch generator.below(position == nil ? 3 : 8) {
             case 0:
                 try iterator.seekToFirst()
-                position = 0
+                (position, isReverse) = (0, false)
             case 1:
                 try iterator.seek(to: key)
-                position = expected.firstIndex { !$0.key.isBelow(key) }
+                (position, isReverse) = (expected.firstIndex { !$0.key.isBelow(key) }, false)
+            case 2:
+                try iterator.seek(below: key)
+                (position, isReverse) = (expected.lastIndex { $0.key.isBelow(key) }, true)
             default:
-                try iterator.next()
-                position! += 1
+                try isReverse ? iterator.prev() : iterator.next()
+                position! += isReverse ? -1 : 1
             }
             if let index = position, !expected.indices.contains(index) { position = nil }
             try #require((iterator.isValid ? iterator.current : nil) == position.map { expected[$0] })
@@ -145,6 +150,7 @@ import Testing
         }
         #expect(keys.count == 10 + 1 + 10)
         #expect(keys[10] == "k12000")
+        #expect(try iterator.descend().map { String(decoding: $0.key, as: UTF8.self) } == keys.reversed())
         #expect(fixture.cache.statistics.misses < 12)
     }
 

@@ -26,15 +26,17 @@ import Testing
     }
 
     /// Stops at the last entry that it returns.
-    private func scan(_ range: Range<String>, limit: Int, _ view: TransactionView, _ engine: Engine) throws -> [String] {
+    private func scan(_ range: Range<String>, limit: Int, isReverse: Bool = false, _ view: TransactionView, _ engine: Engine)
+        throws -> [String]
+    {
         let entries = engine.makeReader(for: Snapshot(view)).makeIterator(
             lowerBound: Array(range.lowerBound.utf8), upperBound: Array(range.upperBound.utf8), at: .max)
         var found: [String] = []
-        try entries.seekToFirst()
+        try isReverse ? Array("z".utf8).withUnsafeBytes(entries.seek(below:)) : entries.seekToFirst()
         while entries.isValid {
             found.append(String(decoding: entries.key, as: UTF8.self) + "=" + String(decoding: entries.value, as: UTF8.self))
             if found.count == limit { break }
-            try entries.next()
+            try isReverse ? entries.prev() : entries.next()
         }
         return found
     }
@@ -63,9 +65,13 @@ import Testing
                     if !current.own.contains(key) { reads.append { $0 == key } }
                 case 1, 2:
                     let (range, limit) = (anyRange(), 1 + random.below(6))
-                    let keys = current.seen.keys.filter(range.contains).sorted().prefix(limit)
-                    #expect(try scan(range, limit: limit, current.view, engine) == keys.map { "\($0)=\(current.seen[$0]!)" })
-                    reads.append { range.contains($0) && (keys.count < limit || $0 <= keys.last!) }
+                    let isReverse = random.chance(0.5)
+                    let precedes: (String, String) -> Bool = isReverse ? (>) : (<)
+                    let keys = current.seen.keys.filter(range.contains).sorted(by: precedes).prefix(limit)
+                    #expect(
+                        try scan(range, limit: limit, isReverse: isReverse, current.view, engine)
+                            == keys.map { "\($0)=\(current.seen[$0]!)" })
+                    reads.append { range.contains($0) && (keys.count < limit || !precedes(keys.last!, $0)) }
                 case 3, 4:
                     let batch = WriteBatch()
                     if let value { batch.put(key, value) } else { batch.delete(key) }
