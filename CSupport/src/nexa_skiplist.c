@@ -555,10 +555,12 @@ static bool read_below(const nexa_skiplist *list, const target *target, place *l
     return true;
 }
 
-static void stand_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn) {
+/* `offset` orders entries of equal key and LSN, which a batch that writes a key twice has. */
+static void stand_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn, uint32_t offset) {
     for (;;) {
         place place;
-        const target target = make_target(cursor->list, key, key_len, lsn);
+        target target = make_target(cursor->list, key, key_len, lsn);
+        target.offset = offset;
         if (!read_below(cursor->list, &target, &place)) continue;
         stand_on(cursor, &place);
         return;
@@ -567,7 +569,7 @@ static void stand_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t
 
 void nexa_skiplist_cursor_seek_below(nexa_skiplist_cursor *cursor, const uint8_t *key, size_t key_len) {
     nexa_skiplist_settle(cursor->list);
-    stand_below(cursor, key, key_len, UINT64_MAX);
+    stand_below(cursor, key, key_len, UINT64_MAX, ANY_OFFSET);
 }
 
 void nexa_skiplist_cursor_prev(nexa_skiplist_cursor *cursor) {
@@ -575,6 +577,6 @@ void nexa_skiplist_cursor_prev(nexa_skiplist_cursor *cursor) {
     if (place.index > 0 && step_back(cursor->list, &place)) {
         stand_on(cursor, &place);
     } else {
-        stand_below(cursor, cursor->entry.key, cursor->entry.key_len, cursor->entry.lsn);
+        stand_below(cursor, cursor->entry.key, cursor->entry.key_len, cursor->entry.lsn, cursor->node);
     }
 }

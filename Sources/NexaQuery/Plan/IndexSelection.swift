@@ -130,6 +130,8 @@ extension MatchScan {
                 try cached?.consider(scan, of: choice.runs[0].index, choice.plan)
                 self.init(.index(scan), filter, choice.plan, presence, isCountable: choice.isCountable)
                 if request.hint == nil {
+                    // A caller that has begun to sort gains nothing from the order, and would lose its helpers.
+                    let isBackward: Bool = isBackward && choice.plan.order != .memory
                     fallback = Fallback(
                         entryCountMax: choice.entryCountMax, collection: collection, keyRange: keyRange, isBackward: isBackward,
                         plan: QueryPlan(collection: keyRange, filter, order: isBackward ? [] : request.order))

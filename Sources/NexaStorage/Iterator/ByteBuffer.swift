@@ -16,7 +16,7 @@ struct ByteBuffer: ~Copyable {
     mutating func set(_ bytes: UnsafeRawBufferPointer) {
         if bytes.count > memory.count {
             memory.deallocate()
-            memory = .allocate(byteCount: max(bytes.count, 64) * 2, alignment: 16)
+            memory = .allocate(byteCount: bytes.count + min(max(bytes.count, 128), 1 << 20), alignment: 16)
         }
         count = bytes.count
         if let base = bytes.baseAddress, count > 0 { memory.baseAddress!.copyMemory(from: base, byteCount: count) }

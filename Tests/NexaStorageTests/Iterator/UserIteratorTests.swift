@@ -125,6 +125,16 @@ import Testing
         }
     }
 
+    /// A batch has one LSN. Its pairs lie across the leaves of the memtable.
+    @Test func theLaterWriteOfABatchWinsInBothDirections() throws {
+        let later = (0..<600).map { TestEntry(key: Array("k\(1000 + $0)".utf8), lsn: 7, value: [2]) }
+        let written = later.flatMap { [TestEntry(key: $0.key, lsn: 7, value: [1]), $0] }
+        let first = TestEntry(key: Array("k".utf8), lsn: 1, value: [0])
+        let table = try MemTable.holding(EntryModel(entries: [first] + written))
+        var generator = SeededGenerator(seed: 1)
+        try walk(UserIterator(source: table.makeIterator(), tombstones: [], at: .max), [first] + later, &generator)
+    }
+
     /// A range tombstone over a large old table is crossed without reading the blocks that it hides.
     @Test func rangeTombstoneSkipsHiddenBlocks() throws {
         var old = EntryModel()

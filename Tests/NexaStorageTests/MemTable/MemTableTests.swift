@@ -261,6 +261,17 @@ import Testing
             repeat {
                 guard let entries = try? iterator.collect() else { continue }
                 precondition(zip(entries, entries.dropFirst()).allSatisfy { TestEntry.precedes($0, $1) })
+                // A later walk in reverse descends, and meets all of those.
+                var (missing, previous) = (entries, nil as TestEntry?)
+                try! [0xFF as UInt8].withUnsafeBytes { try iterator.seek(below: $0) }
+                while iterator.isValid {
+                    let entry = iterator.current
+                    precondition(previous.map { TestEntry.precedes(entry, $0) } ?? true)
+                    if entry == missing.last { missing.removeLast() }
+                    previous = entry
+                    try! iterator.prev()
+                }
+                precondition(missing.isEmpty)
             } while writersLeft.load(ordering: .acquiring) > 0
         }
         let expected = EntryModel(entries: models.flatMap(\.entries)).sorted
