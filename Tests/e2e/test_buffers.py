@@ -253,10 +253,11 @@ def test_a_disconnect_is_noticed_while_the_connection_is_not_read(server, pipeli
 
 
 def test_a_request_waits_for_room_until_the_request_timeout(make_node):
-    node = make_node("node", "--http-port", "0", "--max-buffers", "8MiB", "--request-timeout", "1s").start()
-    with node.wire() as client:
+    # Loaded without the short timeout, which one slow sync would exceed.
+    with make_node("node") as node, node.wire() as client:
         pairs = [{"a": list(range(3000)), "b": list(range(3000))}] * 200
         assert client.ask(wire.BATCH_WRITE, {"collection": "pairs", "documents": pairs}).type == wire.SUCCESS
+    node = make_node("node", "--http-port", "0", "--max-buffers", "8MiB", "--request-timeout", "1s").start()
     # Each holds all room for input until it times out, so most of them cannot get their turn.
     pipeline = [{"$match": {"pad": {"$ne": TEXT}}}, {"$unwind": "$a"}, {"$unwind": "$b"}, {"$count": "n"}]
 

@@ -50,8 +50,9 @@ def test_a_closed_connection_ends_its_read_and_a_half_closed_one_gets_its_respon
 
 
 def test_request_timeout_ends_a_stream_that_produces_nothing_but_not_one_that_is_slow(make_node):
-    with make_node("node", "--request-timeout", "1s").start().wire() as link:
+    with make_node("node") as node, node.wire() as link:
         load_pairs(link)
+    with make_node("node", "--request-timeout", "1s").start().wire() as link:
         answer = link.ask(wire.AGGREGATE, {**ENDLESS, "stream": True})
         assert answer.code == "TIMEOUT" and "request-timeout" in answer.value["error"]
         # A row for every 3,000 examined, and a chunk that never fills: rows arrive for longer than the timeout.
