@@ -42,7 +42,8 @@ struct BatchRequest {
         self.plan = plan
         self.importID = importID
         encoder = RecordEncoder(
-            plan.input, columns: columns, idField: plan.idField, importID: importID, depthMax: plan.mode.documentDepthMax)
+            plan.input, columns: columns, idField: plan.idField, importID: importID, depthMax: plan.mode.documentDepthMax,
+            replaces: plan.mode == .replace)
     }
 
     /// Prepares the part after `last` and rejects invalid records. A part without documents is the last one and is not sent.

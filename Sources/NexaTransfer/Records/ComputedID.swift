@@ -6,8 +6,9 @@ import NexaWire
 /// the same rule (`EchoedFields`), but not to updates, and not after an import has given `_id`
 /// another type than `id`.
 enum ComputedID {
-    /// Removes it from the document at the end of `output`, if that has one.
-    static func remove(fromDocumentAt start: Int, in output: OutputBytes) {
+    /// Removes it from the document at the end of `output`, if that has one. `leavesExact` leaves an
+    /// exact copy of `_id` to the node, which knows whether the replaced document stores one.
+    static func remove(fromDocumentAt start: Int, in output: OutputBytes, leavesExact: Bool) {
         var reader = MessagePackReader(output.bytes, position: start)
         func value(_ name: StaticString) -> UnsafeRawBufferPointer? {
             (try? reader.readStringBytes())?.spells(name) == true ? try? reader.readRawValue() : nil
@@ -16,9 +17,8 @@ enum ComputedID {
         let entryStart = reader.position
         guard let computed = value("id") else { return }
         let entryEnd = reader.position
-        guard let id = value("_id"), value("_created_at").map({ MessagePackReader($0).nextKind }) == .string,
-            value("_updated_at") != nil,
-            computed.elementsEqual(id) || DocumentKey(id: computed)?.description == DocumentKey(id: id)?.description
+        guard let id = value("_id"), value("_created_at") != nil, value("_updated_at") != nil,
+            computed.elementsEqual(id) ? !leavesExact : DocumentKey(id: computed)?.description == DocumentKey(id: id)?.description
         else { return }
         let rest = [UInt8](output.bytes[entryEnd...])
         output.truncate(to: entryStart)

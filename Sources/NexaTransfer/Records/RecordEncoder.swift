@@ -19,10 +19,12 @@ struct RecordEncoder {
     private let depthMax: Int
     private let types: JSONExtensions
     private let keepsTypes: Bool
+    private let replaces: Bool
     private let log = ConversionLog()
 
     /// `depthMax`: the limit for nested lists and maps in a document.
-    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
+    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int, replaces: Bool) {
+        self.replaces = replaces
         format = input.kind
         encoding = input.encoding ?? .utf8
         delimited = DelimitedEncoder(input, columns: columns)
@@ -75,7 +77,7 @@ struct RecordEncoder {
             case .npy, .fvecs: try vectors?.encode(record, number: number, into: output)
             }
             let hash = try ensureID(number, at: start, output)
-            if hash != nil { ComputedID.remove(fromDocumentAt: start, in: output) }
+            if hash != nil { ComputedID.remove(fromDocumentAt: start, in: output, leavesExact: replaces && matchedID == nil) }
             guard let matchedID, let id = Self.find("_id", in: UnsafeRawBufferPointer(rebasing: output.bytes[start...])) else {
                 return hash
             }
