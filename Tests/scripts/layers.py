@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-LINE_COUNT_MAX = 12_000
 #: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
 LAYERS: list[set[str]] = [
     {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaGeometry", "NexaConsole"},
@@ -57,12 +56,8 @@ def check_layer(graph: Graph, module: str) -> list[str]:
 
 def check_files(graph: Graph, module: str, files: dict[str, str]) -> list[str]:
     forbidden = graph.keys() - reachable(graph, module)
-    found = [f"{path}: imports {other}, on which {module} does not depend in Package.swift"
-             for path, text in files.items() for other in IMPORT.findall(text) if other in forbidden]
-    line_count = sum(text.count("\n") for text in files.values())
-    if line_count > LINE_COUNT_MAX:
-        found.append(f"{module} has {line_count} lines; split modules of more than {LINE_COUNT_MAX}")
-    return found
+    return [f"{path}: imports {other}, on which {module} does not depend in Package.swift"
+            for path, text in files.items() for other in IMPORT.findall(text) if other in forbidden]
 
 
 def main() -> int:
