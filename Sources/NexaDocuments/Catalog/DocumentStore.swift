@@ -18,6 +18,7 @@ package final class DocumentStore: Sendable {
     package let uniqueLatches = KeyLatches()
     /// Checked before a document is stored whose id is not a string.
     package let typedIDGate: FormatGate = FormatGate()
+    package let optimizations: Optimizations
     package let vectorOptions: VectorIndexOptions
     package let textOptions: TextIndexOptions
     /// The memory for cached pages of text indexes.
@@ -30,11 +31,12 @@ package final class DocumentStore: Sendable {
         engine: Engine, clock: WallClock = .system, age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
         idempotency options: IdempotencyOptions = IdempotencyOptions(), vectors: VectorIndexOptions = VectorIndexOptions(),
         text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1, grants: GrantPolicy? = nil,
-        temporaryByteCountMax: Int = .max
+        temporaryByteCountMax: Int = .max, optimizations: Optimizations = .all
     ) throws(DocumentError) {
         self.engine = engine
         self.clock = clock
         memory = MemoryAccountant(engine, policy: grants, temporaryByteCountMax: temporaryByteCountMax)
+        self.optimizations = optimizations
         vectorOptions = vectors
         textOptions = text
         textCache = engine.makeCacheShare(divisor: 4)

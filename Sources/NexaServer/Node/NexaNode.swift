@@ -181,7 +181,7 @@ package final class NexaNode: Sendable {
                 engine: engine, clock: configuration.replicates ? replicationState.clock.wallClock : .system,
                 idempotency: configuration.idempotencyOptions, firstID: firstID,
                 grants: GrantPolicy(memoryByteCount: options.memoryByteCount, threadCount: workerCount(configuration)),
-                temporaryByteCountMax: configuration.temporaryByteCountMax.value)
+                temporaryByteCountMax: configuration.temporaryByteCountMax.value, optimizations: configuration.optimizations)
             // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
             if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
             let identity = try NodeIdentity.load(directory: configuration.dataDirectory, fileSystem: fileSystem)

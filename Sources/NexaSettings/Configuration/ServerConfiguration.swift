@@ -323,6 +323,12 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var bufferByteCountMax: ByteCount = .init(128 << 20)
     @Configured(.byteCount("max-temp-space", "maximum total size of temporary files (spills to disk)", \.temporaryByteCountMax))
     package var temporaryByteCountMax: ByteCount = .init(16 << 30)
+    @Configured(
+        .value(
+            "disable-optimizations", "query optimizations to turn off", \.optimizations, parse: Optimizations.init(parsing:),
+            show: { $0.text },
+            format: "off, all, or some of \(Optimization.allCases.map(\.name).joined(separator: ","))"))
+    package var optimizations: Optimizations = .all
 
     // MARK: Times
 
