@@ -18,7 +18,12 @@ package struct MatchRequest {
     /// The number of matches needed, including skipped ones; nil: all.
     package var count: Int?
     /// The matches are counted (`MatchScan.count`), not read.
-    var countsOnly = false
+    package var countsOnly = false
+    /// Among matches with equal values at these paths, the scan may leave out all but the first in
+    /// `order`, or all but any one if that is nil. Empty: it returns every match.
+    package var firstOf: [FieldPath] = []
+    /// The match that `firstOf` keeps is the last in `order` instead.
+    package var wantsLast: Bool = false
     /// Only documents after this key, in any order. Forces a collection scan, because index entries
     /// are not in key order.
     var behind: [UInt8]?

@@ -116,7 +116,7 @@ package struct MatchScan {
     }
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
-    mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
+    package mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
         if isCountable, case .keys(let scan) = source {
             return try scan.countKeys(into: &matchedCount, &clock, context) ? .done : .paused
         }
