@@ -20,8 +20,16 @@ package enum Optimization: UInt8, CaseIterable, Sendable {
     // MARK: Access paths
 
     case backwardScan
+    case incrementalSort
+    case indexOnlyScan
     case indexScan
+    case indexUnion
+    case orderedMerge
+    case parallelScan
     case planCache
+    case replanning
+    case skipScan
+    case valueLookup
 
     /// In kebab case, such as `filter-pushdown`.
     package var name: String { "\(self)".map { $0.isUppercase ? "-" + $0.lowercased() : String($0) }.joined() }

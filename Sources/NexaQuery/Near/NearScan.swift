@@ -114,7 +114,7 @@ extension MatchScan {
         for index: Index in collection.indexes
         where request.hint == nil && index.definition.isUnique && index.usableFrom <= snapshot.lsn {
             let planned: PlannedIndex = PlannedIndex(index, try index.facts(engine, reader, at: snapshot.lsn))
-            if IndexBounds(planned, known)?.pointCount == planned.keys.count { isSorted = true }
+            if try IndexBounds(planned, known, PlanRequirements())?.pointCount == planned.keys.count { isSorted = true }
         }
         known.regions = [.everywhere(at: near.path)]
         var best: (index: Index, planned: PlannedIndex, bounds: IndexBounds)?
@@ -125,7 +125,8 @@ extension MatchScan {
             let facts: IndexFacts = try index.facts(engine, reader, at: snapshot.lsn)
             let planned: PlannedIndex = PlannedIndex(index, facts)
             // The search needs single values for the fields before the point. The more, the fewer entries.
-            guard facts.contains(.isThere), let found = IndexBounds(planned, known), found.boundCount > place,
+            guard facts.contains(.isThere), let found = try IndexBounds(planned, known, PlanRequirements()),
+                found.boundCount > place,
                 found.boundCount > best?.bounds.boundCount ?? 0
             else { continue }
             best = (index, planned, found)
@@ -134,7 +135,7 @@ extension MatchScan {
             guard request.mayBlock else { throw .wouldBlock }
             var unordered: MatchRequest = request
             (unordered.isNearestFirst, unordered.order, unordered.count, unordered.start) = (false, nil, nil, nil)
-            unordered.snapshot = snapshot
+            (unordered.snapshot, unordered.mayReplan, unordered.skipCount, unordered.firstOf) = (snapshot, false, 0, [])
             let matches: MatchScan = try MatchScan(store, collection, filter, unordered, bounds: bounds, keyRange: keyRange)
             var plan: QueryPlan = matches.plan
             (plan.order, plan.isFiltered) = (.memory, true)
@@ -146,7 +147,8 @@ extension MatchScan {
             index, values: found.intervals.map { $0.lower.bytes.dropLast(GeoKey.cellByteCount) }, near,
             behind: request.start.map { ($0.distance, $0.key) }, reader, at: snapshot.lsn, context)
         var plan: QueryPlan = QueryPlan(
-            access: .indexes([.init(name: planned.name, keys: planned.keys, bounds: found)]), order: .index, isFiltered: true)
+            access: .indexes([.init(IndexPath(index: planned, bounds: found, keyRange: keyRange))]), order: .index,
+            isFiltered: true)
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
         index.noteUse(at: WallClock.system.microseconds())
         let scan: NearScan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)

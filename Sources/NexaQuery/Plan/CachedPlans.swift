@@ -7,46 +7,38 @@ struct CachedPlans {
     /// In a smaller collection a scan may be cheaper than one batch of look-ups.
     private static let documentCountMin: Int = 16 * IndexBatch.countMax
 
-    private let engine: Engine
-    private let collection: Collection
+    private let scans: ScanBuilder
     private let bounds: FilterBounds
-    private let requirements: PlanRequirements
-    private let snapshot: Snapshot
-    private let reader: Reader
     private let shape: QueryShape
 
     /// Nil: such a request is always planned.
-    init?(
-        _ engine: Engine, _ collection: Collection, _ bounds: FilterBounds, _ request: MatchRequest, _ snapshot: Snapshot,
-        _ reader: Reader
-    ) {
-        guard request.mayUseCachedPlan, request.hint == nil, !request.weighsAll, request.distinctPath == nil,
-            request.start == nil, bounds.unions.isEmpty, bounds.regions.isEmpty
+    init?(_ scans: ScanBuilder, _ bounds: FilterBounds, _ request: MatchRequest) {
+        guard request.mayUseCachedPlan, request.hint == nil, !request.weighsAll, scans.requirements.firstOf.isEmpty,
+            request.distinctPath == nil, request.start == nil, bounds.unions.isEmpty, bounds.regions.isEmpty,
+            scans.requirements.optimizations.contains(.planCache)
         else { return nil }
-        (self.engine, self.collection, self.bounds, self.snapshot, self.reader) = (engine, collection, bounds, snapshot, reader)
-        requirements = PlanRequirements(order: request.order, count: request.count, countsOnly: request.countsOnly)
-        shape = QueryShape(
-            bounds, requirements, indexIDs: collection.indexes.lazy.filter { $0.usableFrom <= snapshot.lsn }.map(\.id))
+        (self.scans, self.bounds) = (scans, bounds)
+        let (indexes, lsn) = (scans.statistics.collection.indexes, scans.statistics.snapshot.lsn)
+        shape = QueryShape(bounds, scans.requirements, indexIDs: indexes.lazy.filter { $0.usableFrom <= lsn }.map(\.id))
     }
 
     /// The scan of the cached index, with its entries read. Nil: there is none, or it is too long.
-    func find() throws(DocumentError) -> (scan: IndexScan, plan: QueryPlan, isCountable: Bool)? {
-        guard let index = collection.indexes.first(where: { $0.plans.contains(shape) }), index.usableFrom <= snapshot.lsn
+    func find() throws(DocumentError) -> (scan: IndexScan, plan: QueryPlan)? {
+        let data = scans.statistics
+        guard let index = data.collection.indexes.first(where: { $0.plans.contains(shape) }),
+            index.usableFrom <= data.snapshot.lsn
         else { return nil }
-        let facts: IndexFacts = try index.facts(engine, reader, at: snapshot.lsn)
-        let planned = PlannedIndex(index, facts)
-        if facts.contains(.isThere), let way = Planner.candidate(bounds, planned, 0, requirements),
-            let found = way.parts?.first?.bounds
+        let facts = try index.facts(data.engine, data.reader, at: data.snapshot.lsn)
+        if facts.contains(.isThere),
+            let path = try Planner(data, scans.requirements, scans.keyRange).scans(of: PlannedIndex(index, facts), bounds).first
         {
-            let run = IndexRun(index, found, mayRepeat: !found.countsOnce(planned), isBackward: way.isBackward)
-            let scan = IndexScan(engine, snapshot, reader, collection, [run], count: way.isOrdered ? requirements.count : nil)
-            var plan = QueryPlan(
-                access: .indexes([.init(name: planned.name, keys: planned.keys, bounds: found)]),
-                order: requirements.order == nil ? .none : way.isOrdered ? .index : .memory, isFiltered: !way.isExact)
-            if try isShort(scan, plan) {
+            let candidate = PlanCandidate([path], scans.requirements)
+            let scan = scans.indexScan(of: candidate, data.reader)
+            if try isShort(scan, candidate) {
+                var plan = scans.plan(of: candidate)
                 (plan.estimate, plan.isCached) = (scan.bufferedCount, true)
-                index.noteUse(at: WallClock.system.microseconds())
-                return (scan, plan, way.isCountable)
+                candidate.noteUse()
+                return (scan, plan)
             }
         }
         index.plans.remove(shape)
@@ -54,17 +46,21 @@ struct CachedPlans {
     }
 
     /// Caches the planner's choice if its scan is short.
-    func consider(_ scan: IndexScan, of index: Index, _ plan: QueryPlan) throws(DocumentError) {
-        guard plan.estimate ?? 0 <= QueryCursor.doubtfulCountMax,
-            engine.entryCount(under: collection.id, at: snapshot.lsn)?.count ?? 0 >= Self.documentCountMin,
-            try isShort(scan, plan)
+    func consider(_ scan: IndexScan, _ chosen: PlanCandidate) throws(DocumentError) {
+        let data = scans.statistics
+        guard chosen.runCount == 1, let index = chosen.paths[0].index.index,
+            chosen.readCount ?? 0 <= IndexStatistics.doubtfulCountMax,
+            data.engine.entryCount(under: data.collection.id, at: data.snapshot.lsn)?.count ?? 0 >= Self.documentCountMin,
+            try isShort(scan, chosen)
         else { return }
         index.plans.insert(shape)
     }
 
     /// The query ends within one batch of entries: at its limit, or because there are no more.
-    private func isShort(_ scan: IndexScan, _ plan: QueryPlan) throws(DocumentError) -> Bool {
-        if !plan.isFiltered, plan.order != .memory, !scan.mayRepeat, requirements.count ?? .max <= IndexBatch.countMax {
+    private func isShort(_ scan: IndexScan, _ candidate: PlanCandidate) throws(DocumentError) -> Bool {
+        if candidate.isDense, !scan.mayRepeat, scan.runs[0].isDense,
+            scans.requirements.count ?? .max <= IndexBatch.countMax
+        {
             return true
         }
         return try scan.isWithinOneBatch()
@@ -84,9 +80,9 @@ extension QueryShape {
             mix(condition.values.ranges.first?.isPoint ?? false ? 1 : 2)
         }
         mix(
-            (requirements.order == nil ? 0 : 1) | (requirements.count == nil ? 0 : 2) | (requirements.countsOnly ? 4 : 0)
-                | (filter.isWhole ? 8 : 0) | UInt64(filter.collation.code) << 4)
-        for key in requirements.order ?? [] {
+            (requirements.order == nil ? 0 : 1) | (requirements.count == nil ? 0 : 2) | (requirements.unreadCount > 0 ? 4 : 0)
+                | (filter.isKnown ? 8 : 0) | UInt64(filter.collation.code) << 4)
+        for key in requirements.order?.fields ?? [] {
             mix(key.path.text)
             mix(key.isDescending ? 1 : 2)
         }

@@ -1,143 +1,136 @@
 import NexaDocumentModel
 import NexaDocuments
 
-/// What the planner knows of an index, at the position that a query reads.
-struct PlannedIndex: Sendable {
-    var name: String
-    var keys: [SortSpec.Key]
-    var isUnique = false
-    /// Documents that have none of the fields have no entry.
-    var isSparse = false
-    /// Only documents that match this filter have an entry.
-    var filter: FilterBounds?
-    /// A document may have several entries.
-    var isMultikey = false
-    /// Long values were cut, so the order of their entries may differ from that of the values.
-    var hasCutValues = false
-    var collation: Collation = .binary
-}
-
 /// Where in an index the matches of a filter have entries.
 ///
-///     index (city, age)      {"city": {"$in": ["Rome", "Oslo"]}, "age": {"$gte": 18}}
+///     index (city, age, plan)   {"city": {"$in": ["Rome", "Oslo"]}, "age": {"$gte": 18}, "plan": 2}
 ///
 ///     intervals   "Oslo" 18... · "Rome" 18...
+///     residual    plan 2
 struct IndexBounds: Equatable, Sendable {
-    /// The most intervals of one filter.
+    /// The most intervals that several fields are expanded to. Further fields are residual.
     static let intervalCountMax = 1_000
 
     /// Of encoded entries, in the order of the index; none touches another.
     private(set) var intervals = [ValueRange(value: [])]
-    /// Fields, from the first one on, that the filter bounds.
+    /// The leading fields that the intervals bound.
     private(set) var boundCount = 0
-    /// Fields, from the first one on, that have the same value in all of the intervals.
-    private(set) var fixedCount = 0
-    /// Those values, encoded.
-    private(set) var fixedValues: [UInt8] = []
-    /// Fields, from the first one on, that have single values in each of the intervals.
+    /// The leading fields that have one value in each interval.
     private(set) var pointCount = 0
-    /// Every document with an entry in the intervals matches the filter.
-    private(set) var isExact: Bool
+    /// The bounds of later fields, by their position and in the order of the index. A scan tests
+    /// them on each entry and seeks past the entries that cannot pass (`EntryFilter`).
+    private(set) var residual: [(field: Int, ranges: [ValueRange])] = []
+    /// Fields that have the same value in all entries within the bounds.
+    private(set) var constant = FieldSet()
+    /// Fields in which each document within the bounds is known to have one value.
+    private(set) var scalar = FieldSet()
+    /// Every document with an entry within the bounds matches the filter.
+    private(set) var isExact = false
+    /// The number of values of `alternative` that give different bounds.
+    private(set) var alternativeCount = 1
     /// That of the index.
     let collation: Collation
     /// The query has the same collation, so strings are in its order.
     let sharesCollation: Bool
 
-    /// Nil: documents that may match have no entry in the index. `readsMissing` false: documents that have none of the fields are
-    /// not needed.
-    init?(_ index: PlannedIndex, _ filter: FilterBounds, readsMissing: Bool = true) {
+    static func == (left: IndexBounds, right: IndexBounds) -> Bool {
+        left.intervals == right.intervals && left.residual.elementsEqual(right.residual, by: ==)
+    }
+
+    /// Nil if documents that may match have no entry in the index.
+    ///
+    /// - Parameters:
+    ///   - alternative: which of several conditions on an array bounds it.
+    ///   - hasArrays: whether a field of a multikey index may have an array as its value, given the
+    ///     values of the fields before it. Called only where the answer matters.
+    init?(
+        _ index: PlannedIndex, _ filter: FilterBounds, _ requirements: PlanRequirements, alternative: Int = 0,
+        hasArrays: (_ field: Int, _ prefixes: [ValueRange]) throws(DocumentError) -> Bool = { _, _ in true }
+    ) throws(DocumentError) {
         (collation, sharesCollation) = (index.collation, filter.collation.agrees(with: index.collation))
-        let filter: FilterBounds = filter.inIndex(with: index.collation)
+        let filter = filter.inIndex(with: index.collation)
         if let needed = index.filter, !filter.implies(needed) { return nil }
-        isExact = filter.isWhole && filter.unions.isEmpty
-        // Documents without a point have no entry.
-        if index.keys.contains(where: { key in key.isSpherical && !filter.regions.contains { $0.path == key.path.text } }) {
-            return nil
-        }
-        var usedCount = 0
+        var bounded = FieldSet()
         var skipsMissing = false
-        for key in index.keys {
+        var mayTestEntries = !index.hasCutValues && requirements.optimizations.contains(.skipScan)
+        for (field, key) in index.keys.enumerated() {
             let path = key.path.text
-            let conditions = (key.isSpherical ? filter.regions : filter.conditions).filter { $0.path == path }
-            guard let values = Self.values(conditions, isMultikey: index.isMultikey), extend(by: values, key) else { break }
-            usedCount += index.isMultikey ? 1 : conditions.count
-            if conditions.contains(where: { $0.certainty != .always }) { isExact = false }
-            if index.isSparse, values.intersection(.missing).isEmpty { skipsMissing = true }
+            if key.isSpherical {
+                // Documents without a point have no entry.
+                let regions = filter.regions.filter { $0.path == path }.map(\.values)
+                guard let first = regions.first else { return nil }
+                _ = extend(field, by: (index.isMultikey ? first : regions.reduce(first) { $0.intersection($1) }).ranges)
+                mayTestEntries = false
+                continue
+            }
+            var multiplicity: Multiplicity = index.isMultikey ? .many : .one
+            if index.isMultikey, pointCount == field, filter.dependsOnMultiplicity(of: path) || requirements.names(key.path),
+                try !hasArrays(field, intervals)
+            {
+                multiplicity = key.path.segmentCount == 1 ? .one : .onePerElement
+            }
+            if multiplicity == .one { scalar.insert(field) }
+            if key.path == requirements.distinctPath { skipsMissing = true }
+            let alternatives = filter.values(at: path, multiplicity)
+            guard var values = alternatives.first else { continue }
+            if alternativeCount == 1, alternatives.count > 1 {
+                (values, alternativeCount) = (alternatives[alternative], alternatives.count)
+            }
+            if index.isSparse, values.intersection(.missing).isEmpty || filter.requiresField(at: path) { skipsMissing = true }
+            let ranges = key.isDescending ? values.ranges.reversed().map(\.inverted) : values.ranges
+            if ranges.isEmpty {
+                (intervals, boundCount) = ([], max(1, boundCount))
+            } else if !extend(field, by: ranges) {
+                guard mayTestEntries else { continue }
+                residual.append((field, ranges))
+            }
+            bounded.insert(field)
+            if ranges.count == 1, ranges[0].isPoint { constant.insert(field) }
         }
-        if usedCount < filter.conditions.count { isExact = false }
-        if index.isSparse && !skipsMissing && readsMissing { return nil }
+        if index.isSparse && !skipsMissing { return nil }
+        var given = index.filter
+        if index.isSparse, index.keys.count == 1 {
+            given = given ?? FilterBounds(unknownWith: collation)
+            given?.conditions.append(.exists(at: index.keys[0].path.text))
+        }
+        isExact =
+            index.index != nil
+            && filter.isDecided(given: given) { [scalar] path in
+                index.keys.indices.first { bounded.contains($0) && index.keys[$0].path.text == path }
+                    .map { scalar.contains($0) ? .one : .many }
+            }
     }
 
-    /// The values that an entry of a match has in one field; nil: any.
-    private static func values(_ conditions: [FilterBounds.Condition], isMultikey: Bool) -> ValueRanges? {
-        guard let first = conditions.first?.values else { return nil }
-        // Each condition may be met by another element of an array. So only one condition, the narrowest, can bound the entries.
-        if isMultikey { return conditions.dropFirst().reduce(first) { $1.values.width < $0.width ? $1.values : $0 } }
-        return conditions.dropFirst().reduce(first) { $0.intersection($1.values) }
-    }
-
-    /// Adds the next field. False: the fields in front of it are not fixed, so its place in the index is unknown.
-    private mutating func extend(by values: ValueRanges, _ key: SortSpec.Key) -> Bool {
-        guard intervals.allSatisfy(\.isPoint), intervals.count * values.ranges.count <= Self.intervalCountMax || boundCount == 0
+    /// Adds the next field to the intervals; false if the fields before it have no single values.
+    private mutating func extend(_ field: Int, by ranges: [ValueRange]) -> Bool {
+        guard pointCount == field, field == 0 || ranges.count == 1 || intervals.count * ranges.count <= Self.intervalCountMax
         else { return false }
-        let ranges = key.isDescending ? values.ranges.reversed().map(\.inverted) : values.ranges
-        intervals = boundCount == 0 ? ranges : intervals.flatMap { interval in ranges.map { $0.behind(interval.lower.bytes) } }
-        if intervals.allSatisfy(\.isPoint) { pointCount = boundCount + 1 }
-        if intervals.count == 1, pointCount > boundCount {
-            fixedCount = pointCount
-            fixedValues = intervals[0].lower.bytes
-        }
-        boundCount += 1
+        intervals = field == 0 ? ranges : intervals.flatMap { interval in ranges.map { $0.behind(interval.lower.bytes) } }
+        boundCount = field + 1
+        if ranges.allSatisfy(\.isPoint) { pointCount = boundCount }
         return true
     }
 
-    /// Whether there is at most one entry: the index is unique, and the filter gives values for all its fields.
-    func isSingle(_ index: PlannedIndex) -> Bool { index.isUnique && fixedCount == index.keys.count }
-
-    /// Whether no document has two entries in the intervals.
-    func countsOnce(_ index: PlannedIndex) -> Bool { !index.isMultikey || fixedCount == index.keys.count }
-
-    /// The direction in which the entries come in this order, those with equal values by the key of their documents; nil: in
-    /// none.
-    func direction(of order: [SortSpec.Key], in index: PlannedIndex) -> Direction? {
-        // All fields have single values, so each document has one entry, and these are in the order of the documents' keys.
-        if order.isEmpty { return fixedCount == index.keys.count ? .forward : nil }
-        if index.isMultikey || index.hasCutValues || !sharesCollation { return nil }
-        let fixed = index.keys[..<fixedCount].map(\.path)
-        let open = index.keys[fixedCount...]
-        var wanted = order.filter { !fixed.contains($0.path) }
-        if wanted.count > open.count, collation.isBinary, wanted.last?.isDocumentKey ?? false { wanted.removeLast() }
-        guard wanted.count == open.count, !open.contains(where: \.isSpherical) else { return nil }
-        var reversedCount = 0
-        for place in wanted.indices {
-            guard wanted[place].path == open[fixedCount + place].path else { return nil }
-            if wanted[place].isDescending != open[fixedCount + place].isDescending { reversedCount += 1 }
-        }
-        return reversedCount == 0 ? .forward : reversedCount == wanted.count ? .backward : nil
+    /// The part in one interval, where more fields are constant.
+    func restricted(to interval: ValueRange) -> IndexBounds {
+        var part = self
+        (part.intervals, part.constant) = ([interval], constant.union(count: pointCount))
+        return part
     }
 
-    enum Direction: Sendable { case forward, backward }
-}
-
-extension ValueRanges {
-    /// How little it restricts: 0 for single values, then by the number of open ends.
-    fileprivate var width: Int {
-        if ranges.allSatisfy(\.isPoint) { return 0 }
-        guard let first = ranges.first, let last = ranges.last else { return 0 }
-        // The bounds of whole kinds of values are a byte long.
-        return 1 + (first.lower.bytes.count == 1 ? 1 : 0) + (last.upper.bytes.count == 1 ? 1 : 0)
+    /// The encoded value of a constant field.
+    func value(of field: Int, in index: PlannedIndex) -> [UInt8] {
+        if let ranges = residual.first(where: { $0.field == field })?.ranges { return ranges[0].lower.bytes }
+        return intervals[0].lower.bytes.withUnsafeBytes { Array(index.value(of: field, in: $0)) }
     }
-}
 
-extension PagePosition {
-    /// The values in the index entry of the document that ended a page, if the index gives the order of the pages. Nil: one is an
-    /// empty array, which has a place in the order of a sort but not among the entries.
-    func entryValues(_ order: [SortSpec.Key], _ bounds: IndexBounds, _ index: PlannedIndex) -> [UInt8]? {
-        var entry = bounds.fixedValues
-        for key in index.keys[bounds.fixedCount...] {
-            guard let place = order.firstIndex(where: { $0.path == key.path }), let value = values[place] else { return nil }
-            entry += bytes[value].withUnsafeBytes { EncodedValue($0, isDescending: key.isDescending, index.collation).bytes }
-        }
-        return entry
+    /// Whether there is at most one entry: the index is unique, and all its fields are constant.
+    func isSingle(_ index: PlannedIndex) -> Bool {
+        intervals.isEmpty || (index.isUnique && pointCount == index.keys.count && intervals.count == 1)
+    }
+
+    /// Whether a document may have several entries within the bounds.
+    func mayRepeat(_ index: PlannedIndex) -> Bool {
+        !index.keys.indices.allSatisfy { scalar.contains($0) || constant.contains($0) } && index.isMultikey
     }
 }

@@ -30,6 +30,20 @@ extension QueryPlan.IndexUse {
         }
     }
 
+    /// The residual bounds, as up to `countMax` alternatives for each field; nil if there are none.
+    package func residual(countMax: Int) -> MessagePackValue? {
+        guard !bounds.residual.isEmpty else { return nil }
+        return .map(
+            bounds.residual.map { field, ranges in
+                let key = keys[field]
+                let alternatives = ranges.prefix(countMax).map { interval in
+                    var reader = EncodedValueReader(interval.lower.bytes, isDescending: key.isDescending, isCollated: isCollated)
+                    return (interval.isPoint ? reader.next() : nil) ?? .map(range(interval, key, from: 0))
+                }
+                return .init(String(decoding: key.path.text, as: UTF8.self), .array(alternatives))
+            })
+    }
+
     /// The operators that stand for a range of values of one field.
     private func range(_ interval: ValueRange, _ key: SortSpec.Key, from position: Int) -> [MessagePackValue.Entry] {
         let ascending = key.isDescending ? interval.inverted : interval
@@ -41,11 +55,11 @@ extension QueryPlan.IndexUse {
             return [.init("$regex", .string("^" + String(decoding: text, as: UTF8.self)))]
         }
         var reader = EncodedValueReader(lower.bytes, from: position, isCollated: isCollated)
-        if lower.bytes.count > position + 1, let value = reader.next() {
+        if lower.isValue(from: position, isLower: true), let value = reader.next() {
             entries.append(.init(lower.isBehind ? "$gt" : "$gte", value))
         }
         reader = EncodedValueReader(upper.bytes, from: position, isCollated: isCollated)
-        if upper.bytes.count > position + 1, let value = reader.next() {
+        if upper.isValue(from: position, isLower: false), let value = reader.next() {
             entries.append(.init(upper.isBehind ? "$lte" : "$lt", value))
         }
         // Only the kind of the value bounds it.
@@ -63,6 +77,14 @@ extension QueryPlan.IndexUse {
         let last: UInt64 = GeoKey.leaf(ofPrefix: interval.upper.bytes.suffix(GeoKey.cellByteCount)) - 1
         let numbers: [MessagePackValue] = [first, last].map { .string(String($0, radix: 16)) }
         return .init(String(decoding: key.path.text, as: UTF8.self), ["$cells": .array(numbers)])
+    }
+}
+
+extension ValueCut {
+    /// Whether the bound stands for a value, not for the end of a type. Some values are one byte long.
+    fileprivate func isValue(from position: Int, isLower: Bool) -> Bool {
+        bytes.count > position + 1 || isBehind == isLower
+            || (bytes.count > position && UInt32(bytes[position]) == NEXA_ORDER_ZERO.rawValue)
     }
 }
 

@@ -1,165 +1,292 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaStorage
 
-/// An access path for a query, and its estimated cost.
-struct PlanCandidate: Equatable, Sendable {
-    /// A scan of one index.
-    struct Part: Equatable, Sendable {
-        /// The position in the array of indexes.
-        var index: Int
-        var bounds: IndexBounds
+/// Cost-based access path selection for one collection: enumerates the scans of each index and the
+/// unions for each `$or`, and compares them with the collection scan by `CostModel`.
+struct Planner {
+    struct Choice {
+        var chosen: PlanCandidate
+        /// The other candidates that were estimated.
+        var rejected: [PlanCandidate] = []
     }
 
-    /// Nil: a scan of the collection.
-    var parts: [Part]?
-    /// The path returns documents in the requested order.
-    var isOrdered: Bool
-    /// That order requires a backward scan.
-    var isBackward = false
-    /// Every document found is a match, so no residual filter is needed.
-    var isExact = false
-    /// An index-only scan can count the matches.
-    var isCountable = false
-    /// The estimated number of index entries, or of documents in a collection scan, that are read.
-    var entryCount = 0
-    var cost = 0.0
-}
+    /// Of the conditions on one array, this many are compared.
+    private static let alternativeCountMax = 8
+    /// The entries that a dive reads for one candidate.
+    private static let diveCountMax = 256
+    /// A plan below this cost is not worth improving by a scan without a bound on the first field.
+    private static let cheapCost = 1_000.0
+    /// Bounds the ranges of values that are intersected with the branches of all unions.
+    private static let unionRangeCountMax = 200_000
 
-/// The properties of a request that affect its plan.
-struct PlanRequirements: Sendable {
-    /// The sort order, with ties broken by document key; nil: any.
-    var order: [SortSpec.Key]?
-    /// The number of documents needed, including skipped ones; nil: all.
-    var count: Int?
-    /// The documents are counted, not read.
-    var countsOnly = false
-}
+    private let statistics: IndexStatistics
+    private let requirements: PlanRequirements
+    private let keyRange: KeyRange
+    private var indexes: [PlannedIndex] = []
+    private var unionRangeCount = 0
 
-/// Cost-based access path selection for one collection. All functions are pure.
-enum Planner {
-    /// The cost of fetching an entry's document. The unit of all costs is one document in a
-    /// collection scan.
-    private static let lookUpCost = 6.0
-    /// The cost of an entry whose document is not read.
-    private static let entryCost = 0.6
-    /// The cost of fetching an entry's document in a backward scan.
-    private static let backwardCost = 10.0
-    /// The cost of sorting a match in memory.
-    private static let sortCost = 1.0
-    /// The maximum number of `$or` branches in an index union.
-    private static let partCountMax = 64
+    init(_ statistics: IndexStatistics, _ requirements: PlanRequirements, _ keyRange: KeyRange) {
+        (self.statistics, self.requirements, self.keyRange) = (statistics, requirements, keyRange)
+    }
 
-    /// Enumerates the plausible access paths, the collection scan first. They have no costs yet.
-    static func candidates(
-        _ filter: FilterBounds, _ indexes: [PlannedIndex], _ requirements: PlanRequirements, isKeyOrdered: Bool
-    )
-        -> [PlanCandidate]
+    /// Nil if `isForced` and the indexes lack documents that may match.
+    ///
+    /// - Parameters:
+    ///   - isForced: a collection scan is not allowed.
+    ///   - weighsAll: estimates the candidates even if the choice is clear without.
+    mutating func choose(_ filter: FilterBounds, among indexes: [PlannedIndex], isForced: Bool, weighsAll: Bool)
+        throws(DocumentError) -> Choice?
     {
-        var candidates = [PlanCandidate(parts: nil, isOrdered: requirements.order == nil || isKeyOrdered)]
-        for (place, index) in indexes.enumerated() {
-            guard let candidate = candidate(filter, index, place, requirements), let bounds = candidate.parts?.first?.bounds
-            else {
-                continue
+        self.indexes = indexes
+        var candidates: [PlanCandidate] = []
+        var ideal: PlanCandidate?
+        // The collection scan covers bounds on `_id` that form one range.
+        for index in indexes where index.index != nil || keyRange.isUnbounded {
+            candidates += try scans(of: index, filter).map { PlanCandidate([$0], requirements) }.filter {
+                isForced || isUseful($0)
             }
-            if bounds.boundCount > 0 || (candidate.isOrdered && requirements.order != nil) { candidates.append(candidate) }
+            if ideal == nil { ideal = candidates.first(where: isIdeal) }
+            if ideal != nil, !weighsAll { break }
         }
-        for union in filter.unions {
-            guard let parts = parts(of: union, beside: filter, indexes) else { continue }
-            candidates.append(PlanCandidate(parts: parts, isOrdered: requirements.order == nil))
+        if var ideal {
+            let isShort =
+                ideal.paths[0].bounds.isSingle(ideal.paths[0].index) || requirements.count ?? .max <= IndexBatch.countMax
+            if isForced || (isShort && !weighsAll) { return Choice(chosen: ideal) }
+            ideal.estimate = try estimate(ideal, diveCountMax: 0)
+            var choice = isShort ? Choice(chosen: ideal, rejected: [try collectionScan()]) : try weigh([collectionScan(), ideal])
+            guard weighsAll else { return choice }
+            for var other in candidates where other.paths[0].index.index !== ideal.paths[0].index.index {
+                other.estimate = try estimate(other, diveCountMax: 0)
+                choice.rejected.append(other)
+            }
+            return choice
+        }
+        candidates += try unions(filter.unions, in: filter)
+        if isForced, candidates.count < 2 { return candidates.first.map { Choice(chosen: $0) } }
+        if candidates.isEmpty { return Choice(chosen: PlanCandidate(requirements)) }
+        return try weigh(isForced ? candidates : [collectionScan()] + candidates)
+    }
+
+    /// The scans of one index: for each way to bound it, as a whole and as a merge of its intervals
+    /// if that provides more of the order, and a skip scan. None if it lacks documents that may match.
+    func scans(of index: PlannedIndex, _ filter: FilterBounds, keyRange: KeyRange? = nil) throws(DocumentError) -> [IndexPath] {
+        var paths: [IndexPath] = []
+        var (alternative, alternativeCount) = (0, 1)
+        while alternative < alternativeCount {
+            let bounds = try IndexBounds(index, filter, requirements, alternative: alternative) {
+                field, prefixes throws(DocumentError) in
+                try statistics.hasArrays(index, field: field, after: prefixes)
+            }
+            guard let bounds else { return paths }
+            (alternative, alternativeCount) = (alternative + 1, min(bounds.alternativeCount, Self.alternativeCountMax))
+            let path = IndexPath(index: index, bounds: bounds, keyRange: keyRange ?? self.keyRange)
+            paths.append(path.ordered(requirements, isSplit: false))
+            if requirements.order != nil, !paths[paths.count - 1].order.isTotal, bounds.pointCount > 0,
+                (2...IndexBounds.intervalCountMax).contains(bounds.intervals.count),
+                requirements.optimizations.contains(.orderedMerge),
+                case let split = path.ordered(requirements, isSplit: true), split.order.rank > paths[paths.count - 1].order.rank,
+                split.order.isTotal || requirements.count != nil
+            {
+                paths.append(split)
+            }
+            if let skipping = path.skippingGroups(requirements) { paths.append(skipping) }
+        }
+        return paths
+    }
+
+    private func isUseful(_ candidate: PlanCandidate) -> Bool {
+        let (index, bounds) = (candidate.paths[0].index, candidate.paths[0].bounds)
+        if index.index == nil { return bounds.boundCount > 0 }
+        return bounds.boundCount > 0 || !bounds.residual.isEmpty || index.filter != nil || candidate.skipsGroups
+            || (requirements.order != nil && candidate.isPipelined)
+    }
+
+    /// Whether no other index can be better: there is at most one entry, or the entries are exactly
+    /// the matches, in the requested order.
+    private func isIdeal(_ candidate: PlanCandidate) -> Bool {
+        let path = candidate.paths[0]
+        return path.bounds.isSingle(path.index)
+            || (candidate.isDense && !candidate.isMerged && !candidate.mayRepeat && requirements.firstOf.isEmpty)
+    }
+
+    // MARK: Unions
+
+    /// For each of `unions`, which are conjuncts of `filter`, the union of the cheapest scans of its
+    /// branches, and the merge of the cheapest ordered ones.
+    private mutating func unions(_ unions: [[FilterBounds]], in filter: FilterBounds) throws(DocumentError) -> [PlanCandidate] {
+        guard requirements.optimizations.contains(.indexUnion) else { return [] }
+        var candidates: [PlanCandidate] = []
+        for (place, branches) in unions.enumerated()
+        where branches.allSatisfy({ branch in indexes.contains { $0.isBounded(by: branch) } }) {
+            var rest = filter
+            rest.unions.remove(at: filter.unions.count - unions.count + place)
+            unionRangeCount += rest.rangeCount * branches.count * indexes.count
+            if unionRangeCount > Self.unionRangeCountMax { rest = FilterBounds(unknownWith: filter.collation) }
+            candidates += try union(of: branches, and: rest)
         }
         return candidates
     }
 
-    /// The scan of one index; nil if the index lacks documents that may match.
-    static func candidate(_ filter: FilterBounds, _ index: PlannedIndex, _ place: Int, _ requirements: PlanRequirements)
-        -> PlanCandidate?
-    {
-        guard let bounds = IndexBounds(index, filter) else { return nil }
-        let direction = requirements.order.map { bounds.direction(of: $0, in: index) } ?? .forward
-        return PlanCandidate(
-            parts: [.init(index: place, bounds: bounds)], isOrdered: direction != nil, isBackward: direction == .backward,
-            isExact: bounds.isExact, isCountable: requirements.countsOnly && bounds.isExact && bounds.countsOnce(index))
-    }
-
-    /// An index union: one scan for each branch of an `$or`. Nil if some branch has no index.
-    private static func parts(of union: [FilterBounds], beside filter: FilterBounds, _ indexes: [PlannedIndex]) -> [PlanCandidate
-        .Part]?
-    {
-        var parts: [PlanCandidate.Part] = []
-        for branch in union where !branch.isEmpty {
-            var all = branch
-            all.conditions += filter.conditions
-            all.regions += filter.regions
-            all.exclusions += filter.exclusions
-            let choices = indexes.indices.compactMap { place -> PlanCandidate.Part? in
-                guard let bounds = IndexBounds(indexes[place], all), bounds.boundCount > 0 else { return nil }
-                return PlanCandidate.Part(index: place, bounds: bounds)
+    private mutating func union(of branches: [FilterBounds], and rest: FilterBounds) throws(DocumentError) -> [PlanCandidate] {
+        var (narrowest, ordered): ([PlanCandidate], [PlanCandidate]) = ([], [])
+        var empty: PlanCandidate?
+        for branch in branches {
+            var options = try options(for: branch, and: rest)
+            if let found = options.first(where: { $0.paths.allSatisfy(\.bounds.intervals.isEmpty) }) {
+                empty = found
+                continue
             }
-            // More bounded fields mean fewer entries. Ties go to the first index, so that plans are
-            // deterministic.
-            if let best = choices.max(by: {
-                ($0.bounds.pointCount, $0.bounds.boundCount) < ($1.bounds.pointCount, $1.bounds.boundCount)
-            }) {
-                parts.append(best)
-            } else if let inner = branch.unions.lazy.compactMap({ self.parts(of: $0, beside: all, indexes) }).first {
-                parts += inner
-            } else {
-                return nil
+            if options.count > 1 { try estimate(&options) }
+            options.sort { $0.estimate?.documentCount ?? .max < $1.estimate?.documentCount ?? .max }
+            guard let first = options.first else { return [] }
+            narrowest.append(first)
+            if let best = options.first(where: \.isOrdered) ?? options.first(where: \.isPipelined) { ordered.append(best) }
+        }
+        func union(_ parts: [PlanCandidate], isOrderUsed: Bool) -> PlanCandidate {
+            var union = PlanCandidate(parts.flatMap(\.paths), requirements, isOrderUsed: isOrderUsed)
+            let estimates = parts.compactMap(\.estimate)
+            if estimates.count == parts.count { union.estimate = estimates.reduce(ScanEstimate(), +) }
+            return union
+        }
+        if narrowest.isEmpty { return empty.map { [union([$0], isOrderUsed: false)] } ?? [] }
+        let merged = requirements.order != nil && ordered.count == narrowest.count ? [union(ordered, isOrderUsed: true)] : []
+        return merged.filter(\.isPipelined) + [union(narrowest, isOrderUsed: false)]
+    }
+
+    private mutating func options(for branch: FilterBounds, and rest: FilterBounds) throws(DocumentError) -> [PlanCandidate] {
+        var filter = rest
+        filter.require(branch)
+        let range = keyRange.intersection(branch.idRange)
+        var options: [PlanCandidate] = []
+        for index in indexes where index.isBounded(by: branch) {
+            for path in try scans(of: index, filter, keyRange: range) where path.groupFieldCount == 0 {
+                var option = PlanCandidate([path], requirements)
+                // Fields that are constant in a branch are presorted too, since branches differ in them.
+                if !option.isPipelined, !path.isSplit {
+                    (option.paths, option.presortedCount) = ([path], path.order.presortedCount)
+                }
+                if path.bounds.boundCount > 0 || !path.bounds.residual.isEmpty || index.filter != nil { options.append(option) }
             }
-            if parts.count > partCountMax { return nil }
         }
-        return parts
+        return try options + unions(branch.unions, in: filter)
     }
 
-    /// Whether this path finds at most one document, which makes it the best.
-    static func isSingle(_ candidate: PlanCandidate, _ indexes: [PlannedIndex]) -> Bool {
-        guard let parts = candidate.parts, parts.count == 1 else { return false }
-        return parts[0].bounds.isSingle(indexes[parts[0].index])
+    // MARK: Costs
+
+    private func collectionScan() throws(DocumentError) -> PlanCandidate {
+        var scan = PlanCandidate(requirements)
+        scan.estimate = ScanEstimate(documentCount: try statistics.documentCount(in: keyRange))
+        return scan
     }
 
-    /// Whether this path is the best whatever other indexes exist: its entries are exactly the
-    /// matches, in the requested order, and few relative to the collection.
-    static func isBest(
-        _ candidate: PlanCandidate, _ index: PlannedIndex, entryCount: Int, documentCount: Int, _ requirements: PlanRequirements
-    )
-        -> Bool
-    {
-        guard let parts = candidate.parts, parts.count == 1, candidate.isExact, candidate.isOrdered,
-            parts[0].bounds.boundCount > 0,
-            parts[0].bounds.countsOnce(index)
-        else { return false }
-        // Without a sort order, a collection scan may find the first few matches just as fast.
-        let examined = requirements.order?.isEmpty ?? true ? entryCount : min(entryCount, requirements.count ?? .max)
-        return Double(examined) * backwardCost < Double(documentCount)
-    }
-
-    /// The number of entries whose fetches cost as much as a scan of `documentCount` documents.
-    static func entryCount(worth documentCount: Int) -> Int { Int(Double(documentCount) / lookUpCost) }
-
-    /// In a transaction a collection scan conflicts with every write, so the cheapest index replaces
-    /// it even at a higher cost, unless its fetches would make the read set large.
-    static func narrowest(_ weighed: [PlanCandidate], instead best: Int) -> Int {
-        guard weighed[best].parts == nil else { return best }
-        // Estimates of entries include obsolete ones; no more documents are fetched than exist.
-        return weighed.indices.filter { $0 != best && min(weighed[$0].entryCount, weighed[best].entryCount) <= 50_000 }
-            .min { weighed[$0].cost < weighed[$1].cost } ?? best
-    }
-
-    /// Computes each candidate's cost from its `entryCount`. Returns the index of the cheapest.
-    static func weigh(_ candidates: inout [PlanCandidate], _ requirements: PlanRequirements) -> Int {
-        // The smallest estimate of any path is an upper bound on the number of matches.
-        let matchCount = Double(max(1, candidates.map(\.entryCount).min() ?? 1))
-        var best = 0
-        for place in candidates.indices {
-            let candidate = candidates[place]
-            var examined = Double(candidate.entryCount)
-            if candidate.isOrdered, let wanted = requirements.count { examined *= min(1, Double(wanted) / matchCount) }
-            let unitCost = candidate.isCountable ? entryCost : candidate.isBackward ? backwardCost : lookUpCost
-            var cost = examined * (candidate.parts == nil ? 1 : unitCost)
-            if !candidate.isOrdered { cost += matchCount * sortCost }
-            candidates[place].cost = cost
-            if cost < candidates[best].cost { best = place }
+    private func weigh(_ unweighed: [PlanCandidate]) throws(DocumentError) -> Choice {
+        var candidates = unweighed
+        try estimate(&candidates)
+        var best = CostModel.cheapest(candidates, requirements)!.position
+        // In a transaction a collection scan conflicts with every write, so the cheapest index
+        // replaces it even at a higher cost, unless its fetches would make the read set large.
+        if candidates[best].isCollectionScan, statistics.snapshot.isValidated, keyRange.isUnbounded {
+            let documentCount = candidates[best].estimate!.documentCount
+            let narrow = CostModel.cheapest(candidates, requirements) {
+                !$0.isCollectionScan && min($0.estimate!.documentCount, documentCount) <= 50_000 && $0.paths[0].index.index != nil
+            }
+            best = narrow?.position ?? best
         }
-        return best
+        let chosen = candidates.remove(at: best)
+        return Choice(chosen: chosen, rejected: candidates.filter { $0.estimate != nil })
     }
+
+    /// Estimates roughly, and then by dives unless the only index has won. Skip scans over an
+    /// unbounded first field come last, and are left out if a cheap plan is known.
+    private func estimate(_ candidates: inout [PlanCandidate]) throws(DocumentError) {
+        func isSpeculative(_ candidate: PlanCandidate) -> Bool {
+            (requirements.order == nil || !candidate.isPipelined)
+                && candidate.paths.contains { $0.bounds.boundCount == 0 && !$0.bounds.residual.isEmpty && $0.index.filter == nil }
+        }
+        let indexed = candidates.indices.filter { !candidates[$0].isCollectionScan }
+        if indexed.count == 1, candidates[indexed[0]].estimate == nil, !isSpeculative(candidates[indexed[0]]),
+            !candidates[indexed[0]].skipsGroups
+        {
+            candidates[indexed[0]].estimate = try estimate(candidates[indexed[0]], diveCountMax: 0)
+            if CostModel.cheapest(candidates, requirements)?.position == indexed[0] { return }
+            candidates[indexed[0]].estimate = nil
+        }
+        for speculates in [false, true] {
+            if speculates,
+                CostModel.cheapest(candidates, requirements, where: { !$0.isCollectionScan })?.cost ?? .infinity < Self.cheapCost
+            {
+                return
+            }
+            for place in indexed where candidates[place].estimate == nil && isSpeculative(candidates[place]) == speculates {
+                // It is enough to learn that a candidate has more entries than the best one so far.
+                let countMax = min(Self.diveCountMax / 2, CostModel.matchCount(candidates)) * 2 + 16
+                candidates[place].estimate = try estimate(candidates[place], diveCountMax: countMax)
+            }
+        }
+    }
+
+    private func estimate(_ candidate: PlanCandidate, diveCountMax: Int) throws(DocumentError) -> ScanEstimate {
+        var sum = ScanEstimate()
+        let countMax = diveCountMax == 0 ? 0 : max(16, diveCountMax / candidate.paths.count)
+        for path in candidate.paths { sum = try sum + statistics.estimate(path, diveCountMax: countMax) }
+        return sum
+    }
+}
+
+extension IndexPath {
+    /// The scan in the direction that provides most of the requested order.
+    fileprivate func ordered(_ requirements: PlanRequirements, isSplit: Bool) -> IndexPath {
+        guard let order = requirements.order else { return self }
+        var path = self
+        path.order = ScanOrder(order, index, bounds, constant: bounds.constant.union(count: isSplit ? bounds.pointCount : 0))
+        path.isSplit = isSplit
+        return path.order.isAllowed(requirements.optimizations) ? path : self
+    }
+
+    /// The skip scan that finds the wanted match of each group first; nil if there is none.
+    fileprivate func skippingGroups(_ requirements: PlanRequirements) -> IndexPath? {
+        guard !requirements.firstOf.isEmpty, !index.hasCutValues, bounds.sharesCollation, index.index != nil else { return nil }
+        var path = self
+        for key in requirements.firstOf {
+            guard let field = index.field(key), bounds.scalar.contains(field) else { return nil }
+            path.groupKeys.insert(field)
+            path.groupFieldCount = max(path.groupFieldCount, field + 1)
+        }
+        // Each document has to lie in one group.
+        guard (0..<path.groupFieldCount).allSatisfy({ bounds.scalar.contains($0) || bounds.constant.contains($0) }),
+            !index.keys[..<path.groupFieldCount].contains(where: \.isSpherical)
+        else { return nil }
+        guard let order = requirements.order else { return path }
+        let constant = bounds.constant.union(count: path.groupFieldCount)
+        path.order = ScanOrder(requirements.wantsLast ? order.reversed : order, index, bounds, constant: constant)
+        return path.order.isTotal && path.order.isAllowed(requirements.optimizations) ? path : nil
+    }
+}
+
+extension ScanOrder {
+    fileprivate func isAllowed(_ optimizations: Optimizations) -> Bool {
+        optimizations.contains(.backwardScan) || (!isBackward && tieFieldCount == nil)
+    }
+}
+
+extension PlannedIndex {
+    /// Whether the filter may narrow a scan of the index.
+    func isBounded(by filter: FilterBounds) -> Bool { self.filter != nil || keys.contains { filter.names($0.path.text) } }
+}
+
+extension FilterBounds {
+    /// The hull of the ids that can match.
+    fileprivate var idRange: KeyRange {
+        guard let ids = inIndex(with: .binary).values(at: PlannedIndex.primary.keys[0].path.text, .one).first else {
+            return KeyRange()
+        }
+        let keys = KeyInterval.documentKeys(ids.ranges)
+        return KeyRange(lower: keys.first?.lower ?? [], upper: keys.last?.upper ?? [])
+    }
+}
+
+extension Snapshot {
+    /// What is read at the snapshot is checked for conflicts at commit.
+    var isValidated: Bool { transaction?.workspace.reads != nil }
 }

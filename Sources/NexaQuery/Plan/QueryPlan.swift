@@ -35,6 +35,12 @@ package struct QueryPlan: Equatable, Sendable {
         package var name: String
         let keys: [SortSpec.Key]
         let bounds: IndexBounds
+        /// A skip scan reads one match for each combination of values in this many fields.
+        package let groupFieldCount: Int
+
+        init(_ path: IndexPath) {
+            (name, keys, bounds, groupFieldCount) = (path.index.name, path.index.keys, path.bounds, path.groupFieldCount)
+        }
 
         package static func == (left: IndexUse, right: IndexUse) -> Bool {
             left.name == right.name && left.bounds == right.bounds
@@ -54,6 +60,8 @@ package struct QueryPlan: Equatable, Sendable {
         case key
         /// The requested order is that of the index entries.
         case index
+        /// The index entries are sorted, and then their documents are fetched.
+        case entries
         /// The matches are collected first, and sorted in memory.
         case memory
     }
@@ -65,6 +73,12 @@ package struct QueryPlan: Equatable, Sendable {
     /// About how many documents or entries are read; nil: no costs were compared.
     package var estimate: Int?
     package var rejected: [Rejected] = []
+    /// The scans of several intervals or indexes are merged in the requested order.
+    package var isMerged = false
+    /// An incremental sort: the index provides the order of this many leading fields of the sort.
+    package var presortedCount = 0
+    /// The plan that was abandoned for this one while it ran.
+    package var replaced: Rejected?
     /// The plan is that of an earlier query of the same shape.
     package var isCached: Bool = false
 

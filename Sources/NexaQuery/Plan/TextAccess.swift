@@ -54,18 +54,19 @@ struct TextKeys {
     let upper: [UInt8]?
 }
 
-extension Planner {
+extension TextAccess {
     /// How much more a document costs if `$text` has to be evaluated on it after the fetch.
     private static let analysisFactor = 3.0
 
-    /// Whether at most `candidateCount` documents from the text index cost less than the scan of an
-    /// ordinary index in `other`. `count`: the matches that are needed; nil: all.
-    static func prefersText(candidateCount: Int, to other: QueryPlan, count: Int?) -> Bool {
+    /// Whether the text index costs less than the scan of an ordinary index in `other`. `count`: the
+    /// matches that are needed; nil: all.
+    func isCheaper(than other: QueryPlan, count: Int?) -> Bool {
+        let candidateCount = plan.matchCountMax
         // A plan without an estimate finds a single document.
         var examined = Double(other.estimate ?? 1)
         // An index that has the requested order stops early, while the text's matches must all be
         // sorted.
         if other.order == .index, let count { examined *= min(1, Double(count) / max(1, min(examined, Double(candidateCount)))) }
-        return Double(candidateCount) <= examined * analysisFactor
+        return Double(candidateCount) <= examined * Self.analysisFactor
     }
 }

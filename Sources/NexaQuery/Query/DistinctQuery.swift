@@ -35,7 +35,6 @@ package final class DistinctQuery {
     /// The number of values, once a step has answered `done`.
     package var valueCount: Int { values.count }
 
-    private let engine: Engine
     private var matches: MatchScan
     private let path: FieldPath
     private let computed: ComputedFields
@@ -55,10 +54,9 @@ package final class DistinctQuery {
         computed = ComputedFields(path: path.text).intersection(filter.availableFields)
         values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, spec.collation, context)
         deadline = spec.deadline
-        engine = store.engine
         var request = MatchRequest()
         request.hint = spec.hint
-        request.distinctPath = path
+        (request.distinctPath, request.mayReplan) = (path, true)
         request.context = context
         (request.atLeast, request.snapshot) = (spec.atLeast, snapshot)
         matches = try MatchScan(store, collection, filter, request)
@@ -69,8 +67,7 @@ package final class DistinctQuery {
     package func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(context)
-        // The same document may be read twice: a value that is added again changes nothing.
-        matches.reconsider(engine, mayRepeat: true)
+        matches.reconsider()
         let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
             try values.add(path, of: computed.added(to: view, in: &buffer))
             return nil

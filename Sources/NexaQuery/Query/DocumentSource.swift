@@ -16,8 +16,14 @@ protocol DocumentSource: AnyObject {
     func stand() throws(DocumentError) -> Documents?
     /// Moves `documents` to the next document.
     func advance(_ documents: Documents) throws(DocumentError)
+    /// The current document is a match, which may let the source leave out later ones.
+    func noteMatch()
     /// Releases the engine's memory between two steps.
     func park()
+}
+
+extension DocumentSource {
+    @inline(__always) func noteMatch() {}
 }
 
 /// The current document of a source; its bytes are valid until `advance`.

@@ -72,10 +72,7 @@ struct ComputedFieldPlan {
 extension FilterBounds {
     /// The bounds without what they say about these fields.
     fileprivate func ignoring(_ fields: ComputedFields) -> FilterBounds {
-        var rest = self
-        rest.conditions.removeAll { !fields.isDisjoint(with: ComputedFields(path: $0.path)) }
-        rest.exclusions.removeAll { !fields.isDisjoint(with: ComputedFields(path: $0.path)) }
-        rest.unions = unions.map { $0.map { $0.ignoring(fields) } }
+        var rest = removing { !fields.isDisjoint(with: ComputedFields(path: $0.path)) }
         rest.isKnown = false
         return rest
     }
@@ -93,6 +90,6 @@ extension FilterBounds {
     /// The entry of a missing field is that of a computed one, and so is never a match for certain.
     fileprivate mutating func distrustMissing(at path: [UInt8]) {
         if conditions.contains(where: { $0.path == path && !$0.values.intersection(.missing).isEmpty }) { isKnown = false }
-        if exclusions.contains(where: { $0.path == path }) { isKnown = false }
+        if unions.joined().contains(where: { $0.names(path) }) { isKnown = false }
     }
 }

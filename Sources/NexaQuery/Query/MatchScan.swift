@@ -18,11 +18,13 @@ package struct MatchScan {
     let filter: CompiledFilter
     /// Which documents are read, and in which order they come. `reconsider` may change it.
     package private(set) var plan: QueryPlan
-    var fallback: Fallback?
+    var replanning: Replanning?
+    /// The entries that a replaced scan has read.
+    private var replacedEntryCount = 0
     var rejectedRanges: IndexRanges?
     private let presence: Presence?
-    /// Every entry of the source is a match, and no document has two of them.
-    private let isCountable: Bool
+    /// Every entry of the source is a match, so they can be counted or skipped without their documents.
+    private var isCountable: Bool
     private var progress = FilterProgress()
     private var parallel: ParallelScan?
     /// Matches seen so far.
@@ -49,10 +51,7 @@ package struct MatchScan {
     package var textSchema: (any TextSchemaSource)? { filter.text?.query.schema }
 
     /// The scan was planned without the order that the caller needs.
-    mutating func requireSort() {
-        plan.order = .memory
-        fallback?.plan.order = .memory
-    }
+    mutating func requireSort() { plan.order = .memory }
 
     package var lsn: LSN {
         switch source {
@@ -63,19 +62,22 @@ package struct MatchScan {
         }
     }
 
-    /// Replaces an index scan by a scan of the collection if its entries have led to no match for longer than that scan takes. To
-    /// be called between two steps. `mayRepeat`: matches may come twice, so the scan may also be replaced after the first match.
-    package mutating func reconsider(_ engine: Engine, mayRepeat: Bool = false) {
-        guard matchedCount == 0 || mayRepeat, case .index(let scan) = source, let fallback,
-            scan.entryCount > fallback.entryCountMax
-        else { return }
-        source = .collection(
-            CollectionScan(
-                scan.snapshot, engine.makeReader(for: scan.snapshot), fallback.collection, range: fallback.keyRange,
-                isBackward: fallback.isBackward))
-        plan = fallback.plan
-        progress = FilterProgress()
-        self.fallback = nil
+    /// Replaces a plan that does far more work than expected; to be called between two steps. The
+    /// matches so far were the first in order, but the rest may need a sort (`isOrdered`).
+    package mutating func reconsider() {
+        guard let replanning else { return }
+        if let candidate = replanning.takeAlternative() {
+            let (scans, old) = (replanning.scans, plan)
+            replacedEntryCount = entryCount
+            park()
+            source = scans.source(of: candidate, scans.statistics.engine.makeReader(for: scans.statistics.snapshot))
+            (plan, progress, isCountable) = (scans.plan(of: candidate), FilterProgress(), false)
+            plan.replaced = QueryPlan.Rejected(access: old.access, estimate: old.estimate ?? 0)
+            // A sort that has begun needs the other matches too.
+            if old.order == .memory { plan.order = .memory }
+            candidate.noteUse()
+        }
+        if replanning.isOver { self.replanning = nil }
     }
 
     /// Releases the engine's memory between two steps.
@@ -97,14 +99,14 @@ package struct MatchScan {
     /// Index entries that include all matches: those of the plan or, if a collection scan was
     /// cheaper, those of the narrowest plan that it beat.
     package var indexRanges: IndexRanges? {
-        indexScan.map { IndexRanges($0.runs, estimate: plan.estimate ?? 1) } ?? rejectedRanges
+        indexScan.flatMap { IndexRanges($0.runs, estimate: plan.estimate ?? 1) } ?? rejectedRanges
     }
 
     /// Index entries that were read so far.
     package var entryCount: Int {
         switch source {
-        case .collection: 0
-        case .index(let scan): scan.entryCount
+        case .collection: replacedEntryCount
+        case .index(let scan): replacedEntryCount + scan.entryCount
         case .keys(let scan): scan.entryCount
         case .near(let scan): scan.order.entryCount
         }
@@ -123,9 +125,17 @@ package struct MatchScan {
         guard isCountable, case .index(let scan) = source else {
             return try each(&clock, context, replaying: { _ in nil }, { _ in nil })
         }
-        let isDone = try scan.countEntries(&clock, context)
-        matchedCount = scan.entryCount
-        return isDone ? .done : .paused
+        return try scan.pass(&matchedCount, countMax: .max, &clock, context) ? .done : .paused
+    }
+
+    /// Passes up to `count` of the next matches if that needs no documents, and subtracts them from
+    /// it. False: time is up.
+    package mutating func skip(_ count: inout Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool
+    {
+        guard count > 0, isCountable, isOrdered, case .index(let scan) = source else { return true }
+        var passedCount = 0
+        defer { (count, matchedCount) = (count - passedCount, matchedCount + passedCount) }
+        return try scan.pass(&passedCount, countMax: count, &clock, context)
     }
 
     // MARK: Helpers
@@ -135,7 +145,9 @@ package struct MatchScan {
 
     /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
     package func isDivisible(_ context: WorkContext) -> Bool {
-        guard parallel == nil, case .collection(let scan) = source, !scan.isBackward, let parallelism = context.parallelism else {
+        guard parallel == nil, replanning == nil, case .collection(let scan) = source, !scan.isBackward,
+            let parallelism = context.parallelism
+        else {
             return false
         }
         if case .keys = plan.access { return false }
@@ -193,7 +205,7 @@ package struct MatchScan {
     ) throws(DocumentError) -> StepOutcome {
         switch source {
         case .collection(let scan): try each(in: scan, &clock, context, body)
-        case .index(let scan): try each(in: scan.using(context), &clock, context, body)
+        case .index(let scan): try each(in: scan, &clock, context, body)
         case .keys(let scan): try each(in: scan, &clock, context, body)
         case .near(let scan): try each(nearest: scan, &clock, context, body)
         }
@@ -245,7 +257,13 @@ package struct MatchScan {
         let filter = filter
         // All entries of the index are matches, so the filter need not be evaluated.
         let isCertain = !plan.isFiltered
+        let replanning = replanning
         while documents.isValid {
+            if let replanning, documents.isPassed || replanning.tick(),
+                replanning.check(documentCount: scannedCount, entryCount: entryCount, matchedCount: matchedCount)
+            {
+                return .paused
+            }
             let value = documents.value
             if try clock.isTimeUp(after: value.count + documents.takeWork(), context) { return .paused }
             if documents.isPassed {
@@ -260,10 +278,13 @@ package struct MatchScan {
             scannedCount += 1
             var outcome: StepOutcome?
             if isMatch, presence?.includes(view.bytes) ?? true {
-                matchedCount += 1
-                outcome = try body(view)
-                // Ends before `advance`, which would look up the next document for nothing.
-                if outcome == .done { return .done }
+                if replanning?.admits(key) ?? true {
+                    matchedCount += 1
+                    outcome = try body(view)
+                    // Ends before `advance`, which would look up the next document for nothing.
+                    if outcome == .done { return .done }
+                }
+                source.noteMatch()
             }
             try source.advance(documents)
             if let outcome { return outcome }

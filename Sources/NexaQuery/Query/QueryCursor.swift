@@ -42,9 +42,6 @@ package final class QueryCursor {
 
     private let engine: Engine
     private static let shortCountMax = 256
-    /// An estimate up to this number may stand for only a few entries, because each table that may have some counts with a part
-    /// of a block.
-    static let doubtfulCountMax = 2_000
 
     private var matches: MatchScan
     /// Of a page: the fingerprint of the query, which is part of the page's token.
@@ -99,10 +96,9 @@ package final class QueryCursor {
         var request = MatchRequest()
         request.isNearestFirst = near != nil
         request.order = limit == 0 ? nil : order
-        request.isReverseKeyOrder = sort?.isReverseKeyOrder == true
         let wantedCount = saturatingSum(saturatingSum(limit, spec.skip), isPage ? 1 : 0)
         request.count = limit == 0 || wantedCount == .max ? nil : wantedCount
-        request.countsOnly = limit == 0
+        (request.countsOnly, request.skipCount, request.mayReplan) = (limit == 0, spec.skip, true)
         request.hint = spec.hint
         request.mayBlock = spec.mayBlock
         request.weighsAll = spec.isExplained
@@ -112,7 +108,8 @@ package final class QueryCursor {
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory
         filterBytes =
-            context.parallelism != nil && spec.filter.count <= ParallelScan.requestByteCountMax ? Array(spec.filter) : nil
+            context.parallelism != nil && store.optimizations.contains(.parallelScan)
+                && spec.filter.count <= ParallelScan.requestByteCountMax ? Array(spec.filter) : nil
         engine = store.engine
         self.start = start
         sortByteCountMax = spec.sortByteCountMax
@@ -129,13 +126,17 @@ package final class QueryCursor {
         }
         guard case .indexes = matches.plan.access, matches.filter.text == nil else { return false }
         let estimate = matches.plan.estimate ?? 0
-        if estimate <= Self.shortCountMax || (limit <= Self.shortCountMax && matches.isOrdered) { return true }
-        return estimate <= Self.doubtfulCountMax ? try matches.hasFewEntries() : false
+        if estimate <= Self.shortCountMax
+            || (limit <= Self.shortCountMax && (matches.isOrdered || matches.plan.presortedCount > 0))
+        {
+            return true
+        }
+        return estimate <= IndexStatistics.doubtfulCountMax ? try matches.hasFewEntries() : false
     }
 
     private func beginSorting() {
         // Of a page, one more: it tells whether there is another page.
-        let capacity = saturatingSum(saturatingSum(limit, skip), isPage ? 1 : 0)
+        let capacity = saturatingSum(saturatingSum(limit == .max ? limit : limit - returnedCount, skip), isPage ? 1 : 0)
         sorter = ExternalSort(
             SortSpec(keys: sortKeys, collation: collation), computing: matches.filter.availableFields, behind: start,
             capacity: capacity,
@@ -171,7 +172,7 @@ package final class QueryCursor {
         // Every step reads the clock at least once, so that a query in many short steps cannot run past its deadline.
         _ = try clock.look(context)
         let before = returnedCount
-        matches.reconsider(engine)
+        matches.reconsider()
         if mode == .streaming, !matches.isOrdered { beginSorting() }
         considerHelpers()
         let outcome: StepOutcome
@@ -229,6 +230,7 @@ package final class QueryCursor {
         into output: OutputBytes, _ budget: StepBudget, _ clock: inout StepClock
     ) throws(DocumentError) -> StepOutcome {
         guard returnedCount < limit || isPage else { return .done }
+        guard try matches.skip(&skip, &clock, context) else { return .paused }
         let room = OutputRoom(budget, output, returnedCount)
         return try eachMatch(&clock) { (view) throws(DocumentError) in
             if skip > 0 {

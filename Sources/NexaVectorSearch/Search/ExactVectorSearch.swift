@@ -6,7 +6,6 @@ import NexaWire
 /// Exact (brute-force) search: scores every match of the filter, found by any access path of
 /// `MatchScan`.
 final class ExactVectorSearch {
-    private let engine: Engine
     private var matches: MatchScan
     private let reader: VectorReader
     private let targets: [VectorTarget]
@@ -14,8 +13,7 @@ final class ExactVectorSearch {
     private(set) var invalidCount = 0
     private(set) var firstInvalidID: String?
 
-    init(_ engine: Engine, _ matches: MatchScan, _ reader: VectorReader, _ targets: [VectorTarget]) {
-        self.engine = engine
+    init(_ matches: MatchScan, _ reader: VectorReader, _ targets: [VectorTarget]) {
         self.matches = matches
         self.reader = reader
         self.targets = targets
@@ -27,7 +25,7 @@ final class ExactVectorSearch {
     var matchedCount: Int { matches.matchedCount }
 
     func step(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
-        matches.reconsider(engine)
+        matches.reconsider()
         let outcome = try matches.each(&clock, context) { (document) throws(DocumentError) in
             guard let vector = reader.vector(of: document) else {
                 if reader.hasInvalidVector(document) {

@@ -114,7 +114,7 @@ package final class VectorSearch {
         _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
     ) throws(DocumentError) -> Way {
         for target in targets { target.restart(capacity: capacity) }
-        return .exact(ExactVectorSearch(source.store.engine, try plan.takeScan(source), source.vectorReader, targets))
+        return .exact(ExactVectorSearch(try plan.takeScan(source), source.vectorReader, targets))
     }
 
     /// Whether the search for one vector is expected to take less than half a millisecond.

@@ -28,7 +28,7 @@ struct VectorSource {
         request.snapshot = snapshot
         request.mayBlock = mayBlock
         request.context = context
-        request.mayUseCachedPlan = false
+        (request.mayUseCachedPlan, request.mayReplan, request.needsRanges) = (false, true, true)
         return try MatchScan(store, collection, filter, request)
     }
 }

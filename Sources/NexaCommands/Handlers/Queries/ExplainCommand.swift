@@ -46,7 +46,7 @@ extension Executor {
         entries.append(.init("suggested_index", wouldHelp ? advice?.encoded ?? .null : .null))
         switch plan.access {
         case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
-        default: break
+        default: if cursor.entryCount > 0 { entries.append(.init("keys_examined", .int(Int64(cursor.entryCount)))) }
         }
         MessagePackValue.map(entries).encode(into: output)
         end(mark, session, output)
@@ -60,6 +60,12 @@ extension QueryPlan {
     var entries: [MessagePackValue.Entry] {
         var entries = Self.entries(access) + [.init("filter", .bool(isFiltered)), .init("sort", .string(order.rawValue))]
         if let estimate { entries.append(.init("estimate", .int(Int64(estimate)))) }
+        if isMerged { entries.append(.init("merge", true)) }
+        if presortedCount > 0 { entries.append(.init("presorted", .int(Int64(presortedCount)))) }
+        if let replaced {
+            entries.append(
+                .init("replaced", .map(Self.entries(replaced.access) + [.init("estimate", .int(Int64(replaced.estimate)))])))
+        }
         if !rejected.isEmpty {
             entries.append(
                 .init(
@@ -94,5 +100,7 @@ extension QueryPlan {
 
     private static func entries(_ use: IndexUse) -> [MessagePackValue.Entry] {
         [.init("index", .string(use.name)), .init("bounds", .array(use.filters(countMax: boundsCountMax)))]
+            + (use.residual(countMax: boundsCountMax).map { [.init("skip_to", $0)] } ?? [])
+            + (use.groupFieldCount > 0 ? [.init("distinct_fields", .int(Int64(use.groupFieldCount)))] : [])
     }
 }

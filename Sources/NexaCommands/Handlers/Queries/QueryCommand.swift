@@ -21,7 +21,7 @@ extension Executor {
         // pool.
         if !mayBlock && (mode == .always || collection.indexes.isEmpty) { throw .wouldBlock }
         spec.mayBlock = mayBlock
-        if mode != .always, worker.transaction == nil,
+        if mode != .always, worker.transaction == nil, worker.store.optimizations.contains(.valueLookup),
             let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
         {
             return outcome

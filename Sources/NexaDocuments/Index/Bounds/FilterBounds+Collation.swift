@@ -5,13 +5,7 @@ extension FilterBounds {
     /// What the filter says about the entries of an index with this collation. Strings that were
     /// encoded with another one bound nothing there.
     package func inIndex(with other: Collation) -> FilterBounds {
-        if collation.agrees(with: other) { return self }
-        var rest: FilterBounds = self
-        rest.conditions.removeAll(where: \.mayHoldStrings)
-        rest.exclusions.removeAll(where: \.mayHoldStrings)
-        if rest.conditions.count < conditions.count { rest.isKnown = false }
-        if rest.exclusions.count < exclusions.count { rest.isKnown = false }
-        return rest
+        collation.agrees(with: other) ? self : removing(where: \.mayHoldStrings)
     }
 }
 

@@ -41,7 +41,7 @@ private struct FilterBoundsReader {
 
     func read() -> FilterBounds {
         var bounds = FilterBounds(collation: collation)
-        readNode(0, into: &bounds)
+        readNode(0, isNegated: false, into: &bounds)
         return bounds
     }
 
@@ -55,43 +55,58 @@ private struct FilterBoundsReader {
         return children
     }
 
-    private func readNode(_ index: Int, into bounds: inout FilterBounds) {
+    /// Negations are pushed down to the leaves by De Morgan's laws.
+    private func readNode(_ index: Int, isNegated: Bool, into bounds: inout FilterBounds) {
         let node = program.nodes[index]
-        switch nexa_filter_op(node.op) {
-        case NEXA_FILTER_AND: for child in children(of: index) { readNode(child, into: &bounds) }
-        case NEXA_FILTER_OR where node.operand != filterAnyOfMark:
-            bounds.unions.append(
-                children(of: index).map { child in
+        let op = nexa_filter_op(node.op)
+        switch op {
+        case NEXA_FILTER_AND, NEXA_FILTER_NOT, NEXA_FILTER_NOR, NEXA_FILTER_OR:
+            if op == NEXA_FILTER_OR, node.operand == filterAnyOfMark {
+                return readLeaf(index, isNegated: isNegated, into: &bounds)
+            }
+            let isNegated = isNegated != (op == NEXA_FILTER_NOT || op == NEXA_FILTER_NOR)
+            guard isNegated == (op == NEXA_FILTER_AND || op == NEXA_FILTER_NOT) else {
+                for child in children(of: index) { readNode(child, isNegated: isNegated, into: &bounds) }
+                return
+            }
+            bounds.require(
+                oneOf: children(of: index).map { child in
                     var branch = FilterBounds(collation: collation)
-                    readNode(child, into: &branch)
+                    readNode(child, isNegated: isNegated, into: &branch)
                     return branch
                 })
-        case NEXA_FILTER_NOR: bounds.isKnown = false
         case NEXA_FILTER_EXPRESSION:
             bounds.isKnown = false
-            readRegion(node, into: &bounds)
-        case NEXA_FILTER_NOT:
-            let child = program.nodes[index + 1]
-            guard child.end == node.end, let path = path(child), let (values, certainty) = values(of: index + 1) else {
-                bounds.isKnown = false
-                return
-            }
-            if nexa_filter_op(child.op) == NEXA_FILTER_EXISTS {
-                // {"$exists": false}
-                bounds.conditions.append(.init(path: path, values: .missing, certainty: .perhaps))
-            } else {
-                bounds.exclusions.append(.init(path: path, values: values, certainty: certainty))
-            }
+            if !isNegated { readRegion(node, into: &bounds) }
         case NEXA_FILTER_ELEM_MATCH:
             bounds.isKnown = false
-            readElements(index, into: &bounds)
-        default:
-            guard let path = path(node), let (values, certainty) = values(of: index) else {
-                bounds.isKnown = false
-                return
-            }
-            bounds.conditions.append(.init(path: path, values: values, certainty: certainty))
+            if !isNegated { readElements(index, into: &bounds) }
+        default: readLeaf(index, isNegated: isNegated, into: &bounds)
         }
+    }
+
+    private func readLeaf(_ index: Int, isNegated: Bool, into bounds: inout FilterBounds) {
+        let node = program.nodes[index]
+        guard let path = path(node), let (values, certainty) = values(of: index), !isNegated || certainty != .perhaps else {
+            bounds.isKnown = false
+            return
+        }
+        guard isNegated else {
+            var condition = FilterBounds.Condition(path: path, values: values, certainty: certainty)
+            condition.requiresField = node.op == NEXA_FILTER_EXISTS.rawValue || node.op == NEXA_FILTER_TYPE.rawValue
+            return bounds.conditions.append(condition)
+        }
+        // Only a dotted path can lead nowhere.
+        let isDotted = node.segment_count > 1
+        guard certainty == .always else {
+            // {"$exists": false}
+            let missing = isDotted ? .missing : ValueRanges(ValueRange(value: [UInt8(NEXA_ORDER_NULL.rawValue)]))
+            return bounds.conditions.append(.init(path: path, values: missing, certainty: .perhaps))
+        }
+        let others = values.complement(from: isDotted ? NEXA_ORDER_NOWHERE : NEXA_ORDER_NULL)
+        var condition = FilterBounds.Condition(path: path, values: others, certainty: .always)
+        condition.isUniversal = true
+        bounds.conditions.append(condition)
     }
 
     /// `array`: the path of the `$elemMatch` around the node.
@@ -126,6 +141,7 @@ private struct FilterBoundsReader {
         guard let path = path(node), !hasArrayIndex(node) else { return }
         var element = ValueRanges.everything
         var isBound = false
+        let number = index + 1
         func readConditions(_ nodes: [Int]) {
             for index in nodes {
                 let node = program.nodes[index]
@@ -134,7 +150,10 @@ private struct FilterBoundsReader {
                 guard !hasArrayIndex(node), let (values, _) = values(of: index) else { continue }
                 if let inner = self.path(node) {
                     guard values.intersection(.missing).isEmpty else { continue }
-                    bounds.conditions.append(.init(path: path + [UInt8(ascii: ".")] + inner, values: values, certainty: .perhaps))
+                    var condition = FilterBounds.Condition(
+                        path: path + [UInt8(ascii: ".")] + inner, values: values, certainty: .perhaps)
+                    if node.segment_count == 1 { condition.element = number }
+                    bounds.conditions.append(condition)
                 } else if nexa_filter_op(node.op) != NEXA_FILTER_TYPE {
                     // All these conditions have to hold for the same element.
                     element = element.intersection(values)
@@ -168,13 +187,36 @@ private struct FilterBoundsReader {
             let values = members.map { EncodedValue(operand($0.offset, $0.len), collation) }
             let set = ValueRanges(union: values.map { $0.range(NEXA_FILTER_EQ) })
             return (set, values.contains { $0.isCut } ? .perhaps : .always)
-        case NEXA_FILTER_EXISTS: return (ValueRanges(ValueRange(NEXA_ORDER_NULL, through: NEXA_ORDER_EXT)), .unlessNull)
+        case NEXA_FILTER_EXISTS: return (.present, .unlessNull)
         case NEXA_FILTER_REGEX:
             guard collation.isBinary, let prefix = patternPrefixes[Int(node.operand)] else {
                 return (ValueRanges(ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING)), .perhaps)
             }
             return (ValueRanges(EncodedValue.texts(beginningWith: prefix)), .perhaps)
+        case NEXA_FILTER_TYPE:
+            let kinds = Self.kinds.filter { node.operand & $0.types != 0 }
+            return (ValueRanges(union: kinds.map { ValueRange($0.first, through: $0.last) }), .perhaps)
+        case NEXA_FILTER_MOD: return (ValueRanges(ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_POSITIVE)), .perhaps)
         default: return nil
         }
     }
+
+    /// The encodings of the types of `$type`.
+    private static let kinds: [(types: UInt32, first: nexa_order_kind, last: nexa_order_kind)] = [
+        ([NEXA_FILTER_TYPE_NULL], NEXA_ORDER_NULL, NEXA_ORDER_NULL),
+        (
+            [NEXA_FILTER_TYPE_INT, NEXA_FILTER_TYPE_LONG, NEXA_FILTER_TYPE_DOUBLE, NEXA_FILTER_TYPE_DECIMAL], NEXA_ORDER_NAN,
+            NEXA_ORDER_POSITIVE
+        ),
+        ([NEXA_FILTER_TYPE_STRING], NEXA_ORDER_STRING, NEXA_ORDER_STRING),
+        ([NEXA_FILTER_TYPE_MAP], NEXA_ORDER_MAP, NEXA_ORDER_MAP),
+        ([NEXA_FILTER_TYPE_ARRAY], NEXA_ORDER_ARRAY, NEXA_ORDER_ARRAY),
+        ([NEXA_FILTER_TYPE_BIN], NEXA_ORDER_BIN, NEXA_ORDER_BIN),
+        ([NEXA_FILTER_TYPE_BOOL], NEXA_ORDER_FALSE, NEXA_ORDER_TRUE),
+        ([NEXA_FILTER_TYPE_DATE], NEXA_ORDER_TIMESTAMP, NEXA_ORDER_TIMESTAMP),
+        (
+            [NEXA_FILTER_TYPE_EXT, NEXA_FILTER_TYPE_UUID, NEXA_FILTER_TYPE_OBJECT_ID, NEXA_FILTER_TYPE_REGEX],
+            NEXA_ORDER_TIMESTAMP, NEXA_ORDER_EXT
+        ),
+    ].map { (types: [nexa_filter_type], first, last) in (types.reduce(0) { $0 | $1.rawValue }, first, last) }
 }

@@ -25,6 +25,14 @@ package struct FilterBounds: Sendable {
         /// Each match has at least one of these at the path.
         package let values: ValueRanges
         package let certainty: Certainty
+        /// A negation, such as `$ne`: all of a match's values at the path are among `values`, not
+        /// just one. `certainty` then describes documents for which that holds.
+        package var isUniversal = false
+        /// A null among `values` does not stand for a missing field.
+        var requiresField = false
+        /// Conditions with the same number, other than 0, are on a direct field of one element of an
+        /// `$elemMatch`.
+        var element = 0
 
         package init(path: [UInt8], values: ValueRanges, certainty: Certainty) {
             self.path = path
@@ -41,13 +49,8 @@ package struct FilterBounds: Sendable {
     package var regions: [Condition] = []
     /// For a match, at least one element of each list holds.
     package var unions: [[FilterBounds]] = []
-    /// Conditions that no match meets, such as that of `$ne`. An index is not searched by them, but they tell whether a partial
-    /// index has all matches.
-    package var exclusions: [Condition] = []
-    /// Conditions, unions and exclusions together say all that the filter does.
-    package var isKnown = true
     /// Conditions and unions together say all that the filter does.
-    package var isWhole: Bool { isKnown && exclusions.isEmpty }
+    package var isKnown = true
 
     /// Nothing matches.
     package var isEmpty: Bool { conditions.contains { $0.values.isEmpty } || unions.contains { $0.allSatisfy(\.isEmpty) } }
@@ -62,18 +65,66 @@ extension FilterBounds {
 
     /// Whether every match of the filter also matches `other`. May say no where it does.
     package func implies(_ other: FilterBounds) -> Bool {
-        other.isKnown && other.unions.isEmpty
-            && other.exclusions.allSatisfy { needed in
-                exclusions.contains { $0.path == needed.path && $0.certainValues.map(needed.values.isSubset) ?? false }
-            }
-            && other.conditions.allSatisfy { needed in
-                guard let certain = needed.certainValues else { return false }
-                return conditions.contains { $0.path == needed.path && $0.values.isSubset(of: certain) }
-            }
+        other.isKnown && other.conditions.allSatisfy(implies) && other.unions.allSatisfy { $0.contains(where: implies) }
+    }
+
+    func implies(_ needed: Condition) -> Bool {
+        guard let certain = needed.certainValues else { return false }
+        return conditions.contains {
+            $0.path == needed.path && ($0.isUniversal || !needed.isUniversal)
+                && ($0.values.isSubset(of: certain) || (needed.certainty == .unlessNull && $0.requiresField))
+        } || unions.contains { $0.allSatisfy { $0.implies(needed) } }
+    }
+
+    /// Whether every match has a value at this path.
+    package func requiresField(at path: [UInt8]) -> Bool { implies(.exists(at: path)) }
+
+    /// Adds the conjuncts of `other`.
+    package mutating func require(_ other: FilterBounds) {
+        conditions += other.conditions
+        regions += other.regions
+        unions += other.unions
+        isKnown = isKnown && other.isKnown
+    }
+
+    /// Adds a disjunction in normal form: nested ones are flattened, unsatisfiable branches are
+    /// dropped, and conditions on one path are merged as by `$in`.
+    mutating func require(oneOf written: [FilterBounds]) {
+        let branches = written.filter { !$0.isEmpty }.flatMap { branch in
+            branch.isKnown && branch.conditions.isEmpty && branch.unions.count == 1 ? branch.unions[0] : [branch]
+        }
+        if branches.count == 1 { return require(branches[0]) }
+        guard let path = branches.first?.conditions.first?.path,
+            branches.allSatisfy({
+                $0.conditions.count == 1 && $0.conditions[0].path == path && !$0.conditions[0].isUniversal && $0.unions.isEmpty
+                    && $0.regions.isEmpty
+            })
+        else { return unions.append(branches) }
+        let isCertain = branches.allSatisfy { $0.isKnown && $0.conditions[0].certainty == .always }
+        let values = ValueRanges(union: branches.flatMap { $0.conditions[0].values.ranges })
+        var merged = Condition(path: path, values: values, certainty: isCertain ? .always : .perhaps)
+        merged.requiresField = branches.allSatisfy { $0.requiresField(at: path) }
+        conditions.append(merged)
+    }
+
+    /// The weaker bounds without these conditions, at any depth.
+    package func removing(where isRemoved: (Condition) -> Bool) -> FilterBounds {
+        var rest = self
+        rest.conditions.removeAll(where: isRemoved)
+        rest.unions = unions.map { $0.map { $0.removing(where: isRemoved) } }
+        if rest.conditions.count < conditions.count { rest.isKnown = false }
+        return rest
     }
 }
 
 extension FilterBounds.Condition {
+    /// `{"$exists": true}`
+    package static func exists(at path: [UInt8]) -> Self {
+        var condition = Self(path: path, values: .present, certainty: .unlessNull)
+        condition.requiresField = true
+        return condition
+    }
+
     /// Values that meet the condition for certain; nil: it is not known which.
     fileprivate var certainValues: ValueRanges? {
         switch certainty {
@@ -85,7 +136,13 @@ extension FilterBounds.Condition {
 }
 
 extension ValueRanges {
+    static let present = ValueRanges(ValueRange(NEXA_ORDER_NULL, through: NEXA_ORDER_EXT))
     static let aboveNull = ValueRanges(ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_EXT))
     /// The values with which an index stores that a document has no value at the path.
     package static let missing = ValueRanges(ValueRange(NEXA_ORDER_NOWHERE, through: NEXA_ORDER_NULL))
+}
+
+extension FilterBounds {
+    /// Bounds that say nothing of a filter.
+    package init(unknownWith collation: Collation) { self.init(collation: collation, isKnown: false) }
 }

@@ -1,4 +1,5 @@
 import CSupport
+import NexaSystem
 
 /// A place between the encoded values of an index (`nexa_order_encode`): in front of all that begin with `bytes`, or behind them.
 ///
@@ -9,7 +10,7 @@ package struct ValueCut: Equatable, Sendable {
     package var isBehind: Bool
 
     package init(before bytes: [UInt8]) { (self.bytes, isBehind) = (bytes, false) }
-    init(behind bytes: [UInt8]) { (self.bytes, isBehind) = (bytes, true) }
+    package init(behind bytes: [UInt8]) { (self.bytes, isBehind) = (bytes, true) }
 
     /// The same place among the values of a descending field.
     var inverted: ValueCut {
@@ -17,6 +18,12 @@ package struct ValueCut: Equatable, Sendable {
         for index in cut.bytes.indices { cut.bytes[index] = ~cut.bytes[index] }
         cut.isBehind.toggle()
         return cut
+    }
+
+    /// Whether the cut precedes the value with which `values` begins.
+    package func precedes(_ values: UnsafeRawBufferPointer) -> Bool {
+        let order = bytes.withUnsafeBytes { compareKeys($0, UnsafeRawBufferPointer(rebasing: values.prefix($0.count))) }
+        return order == 0 ? !isBehind : order < 0
     }
 
     static func < (left: ValueCut, right: ValueCut) -> Bool {
@@ -66,7 +73,7 @@ package struct ValueRange: Equatable, Sendable {
     }
 
     /// Nil: they have nothing in common.
-    func intersection(_ other: ValueRange) -> ValueRange? {
+    package func intersection(_ other: ValueRange) -> ValueRange? {
         var common = ValueRange(lower < other.lower ? other.lower : lower, upper < other.upper ? upper : other.upper)
         common.isPoint = isPoint || other.isPoint
         return common.lower < common.upper ? common : nil
@@ -113,4 +120,24 @@ package struct ValueRanges: Equatable, Sendable {
     }
 
     func isSubset(of other: ValueRanges) -> Bool { intersection(other) == self }
+
+    /// The other values of the kinds from `first` on.
+    func complement(from first: nexa_order_kind) -> ValueRanges {
+        let all = ValueRange(first, through: NEXA_ORDER_EXT)
+        let gaps = zip([all.lower] + ranges.map(\.upper), ranges.map(\.lower) + [all.upper])
+        return ValueRanges(ranges: gaps.filter(<).map(ValueRange.init))
+    }
+}
+
+extension [ValueRange] {
+    /// Binary search in ascending ranges: the position of the first one that does not end before the
+    /// value with which `values` begins, and whether it contains that value.
+    package func search(_ values: UnsafeRawBufferPointer) -> (position: Int, isContained: Bool) {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle].upper.precedes(values) { low = middle + 1 } else { high = middle }
+        }
+        return (low, low < count && self[low].lower.precedes(values))
+    }
 }

@@ -15,6 +15,8 @@ package struct IndexBatch: ~Copyable {
         var document: Range<Int>
         /// Encoded.
         var values: Range<Int>
+        /// In a merge, the position of the run that it comes from.
+        var run = 0
     }
 
     private var arena = ByteArena(capacity: 1024)
@@ -31,6 +33,10 @@ package struct IndexBatch: ~Copyable {
     var documentKey: UnsafeRawBufferPointer { bytes(entries[place].document) }
     var values: UnsafeRawBufferPointer { bytes(entries[place].values) }
 
+    var run: Int { entries[place].run }
+
+    var lastValues: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].values) }
+
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
 
     /// Reads the blocks of the next `count` documents in parallel.
@@ -38,7 +44,7 @@ package struct IndexBatch: ~Copyable {
         engine.loadBlocks(min(count, self.count), at: lsn) { bytes(entries[place + $0].document) }
     }
 
-    mutating func pass() { place += 1 }
+    mutating func pass(_ count: Int = 1) { place += count }
 
     mutating func removeAll() {
         arena.removeAll()
@@ -59,20 +65,54 @@ package struct IndexBatch: ~Copyable {
         return true
     }
 
-    /// Removes the entries at the end that have these values, and returns whether there were any.
-    mutating func removeLast(withValues values: UnsafeRawBufferPointer) -> Bool {
-        let count = entries.count
-        while let last = entries.last, areEqual(bytes(last.values), values) { entries.removeLast() }
-        return entries.count < count
+    /// Adds an entry of the primary index, which has no values.
+    mutating func append(document key: UnsafeRawBufferPointer) -> Bool {
+        let start = arena.append(key)
+        entries.append(Entry(document: start..<arena.byteCount, values: 0..<0))
+        return true
     }
 
-    /// Reverses each group of entries with equal values.
-    mutating func reverseTies() {
-        var start = 0
-        for end in 1..<entries.count + 1
-        where end == entries.count || !areEqual(bytes(entries[end].values), bytes(entries[start].values)) {
-            if end - start > 1 { entries[start..<end].reverse() }
-            start = end
+    /// Adds the current entry of the batch of a run.
+    mutating func append(from other: borrowing IndexBatch, run: Int) {
+        let (start, end) = (arena.append(other.documentKey), arena.append(other.values))
+        entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: run))
+    }
+
+    /// Removes the last entries, not before `start`, whose values begin with `prefix`.
+    mutating func removeLast(from start: Int, beginningWith prefix: ArraySlice<UInt8>) {
+        while count > start, lastValues.starts(with: prefix) { entries.removeLast() }
+    }
+
+    /// Removes the entries after the current one whose values begin with `prefix`.
+    mutating func removeNext(beginningWith prefix: ArraySlice<UInt8>) {
+        var end = place + 1
+        while end < entries.count, bytes(entries[end].values).starts(with: prefix) { end += 1 }
+        entries.removeSubrange(place + 1..<end)
+    }
+
+    /// Keeps the entries for whose document's key `isKept` returns true, and calls it in their order.
+    mutating func filter(_ isKept: (UnsafeRawBufferPointer) -> Bool) {
+        var end = place
+        for position in place..<entries.count where isKept(bytes(entries[position].document)) {
+            entries[end] = entries[position]
+            end += 1
+        }
+        entries.removeSubrange(end...)
+    }
+
+    /// From `start` on, reverses each group of entries that are equal in the first `length` bytes of
+    /// their values.
+    mutating func reverseTies(from start: Int, _ length: (UnsafeRawBufferPointer) -> Int) {
+        var first = place + start
+        while first < entries.count {
+            let values = bytes(entries[first].values)
+            let prefix = UnsafeRawBufferPointer(rebasing: values[..<length(values)])
+            var end = first + 1
+            while end < entries.count, areEqual(.init(rebasing: bytes(entries[end].values).prefix(prefix.count)), prefix) {
+                end += 1
+            }
+            if end - first > 1 { entries[first..<end].reverse() }
+            first = end
         }
     }
 

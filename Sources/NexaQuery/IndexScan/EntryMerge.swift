@@ -1,0 +1,114 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+
+/// A k-way merge of runs that are each sorted by the same fields.
+final class EntryMerge {
+    private final class Stream {
+        let position: Int
+        var cursor: EntryCursor
+        var batch = IndexBatch()
+        /// Of the batch's current entry.
+        var sortKey: [UInt8] = []
+        /// Doubles with each batch: most streams of a query with a limit contribute little.
+        var countMax = 2
+
+        init(_ position: Int, _ run: IndexRun) { (self.position, cursor) = (position, EntryCursor(run)) }
+    }
+
+    /// Bounds the entries that all streams have read ahead.
+    private static let bufferedCountMax = 4_096
+    /// With more streams, none keeps its iterator between batches.
+    private static let iteratorCountMax = 16
+
+    private let order: MatchOrder
+    private let fieldCount: Int
+    private let isTotal: Bool
+    private let streams: [Stream]
+    /// A binary min-heap of the streams that have a current entry.
+    private var heap: [Stream] = []
+    /// Streams that need a batch before the next entry is known.
+    private var pending: [Stream]
+    /// The entries that the streams have rejected.
+    private(set) var rejectedCount = 0
+
+    var isAtEnd: Bool { heap.isEmpty && pending.isEmpty }
+    /// The entries that were compared but not returned.
+    var headCount: Int { heap.count }
+
+    /// Merges by the first `fieldCount` fields of `order`, then by document key if `isTotal`.
+    init(_ runs: [IndexRun], _ order: MatchOrder, fieldCount: Int, isTotal: Bool) {
+        (self.order, self.fieldCount, self.isTotal) = (order, fieldCount, isTotal)
+        streams = runs.enumerated().map(Stream.init)
+        pending = streams
+    }
+
+    /// As `EntryCursor.fill`.
+    func fill(_ batch: inout IndexBatch, countMax: Int, _ source: EntrySource) throws(StorageError) {
+        var fillCount = 0
+        while batch.count < countMax {
+            if let stream = pending.last {
+                if fillCount == 16 { return }
+                fillCount += 1
+                try fill(stream, source)
+                continue
+            }
+            guard let first = heap.first else { return }
+            batch.append(from: first.batch, run: first.position)
+            first.batch.pass()
+            if first.batch.isEmpty {
+                heap.swapAt(0, heap.count - 1)
+                pending.append(heap.removeLast())
+            } else {
+                loadSortKey(first)
+            }
+            siftDown()
+        }
+    }
+
+    func park() { for stream in streams { stream.cursor.park() } }
+
+    private func fill(_ stream: Stream, _ source: EntrySource) throws(StorageError) {
+        stream.batch.removeAll()
+        rejectedCount -= stream.cursor.rejectedCount
+        try stream.cursor.fill(&stream.batch, countMax: stream.countMax, source)
+        rejectedCount += stream.cursor.rejectedCount
+        stream.countMax = max(2, min(2 * stream.countMax, IndexBatch.countMax, Self.bufferedCountMax / streams.count))
+        if streams.count > Self.iteratorCountMax { stream.cursor.park() }
+        guard !stream.batch.isEmpty || stream.cursor.isAtEnd else { return }
+        pending.removeLast()
+        guard !stream.batch.isEmpty else { return }
+        loadSortKey(stream)
+        heap.append(stream)
+        var place = heap.count - 1
+        while place > 0, precedes(heap[place], heap[(place - 1) / 2]) {
+            heap.swapAt(place, (place - 1) / 2)
+            place = (place - 1) / 2
+        }
+    }
+
+    private func loadSortKey(_ stream: Stream) {
+        stream.sortKey.removeAll(keepingCapacity: true)
+        stream.cursor.run.appendSortKey(stream.batch.values, order, fields: 0..<fieldCount, to: &stream.sortKey)
+    }
+
+    private func siftDown() {
+        var place = 0
+        while 2 * place + 1 < heap.count {
+            var child = 2 * place + 1
+            if child + 1 < heap.count, precedes(heap[child + 1], heap[child]) { child += 1 }
+            guard precedes(heap[child], heap[place]) else { return }
+            heap.swapAt(place, child)
+            place = child
+        }
+    }
+
+    /// Of a document's entries in several runs, that of the first run comes first.
+    private func precedes(_ left: Stream, _ right: Stream) -> Bool {
+        var comparison = left.sortKey.withUnsafeBytes { key in right.sortKey.withUnsafeBytes { compareKeys(key, $0) } }
+        if comparison == 0, isTotal {
+            comparison = compareKeys(left.batch.documentKey, right.batch.documentKey) * (order.isKeyDescending ? -1 : 1)
+        }
+        return comparison == 0 ? left.position < right.position : comparison < 0
+    }
+}

@@ -1,0 +1,191 @@
+import CSupport
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaWire
+
+/// The entries of one index that a scan reads, and their order.
+struct IndexRun {
+    let path: IndexPath
+    /// Ascending.
+    private(set) var intervals: [KeyInterval]
+    /// The unread ties of the document that ended the last page (`ScanOrder.tieFieldCount`). They
+    /// are read first.
+    private(set) var ties: KeyInterval?
+    /// All entries in the intervals are within the bounds and the key range.
+    private(set) var isDense: Bool
+
+    /// Each interval holds at most one entry, whose key is its lower bound.
+    var isLookup: Bool { path.index.isUnique && path.index.index != nil && path.bounds.pointCount == path.index.keys.count }
+
+    init(_ path: IndexPath, _ collection: Collection) {
+        (self.path, isDense) = (path, path.bounds.residual.isEmpty)
+        let keyRange = path.keyRange
+        guard let index = path.index.index else {
+            let (prefix, all) = (collection.keySpace.lower, KeyInterval(prefix: collection.keySpace.lower, keyRange))
+            intervals = KeyInterval.documentKeys(path.bounds.intervals).compactMap {
+                KeyInterval(lower: prefix + $0.lower, upper: prefix + $0.upper).intersection(all)
+            }
+            return
+        }
+        intervals = path.bounds.intervals.map { KeyInterval($0, in: index) }
+        if keyRange.isUnbounded { return }
+        if path.bounds.pointCount == path.index.keys.count, !path.index.isUnique {
+            // The document key is the entry's last field.
+            intervals = intervals.map { KeyInterval(prefix: $0.lower, keyRange) }.filter { !$0.isEmpty }
+        } else {
+            isDense = false
+        }
+    }
+
+    /// The same scan of one of the intervals.
+    func restricted(to interval: KeyInterval) -> IndexRun {
+        var part = self
+        part.intervals = [interval]
+        return part
+    }
+
+    /// The entries that are equal in the first `fieldCount` of these values.
+    func group(_ values: UnsafeRawBufferPointer, fieldCount: Int) -> KeyInterval {
+        group(values.prefix(path.index.byteCount(of: fieldCount, in: values)))
+    }
+
+    /// In a skip scan, the entries that need not be read after a match with these values. A null may
+    /// stand for a missing field, which callers tell apart, so such groups are read whole.
+    func skippedGroup(of values: UnsafeRawBufferPointer) -> KeyInterval? {
+        for field in 0..<path.groupFieldCount
+        where path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue {
+            return nil
+        }
+        return group(values, fieldCount: path.groupFieldCount)
+    }
+
+    private func group(_ values: some Sequence<UInt8>) -> KeyInterval {
+        KeyInterval(prefix: withUnsafeBytes(of: path.index.index!.id.bigEndian) { Array($0) } + values)
+    }
+
+    /// Whether an entry with these values lies within the bounds.
+    func contains(_ values: UnsafeRawBufferPointer) -> Bool {
+        path.bounds.intervals.search(values).isContained && firstMiss(in: values) == nil
+    }
+
+    /// Whether the scan of the primary index has this key of the engine.
+    func contains(document key: UnsafeRawBufferPointer) -> Bool {
+        var (low, high) = (0, intervals.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if intervals[middle].upper.withUnsafeBytes({ isBelow(key, $0) }) { high = middle } else { low = middle + 1 }
+        }
+        return low < intervals.count && !intervals[low].lower.withUnsafeBytes { isBelow(key, $0) }
+    }
+
+    /// Appends bytes that sort as the entry does by these fields of `order`.
+    func appendSortKey(_ values: UnsafeRawBufferPointer, _ order: MatchOrder, fields: Range<Int>, to key: inout [UInt8]) {
+        for place in fields {
+            let field = path.index.field(order.fields[place].path)!
+            let start = key.count
+            key.append(contentsOf: path.index.value(of: field, in: values))
+            guard order.fields[place].isDescending != path.index.keys[field].isDescending else { continue }
+            for position in start..<key.count { key[position] = ~key[position] }
+        }
+    }
+
+    /// The first residual bound that these values violate, and where that field's value begins.
+    @inline(__always)
+    func firstMiss(in values: UnsafeRawBufferPointer) -> (residual: Int, offset: Int, range: Int)? {
+        var (field, offset) = (0, 0)
+        for (place, bound) in path.bounds.residual.enumerated() {
+            while field < bound.field { (field, offset) = (field + 1, path.index.end(of: field, from: offset, in: values)) }
+            let (range, isContained) = bound.ranges.search(UnsafeRawBufferPointer(rebasing: values[offset...]))
+            if !isContained { return (place, offset, range) }
+        }
+        return nil
+    }
+
+    // MARK: Pages
+
+    /// Excludes the entries up to `start` in `order`. If the scan provides only a prefix of the order,
+    /// those that equal `start` in that prefix are kept.
+    mutating func begin(after start: PagePosition, _ order: MatchOrder) {
+        // The key range covers the order of keys.
+        guard !order.fields.isEmpty, !intervals.isEmpty else { return }
+        let (index, bounds, scan) = (path.index, path.bounds, path.order)
+        var values: [UInt8] = []
+        var tieByteCount: Int?
+        var next = 0
+        func appendConstants() {
+            while next < index.keys.count, bounds.constant.contains(next) {
+                values += bounds.value(of: next, in: index)
+                next += 1
+            }
+            if next == scan.tieFieldCount { tieByteCount = values.count }
+        }
+        /// Cuts the scan at the entries that begin with `values`.
+        func cut(_ cut: KeyInterval, isIncluded: Bool) {
+            guard let tieByteCount, tieByteCount < values.count else {
+                intervals = intervals.compactMap { $0.remainder(after: cut, isIncluded: isIncluded, isBackward: scan.isBackward) }
+                return
+            }
+            let all = group(values[..<tieByteCount])
+            ties = intervals.lazy.compactMap(all.intersection).first?
+                .remainder(after: cut, isIncluded: isIncluded, isBackward: !scan.isBackward)
+            intervals = intervals.compactMap { $0.remainder(after: all, isBackward: scan.isBackward) }
+        }
+        appendConstants()
+        for (place, key) in order.fields.prefix(scan.presortedCount).enumerated() {
+            let field = index.field(key.path)!
+            let value = start.encodedValue(place, isDescending: index.keys[field].isDescending, index.collation)
+            guard bounds.constant.contains(field) else {
+                values += value
+                next += 1
+                appendConstants()
+                continue
+            }
+            let constant = bounds.value(of: field, in: index)
+            if constant == value { continue }
+            let isLater = value.lexicographicallyPrecedes(constant) == (key.isDescending == index.keys[field].isDescending)
+            return cut(group(values), isIncluded: isLater)
+        }
+        guard scan.isTotal else { return cut(group(values), isIncluded: true) }
+        if next < index.keys.count {
+            values += DocumentKey(bytes: start.key).value.encoded().withUnsafeBytes {
+                EncodedValue($0, isDescending: index.keys[next].isDescending, .binary).bytes
+            }
+        } else if !index.isUnique {
+            values += start.key
+            let entry = group(values).lower
+            return cut(KeyInterval(lower: entry, upper: entry + [0]), isIncluded: false)
+        }
+        cut(group(values), isIncluded: false)
+    }
+}
+
+extension KeyRange {
+    func contains(_ key: UnsafeRawBufferPointer) -> Bool {
+        !(lower?.withUnsafeBytes { isBelow(key, $0) } ?? false) && upper?.withUnsafeBytes { isBelow(key, $0) } ?? true
+    }
+}
+
+extension PagePosition {
+    /// A sort value as an index stores it. An empty array sorts below all values, as does a path that
+    /// leads nowhere.
+    func encodedValue(_ place: Int, isDescending: Bool, _ collation: Collation) -> [UInt8] {
+        guard let range = values[place] else { return [UInt8(NEXA_ORDER_NOWHERE.rawValue) ^ (isDescending ? 0xFF : 0)] }
+        return bytes[range].withUnsafeBytes { EncodedValue($0, isDescending: isDescending, collation).bytes }
+    }
+}
+
+/// The entries that an index plan reads.
+package struct IndexRanges {
+    /// The ascending key ranges in each index.
+    package let parts: [(index: Index, ranges: [(lower: [UInt8], upper: [UInt8])])]
+    /// About how many entries they have.
+    package let estimate: Int
+
+    /// Nil unless ranges of secondary indexes describe the runs.
+    init?(_ runs: [IndexRun], estimate: Int) {
+        parts = runs.compactMap { run in run.path.index.index.map { ($0, run.intervals.map { ($0.lower, $0.upper) }) } }
+        guard parts.count == runs.count, runs.allSatisfy(\.path.bounds.residual.isEmpty) else { return nil }
+        self.estimate = estimate
+    }
+}

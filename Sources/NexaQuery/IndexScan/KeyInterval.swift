@@ -1,0 +1,118 @@
+import CSupport
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaWire
+
+/// The engine's keys from `lower` on and below `upper`.
+package struct KeyInterval: Sendable {
+    package var lower: [UInt8]
+    package var upper: [UInt8]
+
+    var isEmpty: Bool { !lower.lexicographicallyPrecedes(upper) }
+
+    init(lower: [UInt8], upper: [UInt8]) { (self.lower, self.upper) = (lower, upper) }
+
+    /// All keys that begin with `prefix`.
+    init(prefix: [UInt8]) { self.init(lower: prefix, upper: KeySpace.upperBound(ofPrefix: prefix)) }
+
+    /// The entries with these values in an index.
+    init(_ range: ValueRange, in index: Index) { self.init(lower: range.lower.key(in: index), upper: range.upper.key(in: index)) }
+
+    /// The keys that consist of `prefix` and a document key in `range`.
+    init(prefix: [UInt8], _ range: KeyRange) {
+        self.init(
+            lower: prefix + (range.lower ?? []), upper: range.upper.map { prefix + $0 } ?? KeySpace.upperBound(ofPrefix: prefix))
+    }
+
+    /// Nil if it is empty.
+    func intersection(_ other: KeyInterval) -> KeyInterval? {
+        let common = KeyInterval(
+            lower: lower.lexicographicallyPrecedes(other.lower) ? other.lower : lower,
+            upper: upper.lexicographicallyPrecedes(other.upper) ? upper : other.upper)
+        return common.isEmpty ? nil : common
+    }
+
+    /// The part that a scan in this direction reads after `other`, or from its beginning on.
+    func remainder(after other: KeyInterval, isIncluded: Bool = false, isBackward: Bool) -> KeyInterval? {
+        intersection(
+            isBackward
+                ? KeyInterval(lower: lower, upper: isIncluded ? other.upper : other.lower)
+                : KeyInterval(lower: isIncluded ? other.lower : other.upper, upper: upper))
+    }
+}
+
+extension ValueCut {
+    /// The first key of the engine that may follow the cut in this index.
+    func key(in index: Index) -> [UInt8] {
+        Array(unsafeUninitializedCapacity: IndexEntry.prefixByteCount + max(1, bytes.count)) { key, count in
+            UnsafeMutableRawBufferPointer(key).storeBytes(of: index.id.bigEndian, as: UInt32.self)
+            _ = key[IndexEntry.prefixByteCount...].update(fromContentsOf: bytes)
+            count = IndexEntry.prefixByteCount + bytes.count
+            if isBehind {
+                count = KeySpace.makeUpperBound(UnsafeMutableRawBufferPointer(start: key.baseAddress, count: count))
+            } else if bytes.isEmpty {
+                // The notes of the index, which begin with 0, precede all entries.
+                key[count] = 1
+                count += 1
+            }
+        }
+    }
+}
+
+// MARK: The primary index
+
+extension KeyInterval {
+    /// The types of ids, and the document keys of each. Those of integers lie among those of strings.
+    private static let idTypes: [(values: ValueRange, keys: KeyInterval)] = {
+        let (strings, integers) = (ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING), DocumentKey.integerBounds)
+        return [
+            (strings, KeyInterval(lower: [], upper: integers.lower)),
+            (
+                ValueRange(NEXA_ORDER_NEGATIVE, through: NEXA_ORDER_POSITIVE),
+                KeyInterval(lower: integers.lower, upper: integers.upper)
+            ),
+            (strings, KeyInterval(lower: integers.upper, upper: DocumentKey.extensionBound)),
+            (ValueRange(NEXA_ORDER_EXT, through: NEXA_ORDER_EXT), KeyInterval(lower: DocumentKey.extensionBound, upper: [0xFF])),
+        ]
+    }()
+
+    /// Ascending, disjoint intervals of document keys that include all ids in `ranges`.
+    static func documentKeys(_ ranges: [ValueRange]) -> [KeyInterval] {
+        var intervals: [KeyInterval] = []
+        for type in idTypes {
+            for range in ranges.compactMap(type.values.intersection) {
+                let hull = KeyInterval(
+                    lower: range.lower.documentKey(isLower: true) ?? type.keys.lower,
+                    upper: range.upper.documentKey(isLower: false) ?? type.keys.upper)
+                guard let keys = hull.intersection(type.keys) else { continue }
+                var merged = keys
+                while let last = intervals.last, !last.upper.lexicographicallyPrecedes(merged.lower) {
+                    intervals.removeLast()
+                    if last.lower.lexicographicallyPrecedes(merged.lower) { merged.lower = last.lower }
+                    if merged.upper.lexicographicallyPrecedes(last.upper) { merged.upper = last.upper }
+                }
+                intervals.append(merged)
+            }
+        }
+        return intervals
+    }
+}
+
+extension ValueCut {
+    /// The place of the cut among document keys, rounded outward; nil if it is not known.
+    fileprivate func documentKey(isLower: Bool) -> [UInt8]? {
+        guard bytes.count < NEXA_ORDER_BYTES_KEPT else { return nil }
+        var reader = EncodedValueReader(bytes)
+        switch reader.next() {
+        case .double(let number):
+            guard abs(number) < 0x1p53 else { return nil }
+            return DocumentKey(.int(Int64(number.rounded(isLower ? .down : .up)))).map { isLower ? $0.bytes : $0.bytes + [0] }
+        case .some(let id): return DocumentKey(id).map { isBehind ? $0.bytes + [0] : $0.bytes }
+        case nil:
+            guard var prefix = EncodedValueReader(bytes).textBeginning, !prefix.isEmpty else { return nil }
+            if isBehind { prefix.append(0xFF) }
+            return prefix
+        }
+    }
+}

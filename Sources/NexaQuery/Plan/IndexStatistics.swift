@@ -1,0 +1,112 @@
+import CSupport
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+
+/// Answers the planner's questions about the data at one snapshot. There are no stored statistics:
+/// sizes come from the engine's tables and memtables, and from reading a few entries (index dives).
+struct IndexStatistics {
+    /// The engine's estimate is off by a part of a block for each table, so up to this number it may
+    /// stand for only a few entries.
+    static let doubtfulCountMax = 2_000
+    /// The most intervals that are estimated or probed individually.
+    private static let sampleCountMax = 64
+    private static let probeCountMax = 200
+
+    let engine: Engine
+    let snapshot: Snapshot
+    let reader: Reader
+    let collection: Collection
+
+    func documentCount(in range: KeyRange) throws(DocumentError) -> Int {
+        if range.isUnbounded, let (count, _) = engine.entryCount(under: collection.id, at: snapshot.lsn) { return count }
+        return try DocumentError.mapping { () throws(StorageError) in
+            try count(KeyInterval(prefix: collection.keySpace.lower, range))
+        }
+    }
+
+    /// Whether a field of a multikey index may have an array as its value, among the entries that
+    /// begin with one of `prefixes`. An array has an entry of its own, so one seek for each tells.
+    func hasArrays(_ index: PlannedIndex, field: Int, after prefixes: [ValueRange]) throws(DocumentError) -> Bool {
+        guard prefixes.count <= Self.probeCountMax, let stored = index.index else { return true }
+        let arrays = ValueRange(NEXA_ORDER_ARRAY, through: NEXA_ORDER_ARRAY)
+        for prefix in prefixes {
+            let keys = KeyInterval(
+                (index.keys[field].isDescending ? arrays.inverted : arrays).behind(prefix.lower.bytes), in: stored)
+            let entries = reader.makeIterator(lowerBound: keys.lower, upperBound: keys.upper, at: snapshot.lsn)
+            do { try entries.seekToFirst() } catch { throw DocumentError(error) }
+            if entries.isValid { return true }
+        }
+        return false
+    }
+
+    /// Reads up to about `diveCountMax` entries where that improves the estimate. Without dives, all
+    /// entries in the intervals count as documents.
+    func estimate(_ path: IndexPath, diveCountMax: Int) throws(DocumentError) -> ScanEstimate {
+        let run = IndexRun(path.unordered, collection)
+        let total = run.intervals.count
+        if run.isLookup || total == 0 { return ScanEstimate(entryCount: total, documentCount: total, seekCount: total) }
+        let sampleCount = min(total, Self.sampleCountMax)
+        let isSparse = !run.isDense || path.groupFieldCount > 0
+        var sum = ScanEstimate()
+        do throws(StorageError) {
+            // A dive is no part of the result, so it must not make a transaction conflict.
+            let source =
+                diveCountMax == 0
+                ? nil
+                : EntrySource(
+                    reader: snapshot.transaction == nil ? reader : engine.makeReader(mayBlock: reader.mayBlock),
+                    lsn: snapshot.lsn,
+                    collection: collection)
+            for place in 0..<sampleCount {
+                let interval = run.intervals[place * total / sampleCount]
+                let count = try count(interval)
+                if let source, isSparse || count <= Self.doubtfulCountMax {
+                    let countMax = max(16, diveCountMax / sampleCount)
+                    sum = try sum + dive(run.restricted(to: interval), estimate: count, countMax: countMax, source)
+                } else {
+                    sum = sum + ScanEstimate(entryCount: count, documentCount: count, seekCount: 1)
+                }
+            }
+        } catch { throw DocumentError(error) }
+        return sum.scaled(by: Double(total) / Double(sampleCount))
+    }
+
+    /// Runs the beginning of the scan of one interval, and extrapolates from the part that it covers.
+    private func dive(_ run: IndexRun, estimate: Int, countMax: Int, _ source: EntrySource) throws(StorageError) -> ScanEstimate {
+        var cursor = EntryCursor(run)
+        var documentCount = 0
+        var batch = IndexBatch()
+        let skipsGroups = run.path.groupFieldCount > 0
+        // A seek costs as much as several entries.
+        while !cursor.isAtEnd, case let budget = countMax - documentCount - cursor.rejectedCount - 4 * cursor.seekCount,
+            budget > 0
+        {
+            guard skipsGroups else {
+                documentCount += try cursor.pass(countMax: budget, source)
+                continue
+            }
+            batch.removeAll()
+            try cursor.fill(&batch, countMax: 1, source)
+            documentCount += batch.count
+            if !batch.isEmpty, let group = run.skippedGroup(of: batch.values) { cursor.skip(group) }
+        }
+        let read = ScanEstimate(
+            entryCount: documentCount + cursor.rejectedCount, documentCount: documentCount, seekCount: max(1, cursor.seekCount))
+        guard let rest = cursor.window else { return read }
+        if run.isDense, !skipsGroups {
+            return ScanEstimate(
+                entryCount: max(estimate, documentCount), documentCount: max(estimate, documentCount), seekCount: 1)
+        }
+        let covered = max(read.entryCount, try count(KeyInterval(lower: run.intervals[0].lower, upper: rest.lower)))
+        var scaled = read
+        // A sample without a match says only that they are rare.
+        scaled.documentCount = max(1, documentCount)
+        return scaled.scaled(by: max(1, Double(estimate) / Double(max(1, covered))))
+    }
+
+    private func count(_ keys: KeyInterval) throws(StorageError) -> Int {
+        try engine.estimatedEntryCount(from: keys.lower, below: keys.upper, mayBlock: reader.mayBlock)
+    }
+}

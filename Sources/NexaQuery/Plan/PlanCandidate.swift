@@ -1,0 +1,119 @@
+import NexaDocumentModel
+import NexaDocuments
+
+/// A scan of one index.
+struct IndexPath: Sendable {
+    let index: PlannedIndex
+    var bounds: IndexBounds
+    /// The keys of the documents that can match.
+    var keyRange: KeyRange
+    var order = ScanOrder()
+    /// `order` holds only within each interval, so the intervals are merged.
+    var isSplit = false
+    /// A skip scan: after a match, the entries that are equal in this many fields are skipped.
+    var groupFieldCount = 0
+    /// Those of these fields by which the request groups.
+    var groupKeys = FieldSet()
+
+    var unordered: IndexPath {
+        var path = self
+        (path.order, path.isSplit) = (ScanOrder(), false)
+        return path
+    }
+
+    /// Whether the entries sort as their documents do.
+    func holds(_ order: MatchOrder) -> Bool {
+        order.fields.allSatisfy { key in
+            bounds.sharesCollation && !index.hasCutValues && index.field(key.path).map(bounds.scalar.contains) ?? false
+        }
+    }
+
+    var runCount: Int { isSplit ? bounds.intervals.count : 1 }
+
+    func runs(in collection: Collection) -> [IndexRun] {
+        guard isSplit else { return [IndexRun(self, collection)] }
+        return bounds.intervals.map { interval in
+            var part = self
+            part.bounds = bounds.restricted(to: interval)
+            return IndexRun(part, collection)
+        }
+    }
+}
+
+/// What a scan reads if it runs to its end.
+struct ScanEstimate: Equatable, Sendable {
+    var entryCount = 0
+    var documentCount = 0
+    var seekCount = 0
+
+    static func + (left: Self, right: Self) -> Self {
+        Self(
+            entryCount: left.entryCount + right.entryCount, documentCount: left.documentCount + right.documentCount,
+            seekCount: left.seekCount + right.seekCount)
+    }
+
+    func scaled(by factor: Double) -> Self {
+        func scale(_ count: Int) -> Int { Int(min(Double(count) * factor, 1e15)) }
+        return Self(entryCount: scale(entryCount), documentCount: scale(documentCount), seekCount: scale(seekCount))
+    }
+}
+
+/// An access path: the union of some index scans, or a collection scan.
+struct PlanCandidate: Sendable {
+    /// Empty: the collection is scanned.
+    var paths: [IndexPath]
+    /// The documents come in the requested order, or none was requested.
+    var isOrdered: Bool
+    /// Otherwise, the leading fields of that order by which they come sorted.
+    var presortedCount = 0
+    /// The runs are merged, not read one after the other.
+    var isMerged = false
+    /// The entries are not in order, but are sorted before their documents are fetched.
+    var sortsEntries = false
+    /// Nil until it is estimated.
+    var estimate: ScanEstimate?
+
+    var isCollectionScan: Bool { paths.isEmpty }
+    /// Every document found is a match, so the filter need not be evaluated.
+    var isExact: Bool { !paths.isEmpty && paths.allSatisfy(\.bounds.isExact) }
+    /// Every entry is the next match in the requested order.
+    var isDense: Bool { isExact && isOrdered && !skipsGroups && paths.allSatisfy(\.bounds.residual.isEmpty) }
+    var skipsGroups: Bool { paths.first?.groupFieldCount ?? 0 > 0 }
+    var mayRepeat: Bool { paths.count > 1 || paths.contains { $0.bounds.mayRepeat($0.index) } }
+    var runCount: Int { paths.reduce(0) { $0 + $1.runCount } }
+    /// A limit ends the scan early.
+    var isPipelined: Bool { isOrdered || presortedCount > 0 }
+    /// What EXPLAIN shows as the estimate.
+    var readCount: Int? { isCollectionScan ? estimate?.documentCount : estimate?.entryCount }
+
+    /// The union of `paths`, with the order that they have in common if `isOrderUsed`.
+    init(_ paths: [IndexPath], _ requirements: PlanRequirements, isOrderUsed: Bool = true) {
+        (self.paths, isOrdered) = (paths, requirements.order == nil)
+        guard !isOrdered, !skipsGroups else { return }
+        let isMergeable =
+            runCount == 1 || (runCount <= IndexBounds.intervalCountMax && requirements.optimizations.contains(.orderedMerge))
+        if isOrderUsed, isMergeable {
+            isOrdered = paths.allSatisfy(\.order.isTotal)
+            presortedCount = paths.reduce(.max) { min($0, $1.order.presortedCount) }
+            // Without a limit all matches are sorted anyway.
+            let mayEndEarly =
+                requirements.count != nil && requirements.optimizations.contains(.incrementalSort)
+                && (runCount > 1 || paths[0].order.hasDirection)
+            if !isOrdered, !mayEndEarly { presortedCount = 0 }
+        }
+        if !isOrdered, requirements.maySortEntries, isExact, let order = requirements.order {
+            sortsEntries = paths.allSatisfy { $0.holds(order) }
+        }
+        if isPipelined { isMerged = runCount > 1 } else { self.paths = paths.map(\.unordered) }
+    }
+
+    /// A collection scan.
+    init(_ requirements: PlanRequirements) {
+        paths = []
+        isOrdered =
+            requirements.order.map {
+                $0.fields.isEmpty && (!$0.isKeyDescending || requirements.optimizations.contains(.backwardScan))
+            }
+            ?? true
+    }
+}

@@ -1,0 +1,55 @@
+import NexaDocumentModel
+import NexaDocuments
+
+/// What the planner knows of an index at the snapshot that a query reads.
+struct PlannedIndex: Sendable {
+    /// Nil: the primary index, which is the collection itself.
+    let index: Index?
+    let keys: [SortSpec.Key]
+    let isUnique: Bool
+    /// Documents that have none of the fields have no entry.
+    var isSparse = false
+    /// A document may have several entries.
+    var isMultikey = false
+    /// Long values were cut, so entries may be out of order and cannot be split into fields.
+    var hasCutValues = false
+    var collation: Collation = .binary
+
+    static let primary = PlannedIndex()
+
+    var name: String { index?.definition.name ?? "_id" }
+    /// Only documents that match this filter have an entry.
+    var filter: FilterBounds? { index?.filterBounds }
+
+    init(_ index: Index, _ facts: IndexFacts) {
+        self.index = index
+        (keys, isUnique, collation) = (index.definition.keys, index.definition.isUnique, index.definition.collation)
+        isSparse = index.definition.isSparse && !index.definition.isGeospatial
+        (isMultikey, hasCutValues) = (facts.contains(.isMultikey), facts.contains(.hasCutValues))
+    }
+
+    private init() {
+        let path = Array("_id".utf8).withUnsafeBytes { FieldPath($0)! }
+        (index, keys, isUnique) = (nil, [SortSpec.Key(path: path, isDescending: false)], true)
+    }
+
+    /// The position of the field with this path.
+    func field(_ path: FieldPath) -> Int? { keys.firstIndex { $0.path == path && !$0.isSpherical } }
+}
+
+/// Positions of fields in an index.
+struct FieldSet: Equatable, Sendable {
+    private var bits: UInt8 = 0
+
+    /// The first `count` fields.
+    init(count: Int = 0) { bits = UInt8(truncatingIfNeeded: (1 << count) - 1) }
+
+    func contains(_ field: Int) -> Bool { Int(bits) >> field & 1 != 0 }
+    func isSuperset(of other: FieldSet) -> Bool { other.bits & ~bits == 0 }
+    func union(count: Int) -> FieldSet {
+        var set = FieldSet(count: count)
+        set.bits |= bits
+        return set
+    }
+    mutating func insert(_ field: Int) { bits |= 1 << field }
+}

@@ -1,0 +1,91 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+
+/// Turns a plan candidate into the source that executes it, and into the plan that EXPLAIN shows.
+struct ScanBuilder {
+    let statistics: IndexStatistics
+    let requirements: PlanRequirements
+    let keyRange: KeyRange
+    let start: PagePosition?
+    let matchesEverything: Bool
+    let context: WorkContext?
+
+    func plan(of candidate: PlanCandidate) -> QueryPlan {
+        let order: QueryPlan.Order =
+            candidate.isOrdered ? (candidate.isCollectionScan ? .key : .index) : candidate.sortsEntries ? .entries : .memory
+        var plan = QueryPlan(
+            access: access(of: candidate),
+            order: requirements.order == nil ? .none : order,
+            isFiltered: !candidate.isExact && !matchesEverything)
+        (plan.estimate, plan.isMerged) = (candidate.readCount, candidate.isMerged)
+        if !candidate.isOrdered { plan.presortedCount = candidate.presortedCount }
+        return plan
+    }
+
+    func access(of candidate: PlanCandidate) -> QueryPlan.Access {
+        candidate.isCollectionScan ? QueryPlan.Access(keyRange) : .indexes(candidate.paths.map(QueryPlan.IndexUse.init))
+    }
+
+    /// From here on only the source uses the reader.
+    func source(of candidate: PlanCandidate, _ reader: Reader) -> MatchScan.Source {
+        if !candidate.isCollectionScan { return .index(indexScan(of: candidate, reader)) }
+        let (snapshot, collection) = (statistics.snapshot, statistics.collection)
+        let isBackward = candidate.isOrdered && requirements.order?.isKeyDescending ?? false
+        guard let keys = keyRange.exactKeys else {
+            return .collection(CollectionScan(snapshot, reader, collection, range: keyRange, isBackward: isBackward))
+        }
+        let count = candidate.isOrdered ? requirements.count : nil
+        return .keys(
+            KeyScan(statistics.engine, snapshot, reader, collection, keys: isBackward ? keys.reversed() : keys, count: count))
+    }
+
+    func runs(of candidate: PlanCandidate) -> [IndexRun] {
+        candidate.paths.count == 1
+            ? candidate.paths[0].runs(in: statistics.collection) : candidate.paths.flatMap { $0.runs(in: statistics.collection) }
+    }
+
+    func indexScan(of candidate: PlanCandidate, _ reader: Reader) -> IndexScan {
+        var runs = runs(of: candidate)
+        var merge: EntryMerge?
+        var top: TopEntries?
+        var tieLimit: IndexScan.TieLimit?
+        if let order = requirements.order {
+            let fieldCount = candidate.presortedCount
+            if let start, candidate.isPipelined { for place in runs.indices { runs[place].begin(after: start, order) } }
+            if candidate.isMerged { merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered) }
+            func sortKey(of start: PagePosition, fieldCount: Int) -> [UInt8] {
+                (0..<fieldCount).flatMap {
+                    start.encodedValue($0, isDescending: order.fields[$0].isDescending, candidate.paths[0].index.collation)
+                }
+            }
+            if candidate.sortsEntries {
+                let last = start.map {
+                    (sortKey(of: $0, fieldCount: order.fields.count), statistics.collection.keySpace.lower + $0.key)
+                }
+                top = TopEntries(order, presortedCount: fieldCount, count: requirements.count!, after: last, context!)
+            } else if !candidate.isOrdered, fieldCount > 0, let count = requirements.count {
+                tieLimit = IndexScan.TieLimit(
+                    order: order, fieldCount: fieldCount, remainingCount: max(1, count),
+                    sortKey: start.map { sortKey(of: $0, fieldCount: fieldCount) } ?? [])
+            }
+        }
+        let source = EntrySource(reader: reader, lsn: statistics.snapshot.lsn, collection: statistics.collection)
+        return IndexScan(
+            statistics.engine, statistics.snapshot, source, runs, merge: merge,
+            candidate.mayRepeat && top == nil ? Deduplicator(context) : nil,
+            top, tieLimit, count: candidate.isPipelined ? requirements.count : nil)
+    }
+}
+
+extension PlanCandidate {
+    /// Counts a use of each index.
+    func noteUse() {
+        guard !paths.isEmpty else { return }
+        let now = WallClock.system.microseconds()
+        for (place, path) in paths.enumerated() where place == 0 || paths[place - 1].index.index !== path.index.index {
+            path.index.index?.noteUse(at: now)
+        }
+    }
+}

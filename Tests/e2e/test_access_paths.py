@@ -1,0 +1,161 @@
+"""Index scans: their results beside a model in Python, and the work that they take."""
+import itertools
+import operator
+import os
+
+import pytest
+
+from rig import wire
+from rig.plain import PlainClient
+
+COMPARISONS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le, "$eq": operator.eq}
+ROUND_COUNT = int(os.environ.get("NEXA_PATH_ROUNDS", "2"))
+
+
+@pytest.fixture
+def db(node):
+    with PlainClient(node.port) as client:
+        yield client
+
+
+def holds(values, name, operand):
+    """The values are integers, null, or the integers of an array."""
+    if name in ("$ne", "$nin", "$not"):
+        positive = operand if name == "$not" else {"$eq" if name == "$ne" else "$in": operand}
+        return not all(holds(values, *each) for each in positive.items())
+    if name == "$in":
+        return any(value in operand for value in values)
+    return any(value == operand if None in (value, operand) else COMPARISONS[name](value, operand) for value in values)
+
+
+def matches(document, filters):
+    def meets(name, condition):
+        if name in ("$or", "$nor"):
+            return any(matches(document, branch) for branch in condition) == (name == "$or")
+        value = document.get(name)
+        return all(holds(value if isinstance(value, list) else [value], *each) for each in condition.items())
+    return all(meets(*each) for each in filters.items())
+
+
+def ordered(documents, sort):
+    for name, direction in reversed([*sort.items(), ("_id", 1)]):
+        documents = sorted(documents, key=lambda each: -1 if each.get(name) is None else each[name], reverse=direction < 0)
+    return documents
+
+
+class Shapes:
+    """Few distinct values, so that groups of ties span batches and the bounds of all fields matter."""
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.sizes = {"a": rng.choice([2, 5]), "b": rng.choice([3, 40]), "c": rng.choice([6, 600]), "tags": 7, "_id": 900}
+        self.documents = [self.document(key) for key in range(900)]
+        self.indexes = [{name: rng.choice([1, -1]) for name in rng.sample(list(self.sizes), rng.randint(1, 3))} for _ in range(5)]
+        self.indexes = [keys for place, keys in enumerate(self.indexes) if list(keys) != ["_id"] and keys not in self.indexes[:place]]
+
+    def document(self, key):
+        fields = {name: self.value(name) for name in "abc" if self.rng.random() < 0.97}
+        return {"_id": key, **fields, "tags": [self.value("tags") for _ in range(self.rng.randint(1, 3))]}
+
+    def value(self, name):
+        return self.rng.randrange(self.sizes[name])
+
+    def condition(self, name):
+        rng, (low, high) = self.rng, sorted([self.value(name), self.value(name)])
+        some = [self.value(name) for _ in range(rng.choice([2, 3, 30]))]
+        return rng.choice([{"$eq": low}] * 3 + [{"$in": some}] * 2 + [
+            {"$gte": low, "$lte": high}, {"$gt": low}, {"$lt": high}, {"$ne": low}, {"$nin": some[:3]}, {"$eq": None}, {"$ne": None},
+            {"$not": {"$gt": low, "$lte": high}}])
+
+    def conjunction(self, keys):
+        return {name: self.condition(name) for name in keys if self.rng.random() < 0.55}
+
+    def query(self):
+        rng, keys = self.rng, self.rng.choice(self.indexes)
+        filters = self.conjunction(keys)
+        if rng.random() < 0.2:
+            filters |= self.conjunction(rng.sample(list(self.sizes), 1))
+        if rng.random() < 0.3:
+            branches = [self.conjunction(rng.choice([keys, keys, *self.indexes, ["_id"]])) for _ in range(rng.randint(2, 4))]
+            filters = {**rng.choice([{}, filters]), rng.choice(["$or", "$or", "$or", "$nor"]): branches}
+        names = [name for name in [*keys, *rng.sample(list(self.sizes), 1)] if name != "tags" and rng.random() < 0.7]
+        return filters, {name: rng.choice([1, -1]) for name in names or ["_id"]}
+
+
+@pytest.mark.parametrize("round_number", range(ROUND_COUNT))
+def test_every_plan_returns_the_matches_in_order(db, name, rng, round_number):
+    shapes = Shapes(rng)
+    db.batch(name, documents=shapes.documents)
+    for number, keys in enumerate(shapes.indexes):
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": keys, "name": str(number)})
+    for _ in range(40):
+        filters, sort = shapes.query()
+        found = ordered([each for each in shapes.documents if matches(each, filters)], sort)
+        expected = [each["_id"] for each in found]
+        for hint in [{}, *({"hint": str(number)} for number in range(len(shapes.indexes)))]:
+            request = {"collection": name, "filters": filters, **hint}
+            where = f"{request} by {sort} with {shapes.indexes}"
+            assert db.call(wire.COUNT, request)["count"] == len(expected), where
+            field = rng.choice("abc")
+            assert set(db.call(wire.DISTINCT, {**request, "field": field})["values"]) == {each[field] for each in found if field in each}, (field, where)
+            request |= {"sort": sort, "projection": ["_id"]}
+            size, skip = rng.choice([1, 4, 50, 200, 2000]), rng.choice([0, 0, 3, 300])
+            keys, page = [], True
+            for number in range(4):
+                response = db.call(wire.QUERY, {**request, "limit": size, "page": page, "skip": 0 if number else skip})
+                keys += [each["_id"] for each in response["documents"]]
+                if not (page := response.get("next")):
+                    break
+            assert keys == expected[skip:skip + 4 * size], (size, skip, where)
+
+
+@pytest.fixture(scope="module")
+def events(node):
+    """Rare values and late matches lie at the end of every order."""
+    with PlainClient(node.port) as client:
+        client.batch("events", documents=[
+            {"_id": n, "tenant": n % 3, "at": n, "sku": n // 2, "tags": [0, 100 + n], "state": "done" if n % 1000 else "open", "late": int(n == 1 or n >= 5800),
+             **({"email": f"{n}@example.com"} if n % 500 == 0 else {})} for n in range(6000)])
+        for keys in [["tenant", "at"], ["sku"], ["tags", "at"], ["state"], ["late"]]:
+            client.call(wire.CREATE_INDEX, {"collection": "events", "keys": keys})
+        client.call(wire.CREATE_INDEX, {"collection": "events", "keys": "email", "sparse": True})
+        yield client
+
+
+@pytest.mark.parametrize(("request_fields", "first", "work_max"), [
+    pytest.param({"filters": {"$or": [{"_id": 5}, {"sku": 7}]}, "sort": "_id"}, [5, 14, 15], 10, id="$or with _id"),
+    pytest.param({"filters": {"$or": [{"_id": {"$lt": 2}}, {"_id": {"$gt": 5998}}]}, "sort": "-_id"}, [5999, 1, 0], 10, id="$or on _id"),
+    pytest.param({"filters": {"$or": [{"tenant": n % 3, "at": n} for n in range(300)]}, "sort": "_id"}, [0, 1, 2], 700, id="300 branches"),
+    pytest.param({"filters": {"tenant": {"$in": [0, 1]}}, "sort": "-at", "limit": 10}, [5998, 5997, 5995], 30, id="merge of $in"),
+    pytest.param({"filters": {"tags": {"$all": [0, 105]}}}, [5], 4, id="the narrowest condition on an array"),
+    pytest.param({"filters": {"tags": 0, "at": {"$gte": 50, "$lt": 90}}, "sort": "-at", "limit": 5}, [89, 88, 87], 12, id="order in a multikey index"),
+    pytest.param({"filters": {"$or": [{"sku": {"$lt": 900}}, {"sku": 900, "_id": {"$lt": 1801}}]}, "sort": {"sku": -1, "_id": -1}, "limit": 5},
+                 [1800, 1799, 1798], 15, id="keyset pagination"),
+    pytest.param({"filters": {"state": {"$ne": "done"}}}, [0, 1000, 2000], 15, id="$ne"),
+    pytest.param({"filters": {"$nor": [{"state": "done"}, {"tenant": 0}]}}, [1000, 2000, 4000], 15, id="$nor"),
+    pytest.param({"filters": {"email": {"$exists": True}}, "sort": "_id"}, [0, 500, 1000], 30, id="$exists in a sparse index"),
+    pytest.param({"filters": {"at": 77}}, [77], 30, id="skip scan"),
+    pytest.param({"sort": {"sku": -1, "at": -1}, "limit": 5}, [5999, 5998, 5997], 15, id="incremental sort"),
+    pytest.param({"filters": {"sku": {"$lt": 100}}, "sort": "-_id", "limit": 3}, [199, 198, 197], 220, id="sort of entries"),
+    pytest.param({"sort": "sku", "skip": 1000, "limit": 3}, [1000, 1001, 1002], 1010, id="skip without fetching"),
+])
+def test_a_query_examines_little_more_than_it_returns(events, request_fields, first, work_max):
+    request = {"collection": "events", **request_fields}
+    assert [each["_id"] for each in events.call(wire.QUERY, request)[:3]] == first
+    explained = events.call(wire.EXPLAIN, request)
+    assert explained["documents_examined"] + explained.get("keys_examined", 0) <= work_max, explained
+
+
+@pytest.mark.parametrize("sort", ["_id", "sku"])
+def test_a_plan_that_finds_its_matches_late_is_replaced(events, sort):
+    """The ordered scan returns the early matches, and its replacement must not repeat them."""
+    request = {"collection": "events", "sort": sort, "limit": 3, "filters": {"late": {"$gt": 0}, "_id": {"$mod": [2, 1]}}}
+    explained = events.call(wire.EXPLAIN, request)
+    assert "replaced" in explained["plan"], explained
+    assert explained["documents_examined"] < 1500, explained
+    pages, page = [], True
+    for _ in range(2):
+        response = events.call(wire.QUERY, {**request, "page": page})
+        pages.append([each["_id"] for each in response["documents"]])
+        page = response["next"]
+    assert list(itertools.chain(*pages)) == [1, *range(5801, 5811, 2)]
