@@ -11,7 +11,7 @@ TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests
 # ONLY as one word for the shell, whatever it contains.
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
-.PHONY: help setup build dev run test test-all test-rest e2e bench bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential soak clean
+.PHONY: help setup build dev run test test-all test-rest e2e bench bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -130,6 +130,9 @@ ubsan: setup ## Swift tests with the C core under UndefinedBehaviorSanitizer alo
 
 differential: build ## Compare 200,000 random operations with a live MongoDB (ARGS="queries --seed 7", or --record for the sample of make test-all)
 	@$(SETUP) e2e && PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 $(ARGS)
+
+differential-work: build ## Compare the keys and documents that 20,000 random queries examine with MongoDB 7.0's (ARGS="--help")
+	@$(SETUP) e2e && PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work $(ARGS)
 
 soak: build ## Hours: the suites at full size, long randomized runs, the sanitizers (ARGS="simulation tsan" for some parts)
 	@SWIFT=$(SWIFT) Tests/scripts/soak.sh $(ARGS)

@@ -17,6 +17,8 @@ from ..waiting import ticks
 from . import NEW_KEY, Case, pipeline_differences
 
 OP_MSG = 2013
+#: conda-forge's latest release build; its MongoDB 8 is a debug build.
+RELEASE_PACKAGE = "mongodb=7.0.34"
 INT32, INT64, DOUBLE = struct.Struct("<i"), struct.Struct("<q"), struct.Struct("<d")
 
 
@@ -89,15 +91,15 @@ def decode(data: bytes, at: int = 0) -> dict:
     return document
 
 
-def program() -> str:
+def program(package: str) -> str:
     """$MONGOD, or conda-forge's, which is installed on first use."""
     if named := os.environ.get("MONGOD"):
         return named
-    prefix = ROOT / ".bench/mongodb"
+    prefix = ROOT / ".bench" / package.replace("=", "-")
     if not (prefix / "bin/mongod").exists():
         if not shutil.which("micromamba"):
             raise SystemExit("no mongod: set MONGOD to its path, or install micromamba, which gets it from conda-forge")
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", str(prefix), "-c", "conda-forge", "mongodb"], check=True)
+        subprocess.run(["micromamba", "create", "-y", "-q", "-p", str(prefix), "-c", "conda-forge", package], check=True)
     return str(prefix / "bin/mongod")
 
 
@@ -110,11 +112,11 @@ class Refused(Exception):
 
 
 class MongoDB:
-    def __init__(self, directory: Path):
+    def __init__(self, directory: Path, package: str = "mongodb"):
         directory.mkdir()
         port, = free_ports(1)
         self.process = subprocess.Popen(
-            [program(), "--dbpath", str(directory), "--bind_ip", "127.0.0.1", "--port", str(port), "--nounixsocket", "--quiet",
+            [program(package), "--dbpath", str(directory), "--bind_ip", "127.0.0.1", "--port", str(port), "--nounixsocket", "--quiet",
              "--wiredTigerCacheSizeGB", "0.25", "--setParameter", "diagnosticDataCollectionEnabled=false",
              "--setParameter", "enableTestCommands=true"], stdout=subprocess.DEVNULL)
         self.socket = None
@@ -152,9 +154,9 @@ class MongoDB:
             rows += cursor["nextBatch"]
         return rows
 
-    def create_indexes(self, indexes: list[dict]):
+    def create_indexes(self, indexes: list[dict], collection: str = "c"):
         names = {"keys": "key", "filters": "partialFilterExpression"}
-        self.command({"createIndexes": "c", "indexes": [
+        self.command({"createIndexes": collection, "indexes": [
             {"name": f"i{number}", **{names.get(name, name): value for name, value in index.items()}} for number, index in enumerate(indexes)]})
 
     def load(self, documents: list[dict], indexes: list[dict]):
