@@ -11,7 +11,7 @@ TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests
 # ONLY as one word for the shell, whatever it contains.
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
-.PHONY: help setup build dev run test test-all test-rest e2e bench bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
+.PHONY: help setup build dev run test test-all test-rest e2e bench bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-shapes bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -71,6 +71,9 @@ bench-transactions: build ## Transfers and order placement, beside MongoDB and P
 
 bench-stages: build ## Joins, windows, automatic buckets, geospatial queries, $$out and $$merge, beside MongoDB in one run
 	@$(SETUP) e2e && .venv-e2e/bin/python Tests/bench/stages.py $(ARGS)
+
+bench-shapes: build ## Everyday queries that exercise a planner, beside MongoDB 7.0 in one run; a part of make bench
+	@$(SETUP) e2e && .venv-e2e/bin/python Tests/bench/shapes.py $(ARGS)
 
 bench-replication: build ## Write concerns, lag, cost, read scaling and full copies beside Redis, PostgreSQL and MongoDB
 	@Tests/bench/replication.py $(ARGS)

@@ -6,6 +6,7 @@
     engine                         the storage engine alone beside RocksDB
     mongodb                        23 kinds of work on a shop's orders beside MongoDB, and the size on disk
     large                          the same with ten times the orders
+    shapes                         everyday queries that exercise a planner, beside MongoDB 7.0
     ingest                         durable batches without and with indexes; table files against tables in use
     beyond                         queries on data that exceeds a memory control group; pages/s against fio
     queue                          a job queue that holds one job, by tenth of its rounds
@@ -38,7 +39,7 @@ from grid import thousands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WIRE_PARTS = [*grid.MIXES, "batch", "scan", "check"]
-PARTS = [*WIRE_PARTS, "engine", *production_report.TABLES]
+PARTS = [*WIRE_PARTS, "engine", "shapes", *production_report.TABLES]
 
 
 class Comparison:
@@ -52,6 +53,7 @@ class Comparison:
         self.file = self.output / "compare.json"
         self.results: list[dict] = []
         self.engine: list[str] = []
+        self.shapes: list[str] = []
         self.production_results: list[dict] = []
         self.done: list[str] = []
         self.versions: list[str] = []
@@ -120,7 +122,7 @@ class Comparison:
 
     def save(self) -> None:
         text = json.dumps({"machine": self.machine(), "versions": self.versions, "settings": self.settings(), "done": self.done, "engine": self.engine,
-                           "results": self.results, "production": self.production_results}, indent=1)
+                           "shapes": self.shapes, "results": self.results, "production": self.production_results}, indent=1)
         self.file.with_suffix(".new").write_text(text)
         self.file.with_suffix(".new").replace(self.file)
 
@@ -131,7 +133,7 @@ class Comparison:
         if saved.get("settings") != self.settings():
             sys.exit(f"{self.file} was measured with another node or other options: run without --resume to begin anew")
         self.done, self.engine, self.results = saved["done"], saved["engine"], saved["results"]
-        self.production_results, self.versions = saved["production"], saved["versions"]
+        self.production_results, self.versions, self.shapes = saved["production"], saved["versions"], saved.get("shapes", [])
 
     # Pieces
 
@@ -171,6 +173,13 @@ class Comparison:
             if piece.part == "reads":
                 for peer in servers:
                     self.results.append({"part": "memory", "peer": peer.name, "document_bytes": piece.document_bytes, "resident_bytes": peer.resident_bytes()})
+
+    def run_shapes(self) -> None:
+        # Needs msgpack, as `production` does.
+        import shapes
+
+        mongod = self.options.mongod[-1] if self.options.mongod else None
+        self.shapes = shapes.run(self.options.nexadb, mongod, self.output, self.options.shape_documents, self.options.rows, self.options.quick)
 
     def run_batch(self) -> None:
         with self.servers("nexadb", "redis") as servers:
@@ -242,8 +251,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--stop-after", type=float, metavar="SECONDS", help="begin no further piece after this time (a piece takes some 40 s)")
     parser.add_argument("--engine-keys", type=int, help="keys of the engine part (default: a million)")
     parser.add_argument("--documents", type=positive, help="orders in the part mongodb (1000000); ingest and beyond have twice as many")
+    parser.add_argument("--shape-documents", type=positive, help="in each large collection of the part shapes (200000)")
     parser.add_argument("--loads", type=positive, help="how often the parts mongodb and ingest load their orders (as --runs)")
-    parser.add_argument("--rows", default="", metavar="WORD,...", help="only the queries on orders whose names contain one of these words")
+    parser.add_argument("--rows", default="", metavar="WORD,...", help="only the queries on orders and the shapes whose names contain one of these words")
     parser.add_argument("--memory", type=positive, default=2048, metavar="MIB", help="the node's memory and MongoDB's cache for orders (2048)")
     parser.add_argument("--cap", type=positive, default=512, metavar="MIB", help="the control group of the part beyond; a server's memory is half (512)")
     parser.add_argument("--rounds", type=positive, help="of the queue (1000000)")
@@ -276,7 +286,7 @@ def arguments() -> argparse.Namespace:
     options.loads = options.loads or options.runs
     if options.documents % 1000 or options.rounds % 10:
         parser.error("--documents takes a multiple of 1,000, and --rounds a multiple of 10")
-    if set(options.parts) & set(production_report.TABLES) and not importlib.util.find_spec("msgpack"):
+    if set(options.parts) & {"shapes", *production_report.TABLES} and not importlib.util.find_spec("msgpack"):
         sys.exit("the Python package msgpack is missing: `make bench` installs it")
     options.generator = options.generator or options.nexadb
     if not pathlib.Path(options.nexadb).exists():
@@ -314,7 +324,7 @@ def main() -> None:
     form = "in the compact form" if options.compact else "in the plain dialect"
     head = [f"# NexaDB {form} beside its peers", "", *comparison.machine(), *missing]
     head += [f"**Not complete: {len(pieces)} pieces are missing; --resume goes on.**\n"] if pieces else []
-    text = "\n".join([*head, *production_report.tables(comparison.production_results),
+    text = "\n".join([*head, *production_report.tables(comparison.production_results), *comparison.shapes,
                       *report.tables(comparison.results, options.records, options.scanned), *comparison.engine])
     (options.output / "compare.md").write_text(text)
     print(text)

@@ -36,6 +36,23 @@ def test_quick_production_parts_report_each_ratio(tmp_path):
     assert 30_000 < next(r["live"] for r in results if r["part"] == "space") < 60_000
 
 
+def test_quick_shapes_all_return_rows(tmp_path):
+    report = quick("compare.py", tmp_path, "--only", "shapes")
+    head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report.splitlines() if line.startswith("|"))
+    assert len(rows) >= 50
+    assert [row for row in rows if row[head.index("rows")] == "0" or float(row[head.index("NexaDB, ms")].replace(",", "")) <= 0] == []
+
+
+def test_a_shape_is_slower_by_the_median_of_its_paired_ratios(bench):
+    def row(ours, theirs):
+        return bench("shapes").Row(None, 1, {"NexaDB": ours, "MongoDB": theirs}, {})
+
+    assert (row([1, 2, 40], [2, 4, 4]).ratio, row([1, 2, 40], [2, 4, 4]).is_slower) == (2, False)
+    assert row([4, 4, 1], [3, 3, 9]).is_slower
+    # A server that exceeds the time limit has no times.
+    assert row([], [1]).is_slower and not row([1], []).is_slower
+
+
 def test_quick_soak_verifies_results_and_draws_a_chart(tmp_path):
     assert "all results and the final contents are correct" in quick("soak.py", tmp_path)
     assert sum(sample["requests"] for sample in json.loads((tmp_path / "soak.json").read_text())["samples"]) > 0

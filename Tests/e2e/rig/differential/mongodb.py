@@ -111,7 +111,30 @@ class Refused(Exception):
     pass
 
 
-class MongoDB:
+class Client:
+    def __init__(self, link: socket.socket, database: str = "admin"):
+        self.socket, self.input, self.database = link, link.makefile("rb"), database
+
+    def message(self, command: dict) -> bytes:
+        body = encode({**command, "$db": self.database})
+        return struct.pack("<iiiiIB", 21 + len(body), 1, 0, OP_MSG, 0, 0) + body
+
+    def command(self, command: dict, partial: bool = False) -> dict:
+        self.socket.sendall(self.message(command))
+        response = decode(self.input.read(INT32.unpack_from(self.input.read(21))[0] - 21))
+        if not response["ok"]:
+            raise Refused(response["errmsg"])
+        if "writeErrors" in response and not partial:
+            raise Refused(response["writeErrors"][0]["errmsg"])
+        return response
+
+    def create_indexes(self, indexes: list[dict], collection: str = "c"):
+        names = {"keys": "key", "filters": "partialFilterExpression"}
+        self.command({"createIndexes": collection, "indexes": [
+            {"name": f"i{number}", **{names.get(name, name): value for name, value in index.items()}} for number, index in enumerate(indexes)]})
+
+
+class MongoDB(Client):
     def __init__(self, directory: Path, package: str = "mongodb"):
         directory.mkdir()
         port, = free_ports(1)
@@ -128,23 +151,13 @@ class MongoDB:
         if self.socket is None:
             self.close()
             raise SystemExit(f"mongod did not start (exit code {self.process.returncode})")
-        self.input = self.socket.makefile("rb")
-        self.database, self.loaded, self.databases, self.collation = "admin", None, {}, {}
+        super().__init__(self.socket)
+        self.loaded, self.databases, self.collation = None, {}, {}
         self.version = self.command({"buildInfo": 1})["version"]
 
     def close(self):
         self.process.kill()
         self.process.wait()
-
-    def command(self, command: dict, partial: bool = False) -> dict:
-        body = encode({**command, "$db": self.database})
-        self.socket.sendall(struct.pack("<iiiiIB", 21 + len(body), 1, 0, OP_MSG, 0, 0) + body)
-        response = decode(self.input.read(INT32.unpack_from(self.input.read(21))[0] - 21))
-        if not response["ok"]:
-            raise Refused(response["errmsg"])
-        if "writeErrors" in response and not partial:
-            raise Refused(response["writeErrors"][0]["errmsg"])
-        return response
 
     def rows(self, command: dict) -> list:
         cursor = self.command(command)["cursor"]
@@ -153,11 +166,6 @@ class MongoDB:
             cursor = self.command({"getMore": cursor["id"], "collection": "c"})["cursor"]
             rows += cursor["nextBatch"]
         return rows
-
-    def create_indexes(self, indexes: list[dict], collection: str = "c"):
-        names = {"keys": "key", "filters": "partialFilterExpression"}
-        self.command({"createIndexes": collection, "indexes": [
-            {"name": f"i{number}", **{names.get(name, name): value for name, value in index.items()}} for number, index in enumerate(indexes)]})
 
     def load(self, documents: list[dict], indexes: list[dict]):
         """Creating an index is slow, so recent sets of them each keep a database."""

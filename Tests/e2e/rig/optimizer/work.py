@@ -25,7 +25,7 @@ from .. import wire
 from ..differential import compare, mongodb
 from ..differential.nexadb import READS, fields_of
 from ..node import ROOT, Node
-from ..transactions import Session
+from ..transactions import Requests, Session
 from ..waiting import wait_until
 from .datasets import Dataset
 from .queries import Query, query
@@ -92,24 +92,37 @@ def summary(explained: dict) -> str:
     return " < ".join(dict.fromkeys(stages)) + "".join(f"; $lookup {each['indexesUsed']}" for each in explained.get("stages", []) if "indexesUsed" in each)
 
 
-def with_ties_by_id(pipeline: list[dict]) -> list[dict]:
-    return [{"$sort": mongodb.MongoDB.options({"sort": stage["$sort"]}, "sort")["sort"]} if "$sort" in stage else stage for stage in pipeline]
+def with_ties_by_id(operation: dict) -> dict:
+    if operation["op"] == "aggregate":
+        return {**operation, "pipeline": [{"$sort": with_ties_by_id({"op": "find", "sort": stage["$sort"]})["sort"]} if "$sort" in stage else stage
+                                          for stage in operation["pipeline"]]}
+    return {**operation, **mongodb.MongoDB.options(operation, "sort")}
 
 
-def command(operation: dict) -> dict:
+def command(operation: dict, collection: str = "c") -> dict:
+    """Its response has the whole result."""
     fields = fields_of(operation)
     match operation["op"]:
         case "find":
-            return {"find": "c", **fields}
+            return {"find": collection, **fields, "batchSize": 1 << 30}
         case "count":
-            return {"count": "c", "query": fields["filter"]}
+            return {"count": collection, "query": fields["filter"]}
         case "distinct":
-            return {"distinct": "c", "key": fields["field"], "query": fields["filter"]}
+            return {"distinct": collection, "key": fields["field"], "query": fields["filter"]}
         case "aggregate":
-            return {"aggregate": "c", **fields, "cursor": {}}
+            return {"aggregate": collection, **fields, "cursor": {"batchSize": 1 << 30}}
         case "update" if "return" in fields:
-            return {"findAndModify": "c", "query": fields["filter"], "sort": fields["sort"], "update": fields["update"]}
-    return {"update": "c", "updates": [{"q": fields["filter"], "u": fields["update"], "multi": fields.get("many", False)}]}
+            return {"findAndModify": collection, "query": fields["filter"], "sort": fields["sort"], "update": fields["update"]}
+    return {"update": collection, "updates": [{"q": fields["filter"], "u": fields["update"], "multi": fields.get("many", False)}]}
+
+
+def mongodb_result(response: dict) -> object:
+    if "cursor" in response:
+        assert not response["cursor"]["id"], "the result exceeds one batch"
+        return response["cursor"]["firstBatch"]
+    if "nModified" in response:
+        return [response["n"], response["nModified"], False]
+    return next(response[name] for name in ("value", "values", "n") if name in response)
 
 
 def ask_mongodb(server: mongodb.MongoDB, batch: Batch) -> list[Answer]:
@@ -124,9 +137,9 @@ def ask_mongodb(server: mongodb.MongoDB, batch: Batch) -> list[Answer]:
     for case in batch.queries:
         operation = case.operation
         explained = server.command({"explain": command(operation), "verbosity": "executionStats"})
-        if operation["op"] == "aggregate":
-            operation = {**operation, "pipeline": with_ties_by_id(operation["pipeline"])}
-        result = getattr(server, operation["op"])({"projection": {"_id": 1}, **operation}, None)
+        if operation["op"] == "find":
+            operation = {"projection": {"_id": 1}, **operation}
+        result = mongodb_result(server.command(command(with_ties_by_id(operation))))
         answers.append(Answer(digest(case, result), examined(explained), summary(explained)))
     return answers
 
@@ -142,7 +155,7 @@ def cached(directory: Path, batch: Batch, server: Callable[[], mongodb.MongoDB])
 
 # NexaDB
 
-def load(session: Session, collections: dict[str, tuple[list[dict], list[dict]]]) -> None:
+def load(session: Requests, collections: dict[str, tuple[list[dict], list[dict]]]) -> None:
     for name, (documents, indexes) in collections.items():
         session.link.ask(wire.DROP_COLLECTION, {"collection": name})
         session.ask(wire.BATCH_WRITE, collection=name, documents=documents)
@@ -150,25 +163,32 @@ def load(session: Session, collections: dict[str, tuple[list[dict], list[dict]]]
             assert session.ask(wire.CREATE_INDEX, collection=name, name=f"i{number}", **index)["state"] == "ready"
 
 
-def run(session: Session, operation: dict) -> object:
+def request(operation: dict) -> tuple[int, dict]:
     fields = fields_of(operation)
     if operation["op"] == "update":
         fields["updates"] = fields.pop("update")
-        response = session.ask(wire.UPDATE_BY_FILTER, **fields)
-        return response["document"] if "return" in fields else [response["matched"], response["modified"], False]
-    kind, name = READS[operation["op"]]
-    response = session.ask(kind, **fields)
-    return response if isinstance(response, list) else response[name]
+    return READS[operation["op"]][0] if operation["op"] in READS else wire.UPDATE_BY_FILTER, fields
 
 
-def counters(session: Session) -> Counter:
+def nexadb_result(operation: dict, response: dict | list) -> object:
+    if operation["op"] == "update":
+        return response["document"] if "return" in operation else [response["matched"], response["modified"], False]
+    return response if isinstance(response, list) else response[READS[operation["op"]][1]]
+
+
+def run(session: Requests, operation: dict) -> object:
+    kind, fields = request(operation)
+    return nexadb_result(operation, session.ask(kind, **fields))
+
+
+def counters(session: Requests) -> Counter:
     totals = Counter()
     for each in session.link.ask(wire.COLLECTION_LOAD, {}).value["collections"]:
         totals.update({name: value for name, value in each.items() if isinstance(value, int)})
     return totals
 
 
-def ask_nexadb(session: Session, case: Query) -> Answer:
+def ask_nexadb(session: Requests, case: Query) -> Answer:
     """The work comes from EXPLAIN, where a count stands as a find of the ids; else from the collections' counters."""
     operation, fields = case.operation, fields_of(case.operation)
     if operation["op"] == "count" and fields["filter"]:
@@ -210,7 +230,7 @@ class Outcome(NamedTuple):
         return "\n".join(f"    {line[:width]}" for line in lines)
 
 
-def outcomes(session: Session, batch: Batch, answers: list[Answer], chosen: Callable[[int, Query], bool] = lambda *_: True) -> list[Outcome]:
+def outcomes(session: Requests, batch: Batch, answers: list[Answer], chosen: Callable[[int, Query], bool] = lambda *_: True) -> list[Outcome]:
     load(session, batch.dataset.collections())
     return [Outcome(number, case, batch.dataset.indexes, theirs, ask_nexadb(session, case))
             for number, (case, theirs) in enumerate(zip(batch.queries, answers, strict=True), batch.first) if chosen(number, case)]
