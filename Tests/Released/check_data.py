@@ -3,7 +3,7 @@
 
 Everything is done on copies: folders of a node that was stopped and of one that was killed, two backups, and the nodes of a cluster.
 From a19e035b on also a store with indexes, a cluster with changed members, and one with a witness.
-From 1f8f6491 on also WAL archives.
+From 1f8f6491 on also WAL archives and page tokens.
 """
 import json
 import os
@@ -16,7 +16,7 @@ from pathlib import Path
 import check_indexed
 import node as nodes
 import wire
-from features import archive
+from features import archive, pages
 from node import Node, Report, extract, tool
 
 if len(sys.argv) != 3:
@@ -234,6 +234,10 @@ def check_archives(report: Report, binary: str, folder: Path) -> None:
         check_part(report, name, archive.check, report, binary, repositories / name, moments)
 
 
+def check_pages(report: Report, binary: str, folder: Path) -> None:
+    pages.check(report, binary, folder / "pages", CONTENT["pages"])
+
+
 def check_part(report: Report, name: str, part, *arguments):
     """Runs one part; what ends it early is one failure, and the others still run."""
     try:
@@ -249,7 +253,7 @@ def main(binary: str) -> int:
             check_part(report, stage, check_store, report, binary, extract(RELEASE / name, folder), stage, stage)
         check_part(report, "backups", check_backups, report, binary, folder)
         for name, part in (("cluster", check_cluster), ("members", check_members), ("witnessed", check_witnessed),
-                           ("indexed", check_indexes), ("archives", check_archives)):
+                           ("indexed", check_indexes), ("archives", check_archives), ("pages", check_pages)):
             if name in CONTENT:
                 check_part(report, name, part, report, binary, folder)
     finally:

@@ -19,7 +19,7 @@ import make_indexed
 import node as nodes
 import wire
 from features import archive as wal_archive
-from features import text
+from features import pages, text
 from node import Node, tool
 from wire import Raw, pack
 
@@ -410,7 +410,8 @@ def main(binary: str, out: Path):
         assert any(b"!dictionary.0" in table.read_bytes() for table in tables)
         archive("indexed.tar.gz", work / "indexed", out)
         content |= {"analyzers": text.fingerprints(binary, work),
-                    "archives": wal_archive.make(binary, work / "archives")}
+                    "archives": wal_archive.make(binary, work / "archives"),
+                    "pages": pages.make(binary, work / "pages")}
         archive("archives.tar.gz", work / "archives", out)
         (out / "content.json").write_text(json.dumps(content, indent=0, ensure_ascii=True) + "\n")
     finally:
