@@ -13,7 +13,7 @@ swift_test() {
         Tests/scripts/release.sh test --skip-build --no-parallel --filter "$1"
 }
 
-all=(swift end_to_end clients spark differential simulation index_keys faults gray failovers requests memory fuzz asan tsan ubsan)
+all=(swift end_to_end clients spark differential work simulation index_keys faults gray failovers requests memory fuzz asan tsan ubsan)
 run() {
     case $1 in
     swift) swift_test . ;;
@@ -22,6 +22,7 @@ run() {
         for client in python javascript go java rust; do "clients/$client/test.sh" || exit; done) ;;
     spark) clients/python/test-spark.sh ;;
     differential) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 ;;
+    work) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work ;;
     simulation) NEXA_SIMULATION_SEEDS=${SEEDS:-1000000} swift_test keepsItsInvariantsUnderEverySeed ;;
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;

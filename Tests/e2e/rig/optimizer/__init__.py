@@ -2,6 +2,7 @@
 
     datasets.py, filters.py, queries.py    the generator
     work.py                                compares keys and documents examined with MongoDB's
+    workloads.py, metamorphic.py           compares the results of one query run in many ways
 
 Operations have the form that `rig.differential` describes.
 """

@@ -167,7 +167,8 @@ def request(operation: dict) -> tuple[int, dict]:
     fields = fields_of(operation)
     if operation["op"] == "update":
         fields["updates"] = fields.pop("update")
-    return READS[operation["op"]][0] if operation["op"] in READS else wire.UPDATE_BY_FILTER, fields
+        return wire.UPDATE_BY_FILTER, fields
+    return wire.DELETE_BY_FILTER if operation["op"] == "delete" else READS[operation["op"]][0], fields
 
 
 def nexadb_result(operation: dict, response: dict | list) -> object:
