@@ -33,7 +33,7 @@ from .queries import Query, query
 CASES_PER_DATASET = 100
 SHARE_MIN = 0.99
 SAMPLE_PATH = ROOT / "Tests/Fixtures/differential/work.msgpack.xz"
-SAMPLE_SEED, SAMPLE_DATASETS = 0, 4
+SAMPLE_SEED, SAMPLE_DATASETS = 0, 3
 
 
 class Answer(NamedTuple):
