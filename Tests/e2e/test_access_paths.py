@@ -1,15 +1,15 @@
 """Index scans: their results beside a model in Python, and the work that they take."""
 import itertools
 import operator
-import os
 
 import pytest
 
 from rig import wire
 from rig.plain import PlainClient
+from rig.scale import scaled
 
 COMPARISONS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le, "$eq": operator.eq}
-ROUND_COUNT = int(os.environ.get("NEXA_PATH_ROUNDS", "2"))
+ROUND_COUNT = scaled(1, 100, "NEXA_PATH_ROUNDS")
 
 
 @pytest.fixture
@@ -137,6 +137,8 @@ def events(node):
     pytest.param({"filters": {"at": 77}}, [77], 30, id="skip scan"),
     pytest.param({"sort": {"sku": -1, "at": -1}, "limit": 5}, [5999, 5998, 5997], 15, id="incremental sort"),
     pytest.param({"filters": {"sku": {"$lt": 100}}, "sort": "-_id", "limit": 3}, [199, 198, 197], 220, id="sort of entries"),
+    pytest.param({"sort": "-tenant", "limit": 5}, [2, 5, 8], 100, id="many ties"),
+    pytest.param({"filters": {"sku": {"$mod": [2, 1]}}, "sort": "-tenant", "limit": 5}, [2, 11, 14], 200, id="many ties and a filter"),
     pytest.param({"sort": "sku", "skip": 1000, "limit": 3}, [1000, 1001, 1002], 1010, id="skip without fetching"),
 ])
 def test_a_query_examines_little_more_than_it_returns(events, request_fields, first, work_max):

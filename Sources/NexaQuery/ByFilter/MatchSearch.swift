@@ -22,7 +22,9 @@ final class MatchSearch {
     private let start: PagePosition?
     /// That of a transaction, or nil.
     private let snapshot: Snapshot?
+    private let sort: SortSpec?
     private var matches: MatchScan
+    private var isSorting = false
     private var sorted: ExternalSort?
     private var keys: SortedKeys?
 
@@ -35,7 +37,7 @@ final class MatchSearch {
         self.store = store
         self.collection = collection
         self.filter = filter
-        self.snapshot = snapshot
+        (self.snapshot, self.sort) = (snapshot, sort)
         start = lastKey.isEmpty ? nil : PagePosition(behind: lastKey)
         var request = MatchRequest()
         if let sort, !sort.isKeyOrder {
@@ -48,28 +50,36 @@ final class MatchSearch {
         } else {
             request.order = []
             request.start = start
+            if isSingle { request.count = Self.sortedCountMax }
         }
-        request.hint = hint
+        (request.hint, request.mayReplan) = (hint, isSingle)
         request.context = context
         (request.atLeast, request.snapshot) = (atLeast, snapshot)
         matches = try MatchScan(store, collection, filter, request)
-        if matches.isOrdered { return }
+        sortIfNeeded(context)
+    }
+
+    private func sortIfNeeded(_ context: WorkContext) {
+        guard !matches.isOrdered, !isSorting else { return }
+        isSorting = true
         if let sort, !sort.isKeyOrder {
             sorted = ExternalSort(sort, computing: filter.availableFields, capacity: Self.sortedCountMax, context)
         } else {
-            keys = SortedKeys(behind: lastKey)
+            keys = SortedKeys(behind: start?.key ?? [])
         }
     }
 
-    /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time is up (`paused`), or all
-    /// documents were searched (`done`).
     var scan: (plan: QueryPlan, scannedCount: Int) { (matches.plan, matches.scannedCount) }
 
+    /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time is up (`paused`), or all
+    /// documents were searched (`done`).
     func find(_ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ context: WorkContext)
         throws(DocumentError) -> StepOutcome
     {
         // Every step reads the clock at least once, so that a search in many short steps cannot run past its deadline.
         if try clock.look(context) { return .paused }
+        matches.reconsider()
+        sortIfNeeded(context)
         if keys != nil { return try findSorted(found, countMax: countMax, byteCountMax: byteCountMax, &clock, context) }
         let outcome = try matches.each(&clock, context) { (view) throws(DocumentError) in
             if sorted != nil {

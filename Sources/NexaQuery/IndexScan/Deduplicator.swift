@@ -23,7 +23,7 @@ final class Deduplicator {
     /// Removes the known duplicates. Returns how many entries at the end need `isRepeated`.
     func filter(_ batch: inout IndexBatch) -> Int {
         var doubtfulCount = 0
-        batch.filter { key in
+        batch.filter { _, key, _ in
             let insertion = seen.insert(key, countMax: isFull ? 0 : Self.countMax)
             if insertion == .full { (isFull, doubtfulCount) = (true, doubtfulCount + 1) }
             return insertion != .present

@@ -53,7 +53,8 @@ struct EntryCursor {
         for _ in 0..<32 where batch.count < end && rejectedCount < rejectedEnd && !isAtEnd {
             let (start, isTie) = (batch.count, ties != nil)
             try read(countMax: end - start, source) { [isPrimary = run.path.index.index == nil] key, value in
-                isPrimary ? batch.append(document: key) : batch.append(key, value, in: source.collection)
+                if isPrimary { batch.append(document: key) }
+                return isPrimary || batch.append(key, value, in: source.collection)
             }
             guard !isTie, let fieldCount = run.path.order.tieFieldCount, batch.count > start else { continue }
             try deferTies(of: &batch, from: start, fieldCount)

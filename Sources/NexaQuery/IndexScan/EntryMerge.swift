@@ -54,7 +54,7 @@ final class EntryMerge {
                 continue
             }
             guard let first = heap.first else { return }
-            batch.append(from: first.batch, run: first.position)
+            batch.append(document: first.batch.documentKey, values: first.batch.values, run: first.position)
             first.batch.pass()
             if first.batch.isEmpty {
                 heap.swapAt(0, heap.count - 1)

@@ -35,6 +35,9 @@ package struct IndexBatch: ~Copyable {
 
     var run: Int { entries[place].run }
 
+    var nextValues: UnsafeRawBufferPointer { bytes(entries[place + 1].values) }
+    var nextRun: Int { entries[place + 1].run }
+    var lastDocumentKey: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].document) }
     var lastValues: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].values) }
 
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
@@ -65,16 +68,9 @@ package struct IndexBatch: ~Copyable {
         return true
     }
 
-    /// Adds an entry of the primary index, which has no values.
-    mutating func append(document key: UnsafeRawBufferPointer) -> Bool {
-        let start = arena.append(key)
-        entries.append(Entry(document: start..<arena.byteCount, values: 0..<0))
-        return true
-    }
-
-    /// Adds the current entry of the batch of a run.
-    mutating func append(from other: borrowing IndexBatch, run: Int) {
-        let (start, end) = (arena.append(other.documentKey), arena.append(other.values))
+    /// Adds an entry by the engine's key of its document. Those of the primary index have no values.
+    mutating func append(document key: UnsafeRawBufferPointer, values: UnsafeRawBufferPointer = .none, run: Int = 0) {
+        let (start, end) = (arena.append(key), arena.append(values))
         entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: run))
     }
 
@@ -90,10 +86,13 @@ package struct IndexBatch: ~Copyable {
         entries.removeSubrange(place + 1..<end)
     }
 
-    /// Keeps the entries for whose document's key `isKept` returns true, and calls it in their order.
-    mutating func filter(_ isKept: (UnsafeRawBufferPointer) -> Bool) {
+    /// Keeps the entries for which `isKept` returns true, and calls it in their order.
+    mutating func filter<Failure: Error>(
+        _ isKept: (_ values: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ run: Int) throws(Failure) -> Bool
+    ) throws(Failure) {
         var end = place
-        for position in place..<entries.count where isKept(bytes(entries[position].document)) {
+        for position in place..<entries.count
+        where try isKept(bytes(entries[position].values), bytes(entries[position].document), entries[position].run) {
             entries[end] = entries[position]
             end += 1
         }

@@ -6,66 +6,38 @@ import NexaSystem
 import NexaTable
 import NexaWire
 
-/// The documents that the entries of some runs lead to, at one snapshot, each once. The runs are read
-/// one after the other, or merged in their common order. Confined to one thread at a time.
+/// The documents that an `EntryStream` leads to, at one snapshot. Confined to one thread at a time.
 package final class IndexScan: DocumentSource, SourceDocuments {
-    /// An incremental sort: the entries are sorted by a prefix of the order, so the scan can end with
-    /// the ties of the last match that is needed.
-    struct TieLimit {
-        let order: MatchOrder
-        let fieldCount: Int
-        var remainingCount: Int
-        /// The sort key of the last match that is needed or, until then, that of the page's start,
-        /// whose ties may belong to earlier pages and do not count.
-        var sortKey: [UInt8]
-    }
-
     let snapshot: Snapshot
-    let runs: [IndexRun]
     private let engine: Engine
-    private let source: EntrySource
+    private let reader: Reader
     /// No more documents are read ahead until it is known that some of these do not match.
     private let wantedCount: Int
 
-    private var run = 0
-    private var cursor: EntryCursor
-    private let merge: EntryMerge?
-    private let deduplicator: Deduplicator?
-    private let top: TopEntries?
-    private var tieLimit: TieLimit?
-    private var sortKey: [UInt8] = []
+    private var entries: EntryStream
     private var isAtEnd = false
-
     /// The entries that were read ahead.
     private var batch = IndexBatch()
-    private var batchCountMax: Int
-    /// How many entries at the end of the batch may be duplicates.
-    private var doubtfulCount = 0
     /// How many of the next documents `prepare` has prepared; at 0 it runs again.
     private var preparedCount = 0
     private var neighbours = NeighbourDocuments()
     private var scattered = MultiGet()
     private var document: StoredValue?
-    /// Entries of batches that the scan has reached, and entries that it has dropped.
+    /// The entries of batches that the scan has reached.
     private var reachedCount = 0
-    private var droppedCount = 0
     private var workByteCount = 0
 
+    var runs: [IndexRun] { entries.runs }
     /// Index entries that were examined.
-    var entryCount: Int { reachedCount + droppedCount + (merge.map { $0.rejectedCount + $0.headCount } ?? cursor.rejectedCount) }
+    var entryCount: Int { reachedCount + entries.unreturnedCount }
+    /// Documents that were read beside those that the scan has returned.
+    var scannedCount: Int { entries.scannedCount }
     /// A document may have several entries.
-    package var mayRepeat: Bool { deduplicator != nil }
+    package var mayRepeat: Bool { entries.deduplicator != nil }
 
-    /// From here on only the scan uses the reader. `runs` is not empty. `count`: how many documents
-    /// are wanted; nil: all.
-    init(
-        _ engine: Engine, _ snapshot: Snapshot, _ source: EntrySource, _ runs: [IndexRun], merge: EntryMerge?,
-        _ deduplicator: Deduplicator?, _ top: TopEntries?, _ tieLimit: TieLimit?, count: Int?
-    ) {
-        (self.engine, self.snapshot, self.source, self.runs) = (engine, snapshot, source, runs)
-        (self.merge, self.deduplicator, self.tieLimit, cursor) = (merge, deduplicator, tieLimit, EntryCursor(runs[0]))
-        (self.top, wantedCount) = (top, count ?? .max)
-        batchCountMax = runs[0].path.groupFieldCount > 0 ? 1 : max(1, min(wantedCount, IndexBatch.countMax))
+    /// From here on only the scan uses the reader. `count`: how many documents are wanted; nil: all.
+    init(_ entries: EntryStream, _ data: IndexStatistics, count: Int?) {
+        (self.entries, engine, snapshot, reader, wantedCount) = (entries, data.engine, data.snapshot, data.reader, count ?? .max)
     }
 
     // MARK: Documents
@@ -97,8 +69,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     }
 
     @inline(__always)
-    func noteMatch() {
-        if tieLimit != nil { countTowardLimit() } else if cursor.run.path.groupFieldCount > 0 { skipGroup() }
+    func noteMatch() throws(DocumentError) {
+        if entries.observesMatches, try entries.noteMatch(&batch) { preparedCount = 0 }
     }
 
     /// Fetches the document of the next entry. It may only move on without finding one, so that the
@@ -107,20 +79,18 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         document = nil
         if batch.isEmpty { try fill() }
         if batch.isEmpty { return }
-        if tieLimit?.remainingCount == 0, !isTie() {
-            isAtEnd = true
-            return
-        }
         reachedCount += 1
         do throws(StorageError) {
             if preparedCount == 0 { try prepare() }
             preparedCount -= 1
             document = try fetch()
         } catch { throw DocumentError(error) }
-        guard batch.count <= doubtfulCount, let deduplicator, let view = DocumentView(key: .none, value: value, lsn: 0) else {
+        guard batch.count <= entries.doubtfulCount, let deduplicator = entries.deduplicator,
+            let view = DocumentView(key: .none, value: value, lsn: 0)
+        else {
             return
         }
-        if try deduplicator.isRepeated(view.bytes, at: batch, runs[...currentRun]) { document = nil }
+        if try deduplicator.isRepeated(view.bytes, at: batch, entries.runs(through: batch)) { document = nil }
         workByteCount += exchange(&deduplicator.workByteCount, with: 0)
     }
 
@@ -132,7 +102,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
             preparedCount = 1
             return
         }
-        preparedCount = try neighbours.read(batch, source.reader, at: snapshot.lsn) { loadBlocks() }
+        preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn) { loadBlocks() }
         guard preparedCount == 0 else { return }
         preparedCount = min(batch.count, MultiGet.countMax, missingCount)
         if preparedCount > 1 { batch.lookUp(preparedCount, in: engine, at: snapshot.lsn, into: &scattered) }
@@ -151,7 +121,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         }
         let key = batch.documentKey
         if let document = neighbours.next(key) { return document }
-        return try source.reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn) { loadBlocks() }
+        return try reader.get(key, hash: DocumentWorker.hash(key), at: snapshot.lsn) { loadBlocks() }
     }
 
     /// The current document has to wait for the disk: reads the wanted ones of the batch with it.
@@ -159,87 +129,23 @@ package final class IndexScan: DocumentSource, SourceDocuments {
 
     // MARK: Entries
 
-    private var currentRun: Int { merge == nil ? run : batch.run }
-    private var areRunsAtEnd: Bool { merge?.isAtEnd ?? (cursor.isAtEnd && run == runs.count - 1) }
-    private var hasUnreadEntries: Bool { !(top?.isAtEnd ?? areRunsAtEnd) }
-
-    /// Replaces the batch by the next entries, of which there may be none before the end.
     private func fill() throws(DocumentError) {
-        batch.removeAll()
         preparedCount = 0
-        guard beginRun() else { return }
-        if top?.isFinished != true { try readEntries() }
-        guard let top else { return }
-        while !batch.isEmpty, !top.isFinished {
-            try top.offer(batch, runs[currentRun])
-            batch.pass()
-            droppedCount += 1
-        }
-        batch.removeAll()
-        if areRunsAtEnd { top.finish() }
-        if top.isFinished { top.fill(&batch) }
-        // They are counted again when the scan reaches them.
-        droppedCount -= batch.count
-        workByteCount += 32 << 10
-    }
-
-    private func readEntries() throws(DocumentError) {
-        let before = entryCount
-        do throws(StorageError) {
-            if let merge {
-                try merge.fill(&batch, countMax: batchCountMax, source)
-            } else {
-                try cursor.fill(&batch, countMax: batchCountMax, source)
-            }
-        } catch { throw DocumentError(error) }
-        batchCountMax = min(2 * batchCountMax, IndexBatch.countMax)
-        if let deduplicator {
-            droppedCount += batch.count
-            doubtfulCount = deduplicator.filter(&batch)
-            droppedCount -= batch.count
-        }
-        workByteCount += batch.isEmpty ? 32 << 10 : 1024 * max(0, entryCount - before)
-    }
-
-    /// Moves to the next run if the current one has ended. False at the end of the scan.
-    private func beginRun() -> Bool {
-        isAtEnd = !hasUnreadEntries
-        guard !isAtEnd, merge == nil, cursor.isAtEnd, run + 1 < runs.count else { return !isAtEnd }
-        droppedCount += cursor.rejectedCount
-        run += 1
-        cursor = EntryCursor(runs[run])
-        return true
+        isAtEnd = entries.isAtEnd
+        if isAtEnd { return batch.removeAll() }
+        let before = entries.unreturnedCount
+        try entries.fill(&batch)
+        workByteCount += batch.isEmpty ? 32 << 10 : 1024 * max(0, entries.unreturnedCount - before)
     }
 
     /// Before the first document: reads the first batch, and returns whether all entries are in it.
     func isWithinOneBatch() throws(DocumentError) -> Bool {
         if batch.isEmpty, entryCount == 0 { try fill() }
-        return !hasUnreadEntries
+        return entries.isAtEnd
     }
 
     /// Entries that were read ahead.
     var bufferedCount: Int { batch.count }
-
-    /// Whether the current entry has the limit's sort key.
-    private func isTie() -> Bool {
-        sortKey.removeAll(keepingCapacity: true)
-        runs[currentRun].appendSortKey(batch.values, tieLimit!.order, fields: 0..<tieLimit!.fieldCount, to: &sortKey)
-        return sortKey == tieLimit!.sortKey
-    }
-
-    private func countTowardLimit() {
-        guard tieLimit!.remainingCount > 0, !isTie() else { return }
-        tieLimit!.remainingCount -= 1
-        if tieLimit!.remainingCount == 0 { tieLimit!.sortKey = sortKey }
-    }
-
-    /// A skip scan: the current document is the first match of its group, so the others are not needed.
-    private func skipGroup() {
-        guard let group = cursor.run.skippedGroup(of: batch.values) else { return }
-        cursor.skip(group)
-        batch.removeNext(beginningWith: group.lower.dropFirst(IndexEntry.prefixByteCount))
-        (preparedCount, batchCountMax) = (0, 1)
-    }
 
     // MARK: Entries alone
 
@@ -248,8 +154,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     func pass(_ count: inout Int, countMax: Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd, count < countMax {
             if try clock.isTimeUp(after: takeWork(), context) { return false }
-            if batch.count > doubtfulCount {
-                let passedCount = min(batch.count - doubtfulCount, countMax - count)
+            if batch.count > entries.doubtfulCount {
+                let passedCount = min(batch.count - entries.doubtfulCount, countMax - count)
                 batch.pass(passedCount)
                 (count, reachedCount) = (count + passedCount, reachedCount + passedCount)
             } else if !batch.isEmpty {
@@ -257,14 +163,11 @@ package final class IndexScan: DocumentSource, SourceDocuments {
                 try load()
                 if document.take() != nil { count += 1 }
                 batch.pass()
-            } else if deduplicator != nil || merge != nil || top != nil || cursor.run.path.order.tieFieldCount != nil {
-                try fill()
-            } else if beginRun() {
-                do throws(StorageError) {
-                    let passedCount = try cursor.pass(countMax: min(countMax - count, 512), source)
-                    (count, reachedCount) = (count + passedCount, reachedCount + passedCount)
-                } catch { throw DocumentError(error) }
+            } else if !entries.isAtEnd, let passedCount = try entries.pass(countMax: min(countMax - count, 512)) {
+                (count, reachedCount) = (count + passedCount, reachedCount + passedCount)
                 workByteCount += 32 << 10
+            } else {
+                try fill()
             }
         }
         return true
@@ -289,11 +192,10 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     package func park() {
         // `load` counts its entry again.
         if document.take() != nil { reachedCount -= 1 }
-        cursor.park()
-        merge?.park()
+        entries.park()
         neighbours.removeAll()
         scattered.removeAll()
         preparedCount = 0
-        source.reader.release()
+        reader.release()
     }
 }

@@ -2,14 +2,16 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
 
-/// A top-k sort of index entries that are all matches and hold all fields of the order, so that only
-/// the documents that are returned are fetched (late materialization).
+/// The first k matches of a scan by what their index entries hold of the order. The k-th is a cutoff:
+/// entries after it are not fetched, and presorted ones end the scan (an incremental sort).
 ///
 /// It collects up to twice the entries that it needs, then sorts and truncates them. The entries of
 /// one document are equal here, so that also removes duplicates.
 final class TopEntries {
+    enum Verdict { case needed, unneeded, last }
+
     /// The largest k.
-    static let countMax = 1_024
+    static let countMax = 16_384
 
     private struct Entry {
         var sortKey: Range<Int>
@@ -17,66 +19,90 @@ final class TopEntries {
         var document: Range<Int>
     }
 
-    private let order: MatchOrder
-    private let presortedCount: Int
-    private let count: Int
+    let order: MatchOrder
+    /// The entries come sorted by this many fields of the order, and hold `fieldCount`.
+    let presortedCount: Int
+    let fieldCount: Int
+    let count: Int
+    /// Every entry is a match, so none is fetched until the first k are known (late
+    /// materialization). The entries hold the whole order.
+    let defersFetches: Bool
     /// Entries up to this one belong to earlier pages.
-    private let start: (sortKey: [UInt8], document: [UInt8])?
+    let start: (sortKey: [UInt8], document: [UInt8])?
     private var arena = ByteArena()
     private var entries: ContiguousArray<Entry> = []
     private var memory: MemoryReservation
+    /// Of the entry that was judged last.
     private var sortKey: [UInt8] = []
-    private var truncatedAt: Int
-    /// The first `count` entries are sorted, and no later one is needed.
-    private var hasCutoff = false
+    /// The first entries are sorted, and no later one than the k-th is needed.
+    private var sortedCount = 0
+    private var judgedCount = 0
     private var returnedCount = 0
     private(set) var isFinished = false
 
-    var isAtEnd: Bool { isFinished && returnedCount == entries.count }
+    var isAtEnd: Bool { isFinished && (!defersFetches || returnedCount == entries.count) }
+    /// The engine's key of the k-th match so far, and its sort key.
+    var cutoff: (sortKey: UnsafeRawBufferPointer, document: UnsafeRawBufferPointer)? {
+        sortedCount == count ? (bytes(entries[count - 1].sortKey), bytes(entries[count - 1].document)) : nil
+    }
 
-    /// Entries are offered in the order of their first `presortedCount` fields.
     init(
-        _ order: MatchOrder, presortedCount: Int, count: Int, after start: (sortKey: [UInt8], document: [UInt8])?,
-        _ context: WorkContext
+        _ order: MatchOrder, presortedCount: Int, fieldCount: Int, count: Int, defersFetches: Bool,
+        after start: (sortKey: [UInt8], document: [UInt8])?, _ context: WorkContext
     ) {
-        (self.order, self.presortedCount, self.count, self.start, truncatedAt) = (order, presortedCount, count, start, count)
+        (self.order, self.presortedCount, self.fieldCount, self.count) = (order, presortedCount, fieldCount, count)
+        (self.defersFetches, self.start) = (defersFetches, start)
         memory = MemoryReservation(context, for: "The sort")
     }
 
-    /// Takes the current entry of `batch`. Finishes the sort if no later entry can be needed.
-    func offer(_ batch: borrowing IndexBatch, _ run: IndexRun) throws(DocumentError) {
+    /// `last`: neither this entry nor a later one is needed.
+    func judge(_ values: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ run: IndexRun) -> Verdict {
+        judgedCount += 1
         sortKey.removeAll(keepingCapacity: true)
-        run.appendSortKey(batch.values, order, fields: 0..<presortedCount, to: &sortKey)
-        if hasCutoff, !bytes(entries[count - 1].sortKey).starts(with: sortKey) { return finish() }
-        run.appendSortKey(batch.values, order, fields: presortedCount..<order.fields.count, to: &sortKey)
-        let isKept = sortKey.withUnsafeBytes { key in
-            let isAfterStart = start.map { start in
-                start.sortKey.withUnsafeBytes { first in
-                    start.document.withUnsafeBytes { compare(key, batch.documentKey, first, $0) > 0 }
-                }
-            }
-            guard hasCutoff else { return isAfterStart ?? true }
-            return isAfterStart ?? true
-                && compare(key, batch.documentKey, bytes(entries[count - 1].sortKey), bytes(entries[count - 1].document)) < 0
-        }
-        guard isKept else { return }
-        // A small sort needs no reservation. The arena exists twice while it is truncated.
-        if arena.byteCount > 32 << 10 { try memory.grow(to: 2 * arena.byteCount) }
-        let (first, second) = (sortKey.withUnsafeBytes { arena.append($0) }, arena.append(batch.documentKey))
-        entries.append(Entry(sortKey: first..<second, document: second..<arena.byteCount))
-        if entries.count >= truncatedAt { truncate() }
+        run.appendSortKey(values, order, fields: 0..<presortedCount, to: &sortKey)
+        if cutoff?.sortKey.starts(with: sortKey) == false { return .last }
+        run.appendSortKey(values, order, fields: presortedCount..<fieldCount, to: &sortKey)
+        if compareToStart(document) < (isTotal ? 1 : 0) { return .unneeded }
+        guard let cutoff else { return .needed }
+        return sortKey.withUnsafeBytes { compare($0, document, cutoff.sortKey, cutoff.document, byKey: isTotal) } > 0
+            ? .unneeded : .needed
     }
 
+    /// Adds the entry that was judged last, which is needed and a match.
+    func add(_ document: UnsafeRawBufferPointer) throws(DocumentError) {
+        // A tie of the start may belong to an earlier page.
+        guard compareToStart(document) > 0 else { return }
+        // A small sort needs no reservation. The arena exists twice while it is truncated.
+        if arena.byteCount > 32 << 10 { try memory.grow(to: 2 * (arena.byteCount + entries.count * MemoryLayout<Entry>.stride)) }
+        let (first, second) = (sortKey.withUnsafeBytes { arena.append($0) }, arena.append(document))
+        entries.append(Entry(sortKey: first..<second, document: second..<arena.byteCount))
+        if entries.count >= sortedCount + (sortedCount == 0 ? count : max(count, 32)) { truncate() }
+    }
+
+    /// Updates the cutoff if that costs no more than the entries since the last time did.
+    func refresh() { if entries.count > sortedCount, entries.count >= count, judgedCount >= count { truncate() } }
+
     func finish() {
-        if !isFinished { truncate() }
+        if !isFinished, defersFetches { truncate() }
         isFinished = true
     }
 
     /// Once finished: appends the next entries, without their values.
     func fill(_ batch: inout IndexBatch) {
         while batch.count < IndexBatch.countMax, returnedCount < entries.count {
-            _ = batch.append(document: bytes(entries[returnedCount].document))
+            batch.append(document: bytes(entries[returnedCount].document))
             returnedCount += 1
+        }
+    }
+
+    private var isTotal: Bool { fieldCount == order.fields.count }
+
+    private func compareToStart(_ document: UnsafeRawBufferPointer) -> Int {
+        guard let start else { return 1 }
+        return sortKey.withUnsafeBytes { key in
+            start.sortKey.withUnsafeBytes { first in
+                start.document.withUnsafeBytes { compare(key, document, first, $0, byKey: isTotal) }
+            }
         }
     }
 
@@ -91,20 +117,20 @@ final class TopEntries {
             entries.append(Entry(sortKey: first..<second, document: second..<kept.byteCount))
         }
         arena = kept
-        (hasCutoff, truncatedAt) = (entries.count == count, entries.count + max(count, 32))
+        (sortedCount, judgedCount) = (entries.count, 0)
     }
 
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
 
     private func compare(_ left: Entry, _ right: Entry) -> Int {
-        compare(bytes(left.sortKey), bytes(left.document), bytes(right.sortKey), bytes(right.document))
+        compare(bytes(left.sortKey), bytes(left.document), bytes(right.sortKey), bytes(right.document), byKey: true)
     }
 
     private func compare(
         _ key: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ otherKey: UnsafeRawBufferPointer,
-        _ otherDocument: UnsafeRawBufferPointer
+        _ otherDocument: UnsafeRawBufferPointer, byKey: Bool
     ) -> Int {
         let comparison = compareKeys(key, otherKey)
-        return comparison != 0 ? comparison : compareKeys(document, otherDocument) * (order.isKeyDescending ? -1 : 1)
+        return comparison != 0 || !byKey ? comparison : compareKeys(document, otherDocument) * (order.isKeyDescending ? -1 : 1)
     }
 }

@@ -16,7 +16,7 @@ struct IndexStatistics {
 
     let engine: Engine
     let snapshot: Snapshot
-    let reader: Reader
+    var reader: Reader
     let collection: Collection
 
     func documentCount(in range: KeyRange) throws(DocumentError) -> Int {
@@ -106,7 +106,7 @@ struct IndexStatistics {
         return scaled.scaled(by: max(1, Double(estimate) / Double(max(1, covered))))
     }
 
-    private func count(_ keys: KeyInterval) throws(StorageError) -> Int {
+    func count(_ keys: KeyInterval) throws(StorageError) -> Int {
         try engine.estimatedEntryCount(from: keys.lower, below: keys.upper, mayBlock: reader.mayBlock)
     }
 }

@@ -60,8 +60,10 @@ struct PlanRequirements: Sendable {
     var count: Int?
     /// How many of the first matches need not be read.
     var unreadCount = 0
-    /// `TopEntries` may provide the order.
-    var maySortEntries = false
+    /// `count`, if `TopEntries` may be used.
+    var topCount: Int?
+    /// An entry within exact bounds is a match.
+    var mayUseEntries = false
     /// See `MatchRequest.firstOf`.
     var firstOf: [FieldPath] = []
     var wantsLast = false
@@ -75,8 +77,10 @@ struct PlanRequirements: Sendable {
     init(_ request: MatchRequest, _ collation: Collation, _ optimizations: Optimizations, hasTTL: Bool) {
         order = request.order.map { MatchOrder($0, collation) }
         (count, distinctPath, self.optimizations) = (request.count, request.distinctPath, optimizations)
-        let mayUseEntries = !hasTTL && optimizations.contains(.indexOnlyScan)
-        maySortEntries = mayUseEntries && request.context != nil && (1...TopEntries.countMax).contains(count ?? .max)
+        mayUseEntries = !hasTTL && optimizations.contains(.indexOnlyScan)
+        if request.context != nil, (1...TopEntries.countMax).contains(count ?? .max), optimizations.contains(.incrementalSort) {
+            topCount = count
+        }
         if mayUseEntries { unreadCount = request.countsOnly ? .max : request.skipCount }
         guard count == nil, optimizations.contains(.skipScan) else { return }
         (firstOf, wantsLast) = (distinctPath.map { [$0] } ?? request.firstOf, request.wantsLast)

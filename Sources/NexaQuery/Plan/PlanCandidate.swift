@@ -21,13 +21,6 @@ struct IndexPath: Sendable {
         return path
     }
 
-    /// Whether the entries sort as their documents do.
-    func holds(_ order: MatchOrder) -> Bool {
-        order.fields.allSatisfy { key in
-            bounds.sharesCollation && !index.hasCutValues && index.field(key.path).map(bounds.scalar.contains) ?? false
-        }
-    }
-
     var runCount: Int { isSplit ? bounds.intervals.count : 1 }
 
     func runs(in collection: Collection) -> [IndexRun] {
@@ -86,6 +79,17 @@ struct PlanCandidate: Sendable {
     /// What EXPLAIN shows as the estimate.
     var readCount: Int? { isCollectionScan ? estimate?.documentCount : estimate?.entryCount }
 
+    /// The leading fields of `order` by which all entries sort as their documents do.
+    func heldCount(of order: MatchOrder) -> Int {
+        order.fields.firstIndex { key in
+            !paths.allSatisfy { path in
+                path.index.index != nil && path.bounds.sharesCollation && !path.index.hasCutValues
+                    && path.index.field(key.path).map(path.bounds.scalar.contains) ?? false
+                    && !path.index.keys.contains(where: \.isSpherical)
+            }
+        } ?? order.fields.count
+    }
+
     /// The union of `paths`, with the order that they have in common if `isOrderUsed`.
     init(_ paths: [IndexPath], _ requirements: PlanRequirements, isOrderUsed: Bool = true) {
         (self.paths, isOrdered) = (paths, requirements.order == nil)
@@ -97,12 +101,12 @@ struct PlanCandidate: Sendable {
             presortedCount = paths.reduce(.max) { min($0, $1.order.presortedCount) }
             // Without a limit all matches are sorted anyway.
             let mayEndEarly =
-                requirements.count != nil && requirements.optimizations.contains(.incrementalSort)
+                requirements.topCount != nil
                 && (runCount > 1 || paths[0].order.hasDirection)
             if !isOrdered, !mayEndEarly { presortedCount = 0 }
         }
-        if !isOrdered, requirements.maySortEntries, isExact, let order = requirements.order {
-            sortsEntries = paths.allSatisfy { $0.holds(order) }
+        if !isOrdered, requirements.topCount != nil, requirements.mayUseEntries, isExact, let order = requirements.order {
+            sortsEntries = heldCount(of: order) == order.fields.count
         }
         if isPipelined { isMerged = runCount > 1 } else { self.paths = paths.map(\.unordered) }
     }

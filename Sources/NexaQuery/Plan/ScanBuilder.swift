@@ -50,32 +50,29 @@ struct ScanBuilder {
         var runs = runs(of: candidate)
         var merge: EntryMerge?
         var top: TopEntries?
-        var tieLimit: IndexScan.TieLimit?
         if let order = requirements.order {
             let fieldCount = candidate.presortedCount
             if let start, candidate.isPipelined { for place in runs.indices { runs[place].begin(after: start, order) } }
             if candidate.isMerged { merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered) }
-            func sortKey(of start: PagePosition, fieldCount: Int) -> [UInt8] {
-                (0..<fieldCount).flatMap {
-                    start.encodedValue($0, isDescending: order.fields[$0].isDescending, candidate.paths[0].index.collation)
+            if !candidate.isOrdered, let count = requirements.topCount, let context,
+                case let heldCount = candidate.heldCount(of: order), heldCount > 0 || order.fields.isEmpty
+            {
+                let last = start.map { start in
+                    let values = (0..<heldCount).flatMap {
+                        start.encodedValue($0, isDescending: order.fields[$0].isDescending, candidate.paths[0].index.collation)
+                    }
+                    return (values, statistics.collection.keySpace.lower + start.key)
                 }
-            }
-            if candidate.sortsEntries {
-                let last = start.map {
-                    (sortKey(of: $0, fieldCount: order.fields.count), statistics.collection.keySpace.lower + $0.key)
-                }
-                top = TopEntries(order, presortedCount: fieldCount, count: requirements.count!, after: last, context!)
-            } else if !candidate.isOrdered, fieldCount > 0, let count = requirements.count {
-                tieLimit = IndexScan.TieLimit(
-                    order: order, fieldCount: fieldCount, remainingCount: max(1, count),
-                    sortKey: start.map { sortKey(of: $0, fieldCount: fieldCount) } ?? [])
+                top = TopEntries(
+                    order, presortedCount: fieldCount, fieldCount: heldCount, count: count, defersFetches: candidate.sortsEntries,
+                    after: last, context)
             }
         }
-        let source = EntrySource(reader: reader, lsn: statistics.snapshot.lsn, collection: statistics.collection)
-        return IndexScan(
-            statistics.engine, statistics.snapshot, source, runs, merge: merge,
-            candidate.mayRepeat && top == nil ? Deduplicator(context) : nil,
-            top, tieLimit, count: candidate.isPipelined ? requirements.count : nil)
+        var data = statistics
+        data.reader = reader
+        let count = candidate.isPipelined ? requirements.count : nil
+        let deduplicator = candidate.mayRepeat && !candidate.sortsEntries ? Deduplicator(context) : nil
+        return IndexScan(EntryStream(runs, data, merge: merge, deduplicator, top, count: count), data, count: count)
     }
 }
 

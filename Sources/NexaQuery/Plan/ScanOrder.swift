@@ -47,7 +47,9 @@ struct ScanOrder: Equatable, Sendable {
     /// The scan that provides the longest prefix of `order` among entries that are equal in the
     /// `constant` fields. It changes direction at most once.
     init(_ order: MatchOrder, _ index: PlannedIndex, _ bounds: IndexBounds, constant: FieldSet) {
-        guard order.fields.isEmpty || (bounds.sharesCollation && !index.hasCutValues) else { return }
+        guard
+            order.fields.isEmpty || (bounds.sharesCollation && !index.hasCutValues && !index.keys.contains(where: \.isSpherical))
+        else { return }
         var next = 0
         func skipConstants() { while next < index.keys.count, constant.contains(next) { next += 1 } }
         func repeats(from field: Int) -> Bool {

@@ -17,7 +17,7 @@ protocol DocumentSource: AnyObject {
     /// Moves `documents` to the next document.
     func advance(_ documents: Documents) throws(DocumentError)
     /// The current document is a match, which may let the source leave out later ones.
-    func noteMatch()
+    func noteMatch() throws(DocumentError)
     /// Releases the engine's memory between two steps.
     func park()
 }

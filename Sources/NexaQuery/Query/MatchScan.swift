@@ -29,8 +29,9 @@ package struct MatchScan {
     private var parallel: ParallelScan?
     /// Matches seen so far.
     package private(set) var matchedCount = 0
+    private var readCount = 0
     /// Documents that were read so far.
-    package private(set) var scannedCount = 0
+    package var scannedCount: Int { readCount + (indexScan?.scannedCount ?? 0) }
 
     init(
         _ source: Source, _ filter: CompiledFilter, _ plan: QueryPlan, _ presence: Presence?, isCountable: Bool = false
@@ -68,7 +69,7 @@ package struct MatchScan {
         guard let replanning else { return }
         if let candidate = replanning.takeAlternative() {
             let (scans, old) = (replanning.scans, plan)
-            replacedEntryCount = entryCount
+            (replacedEntryCount, readCount) = (entryCount, scannedCount)
             park()
             source = scans.source(of: candidate, scans.statistics.engine.makeReader(for: scans.statistics.snapshot))
             (plan, progress, isCountable) = (scans.plan(of: candidate), FilterProgress(), false)
@@ -181,12 +182,12 @@ package struct MatchScan {
         while true {
             if let morsel = parallel?.replayed {
                 while let record = morsel.nextRecord() {
-                    scannedCount += record.scannedCount
+                    readCount += record.scannedCount
                     matchedCount += record.matchedCount
                     if let outcome = try replay(record.bytes) { return outcome }
                     if try clock.isTimeUp(after: record.bytes.count, context) { return .paused }
                 }
-                scannedCount += morsel.scannedCount
+                readCount += morsel.scannedCount
                 matchedCount += morsel.matchedCount
                 parallel?.replayed = nil
             }
@@ -217,7 +218,7 @@ package struct MatchScan {
         nearest scan: NearScan, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
-        defer { scannedCount += scan.takeScannedCount() }
+        defer { readCount += scan.takeScannedCount() }
         return try each(in: scan, &clock, context, body)
     }
 
@@ -275,7 +276,7 @@ package struct MatchScan {
             guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {
                 return .paused
             }
-            scannedCount += 1
+            readCount += 1
             var outcome: StepOutcome?
             if isMatch, presence?.includes(view.bytes) ?? true {
                 if replanning?.admits(key) ?? true {
@@ -284,7 +285,7 @@ package struct MatchScan {
                     // Ends before `advance`, which would look up the next document for nothing.
                     if outcome == .done { return .done }
                 }
-                source.noteMatch()
+                try source.noteMatch()
             }
             try source.advance(documents)
             if let outcome { return outcome }

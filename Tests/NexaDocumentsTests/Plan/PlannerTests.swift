@@ -52,8 +52,13 @@ struct PlannerTests {
             (["a": ["$regex": "^ab"], "b": 1], "a,b", [["a": ["$regex": "^ab"]]]),
             (["a": .null], "a", [["a": .null]]),
             (["a": ["$exists": true]], "a", [["a": ["$exists": true]]]),
-            (["a": ["$exists": false]], "a", [["a": ["$exists": false]]]),
-            (["a": ["$ne": 5]], "a", [[:]]),
+            (["a": ["$exists": false]], "a", [["a": .null]]),
+            (["a.b": ["$exists": false]], "a.b", [["a.b": ["$exists": false]]]),
+            (["a": ["$ne": 5]], "a", [["a": ["$lt": 5]], ["a": ["$gt": 5]]]),
+            (["$nor": [["a": 5], ["a": 7, "b": 1]]], "a", [["a": ["$lt": 5]], ["a": ["$gt": 5]]]),
+            (
+                ["$or": [["a": 1, "b": 2], ["a": ["$gt": 5, "$lt": 7], "c": 1]]], "a", [["a": 1], ["a": ["$gt": 5, "$lt": 7]]]
+            ),
             (["$and": [["a": ["$gt": 1]], ["a": ["$lt": 3]]]], "a", [["a": ["$gt": 1, "$lt": 3]]]),
             // Two elements of an array may meet the two conditions.
             (["a": ["$gt": 1, "$lt": 3]], "a arrays", [["a": ["$gt": 1]]]),
@@ -88,7 +93,9 @@ struct PlannerTests {
         #expect(try Self.intervals(["a": 1], "a sparse") == [["a": 1]])
         #expect(try Self.intervals(["a": .null], "a sparse") == nil)
         #expect(try Self.intervals([:], "a sparse") == nil)
-        #expect(try Self.intervals(["b": 1], "a,b sparse") == nil)
+        #expect(try Self.intervals(["a": ["$exists": true]], "a sparse") == [["a": ["$exists": true]]])
+        #expect(try Self.intervals(["b": 1], "a,b sparse") == [[:]])
+        #expect(try Self.intervals(["b": .null], "a,b sparse") == nil)
     }
 
     @Test func anIndexHasTheOrderOfItsOpenFields() throws {
@@ -96,7 +103,8 @@ struct PlannerTests {
             (["a"], [:], "a", true), (["-a"], [:], "a", true), (["-a"], [:], "-a", true), (["b"], [:], "a", false),
             (["a"], [:], "a,b", false), (["a", "b"], [:], "a,b", true), (["a", "-b"], [:], "a,b", false),
             (["-a", "-b"], [:], "a,b", true), (["b"], ["a": 1], "a,b", true), (["a", "b"], ["a": 1], "a,b", true),
-            (["b"], ["a": ["$gt": 1]], "a,b", false), (["b"], ["a": ["$in": [1, 2]]], "a,b", false),
+            (["b"], ["a": ["$gt": 1]], "a,b", false), (["b"], ["a": ["$in": [1, 2]]], "a,b", true),
+            (["-a", "-_id"], [:], "a", true),
             (["a", "_id"], [:], "a", true), (["a"], [:], "a arrays", false),
         ]
         for (sort, filter, index, isOrdered) in cases {

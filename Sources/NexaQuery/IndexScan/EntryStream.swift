@@ -1,0 +1,158 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+
+/// The index entries whose documents a scan has to fetch, a batch at a time.
+///
+///     runs ──► concatenate or merge ──► remove duplicates ──► top-k ──► batch
+struct EntryStream {
+    let runs: [IndexRun]
+    let source: EntrySource
+    let deduplicator: Deduplicator?
+    private let data: IndexStatistics
+    private let merge: EntryMerge?
+    private let top: TopEntries?
+    private var run = 0
+    private var cursor: EntryCursor
+    private var batchCountMax: Int
+    private var ties: TieScan?
+    /// The last entry that the run has read, while a `TieScan` runs or may start.
+    private var lastEntry: (values: [UInt8], document: [UInt8])?
+    private var mayScanTies: Bool
+    /// How many entries at the end of the batch may be duplicates.
+    private(set) var doubtfulCount = 0
+    private var droppedCount = 0
+
+    /// The entries that were examined and are in no batch.
+    var unreturnedCount: Int { droppedCount + (merge.map { $0.rejectedCount + $0.headCount } ?? cursor.rejectedCount) }
+    /// The documents that were read beside those of the batches.
+    var scannedCount: Int { ties?.scannedCount ?? 0 }
+    var isAtEnd: Bool { top?.isAtEnd ?? areRunsAtEnd }
+    /// `noteMatch` has to be called.
+    let observesMatches: Bool
+
+    private var areRunsAtEnd: Bool { merge?.isAtEnd ?? (cursor.isAtEnd && run == runs.count - 1) }
+
+    /// `runs` is not empty. `count`: how many documents are wanted; nil: all.
+    init(
+        _ runs: [IndexRun], _ data: IndexStatistics, merge: EntryMerge?, _ deduplicator: Deduplicator?, _ top: TopEntries?,
+        count: Int?
+    ) {
+        (self.runs, self.data, self.merge, self.deduplicator, self.top) = (runs, data, merge, deduplicator, top)
+        source = EntrySource(reader: data.reader, lsn: data.snapshot.lsn, collection: data.collection)
+        cursor = EntryCursor(runs[0])
+        let skipsGroups = runs[0].path.groupFieldCount > 0
+        batchCountMax = skipsGroups ? 1 : max(1, min(count ?? .max, IndexBatch.countMax))
+        observesMatches = skipsGroups || top?.defersFetches == false
+        // A transaction would come to depend on the whole range of documents.
+        mayScanTies =
+            top.map { $0.presortedCount == $0.order.fields.count && $0.presortedCount > 0 } ?? false && runs.count == 1
+            && runs[0].path.order.tieFieldCount == nil && !data.snapshot.isValidated
+    }
+
+    /// The runs up to that of the batch's current entry.
+    func runs(through batch: borrowing IndexBatch) -> ArraySlice<IndexRun> { runs[...(merge == nil ? run : batch.run)] }
+
+    /// Replaces the batch by the next entries, of which there may be none before the end.
+    mutating func fill(_ batch: inout IndexBatch) throws(DocumentError) {
+        batch.removeAll()
+        doubtfulCount = 0
+        guard let top else { return try read(&batch) }
+        if !top.isFinished {
+            top.refresh()
+            if try !readTies(&batch, top) { try read(&batch) }
+            try select(&batch, top)
+        }
+        guard top.isFinished, top.defersFetches else { return }
+        top.fill(&batch)
+        droppedCount -= batch.count
+    }
+
+    /// Passes up to `countMax` entries without a batch and returns their number; nil if it cannot.
+    mutating func pass(countMax: Int) throws(DocumentError) -> Int? {
+        guard deduplicator == nil, merge == nil, top == nil, cursor.run.path.order.tieFieldCount == nil else { return nil }
+        do { return try cursor.pass(countMax: countMax, source) } catch { throw DocumentError(error) }
+    }
+
+    /// The document of the batch's current entry is a match. Removes the entries that this makes
+    /// needless, and returns whether there were any.
+    mutating func noteMatch(_ batch: inout IndexBatch) throws(DocumentError) -> Bool {
+        let count = batch.count
+        if let top {
+            if top.judge(batch.values, batch.documentKey, runs(through: batch).last!) == .needed {
+                try top.add(batch.documentKey)
+            }
+            if count > 1, top.judge(batch.nextValues, batch.documentKey, runs[merge == nil ? run : batch.nextRun]) == .last {
+                top.finish()
+                batch.removeNext(beginningWith: [])
+            }
+        } else if let group = cursor.run.skippedGroup(of: batch.values) {
+            // The first match of its group in a skip scan.
+            cursor.skip(group)
+            batch.removeNext(beginningWith: group.lower.dropFirst(IndexEntry.prefixByteCount))
+            batchCountMax = 1
+        }
+        return batch.count < count
+    }
+
+    mutating func park() {
+        cursor.park()
+        merge?.park()
+        ties?.park()
+    }
+
+    private mutating func read(_ batch: inout IndexBatch) throws(DocumentError) {
+        if merge == nil, cursor.isAtEnd, run + 1 < runs.count {
+            droppedCount += cursor.rejectedCount
+            run += 1
+            cursor = EntryCursor(runs[run])
+        }
+        let countMax = ties == nil ? batchCountMax : TieScan.entryCountMax
+        do throws(StorageError) {
+            if let merge {
+                try merge.fill(&batch, countMax: countMax, source)
+            } else {
+                try cursor.fill(&batch, countMax: countMax, source)
+            }
+        } catch { throw DocumentError(error) }
+        batchCountMax = min(2 * batchCountMax, IndexBatch.countMax)
+        if mayScanTies || ties != nil, !batch.isEmpty { lastEntry = (Array(batch.lastValues), Array(batch.lastDocumentKey)) }
+        droppedCount += batch.count
+        if let ties { batch.filter { _, document, _ in !ties.hasPassed(document) } }
+        doubtfulCount = deduplicator?.filter(&batch) ?? 0
+        droppedCount -= batch.count
+    }
+
+    /// Gives a `TieScan` its turn; false if it is that of the index.
+    private mutating func readTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) -> Bool {
+        guard let lastEntry else { return false }
+        if mayScanTies, top.cutoff != nil, batchCountMax > min(4 * top.count, IndexBatch.countMax - 1) {
+            mayScanTies = false
+            ties = try lastEntry.values.span.withUnsafeBytes { values throws(DocumentError) in
+                try TieScan(runs[0], top, lastValues: values, data)
+            }
+        }
+        guard let ties else { return false }
+        defer { ties.hasTurn.toggle() }
+        if ties.hasTurn, try !ties.fill(&batch, after: lastEntry) { top.finish() }
+        return ties.hasTurn
+    }
+
+    /// Removes the entries after the cutoff, and those whose fetch is deferred.
+    private mutating func select(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
+        var (isOver, position, dropped, doubtful) = (false, batch.count, 0, 0)
+        try batch.filter { [runs, run, isMerged = merge != nil, doubtfulCount] values, document, itsRun throws(DocumentError) in
+            defer { position -= 1 }
+            if isOver { return false }
+            let verdict = top.judge(values, document, runs[isMerged ? itsRun : run])
+            isOver = verdict == .last
+            if verdict == .needed, top.defersFetches { try top.add(document) }
+            let isKept = verdict == .needed && !top.defersFetches
+            if !isKept { dropped += 1 } else if position <= doubtfulCount { doubtful += 1 }
+            return isKept
+        }
+        (droppedCount, doubtfulCount) = (droppedCount + dropped, doubtful)
+        if isOver || areRunsAtEnd { top.finish() }
+    }
+}
