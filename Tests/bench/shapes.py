@@ -56,7 +56,8 @@ class Nexa:
 
     def create_indexes(self, collection: str, indexes: list[dict]) -> None:
         for index in indexes:
-            Requests(self.link).ask(wire.CREATE_INDEX, collection=collection, **index)
+            if (built := Requests(self.link).ask(wire.CREATE_INDEX, collection=collection, **index))["state"] != "ready":
+                raise OSError(f"the node returned {built}")
 
     def encode(self, collection: str, operation: dict, **more: object) -> bytes:
         kind, fields = work.request(operation)

@@ -189,6 +189,15 @@ def counters(session: Requests) -> Counter:
     return totals
 
 
+@functools.cache
+def counts_joins(link: wire.Wire) -> bool:
+    """Whether EXPLAIN's totals include the keys and documents that a `$lookup` reads."""
+    load(Requests(link), {"probe": ([{"_id": n, "a": n // 10} for n in range(1000)], [{"keys": {"a": 1}}])})
+    stages = [{"$match": {"_id": 0}}, {"$lookup": {"from": "probe", "localField": "a", "foreignField": "a", "as": "joined"}}]
+    explained = Requests(link).ask(wire.EXPLAIN, collection="probe", pipeline=stages)
+    return min(explained["documents_examined"], explained.get("keys_examined", 0)) >= 10
+
+
 def ask_nexadb(session: Requests, case: Query) -> Answer:
     """The work comes from EXPLAIN, where a count stands as a find of the ids; else from the collections' counters."""
     operation, fields = case.operation, fields_of(case.operation)
@@ -199,7 +208,8 @@ def ask_nexadb(session: Requests, case: Query) -> Answer:
         if "documents_examined" in explained:
             work = explained["documents_examined"] + explained.get("keys_examined", 0)
             plan = {name: value for name, value in explained.items() if name in ("plan", "stages", "keys_examined", "documents_examined")}
-            return Answer(digest(case, run(session, operation)), work, str(plan))
+            return Answer(digest(case, run(session, operation)), work, str(plan),
+                          "$lookup" in compare.operators(fields.get("pipeline")) and not counts_joins(session.link))
     before, result = counters(session), run(session, operation)
 
     def counted() -> Counter | None:
@@ -256,7 +266,7 @@ def report(results: list[Outcome], example_count: int = 1) -> str:
             lines.append(f"{len(members):5} of {totals[shape]:5} {title}: {shape}")
             lines += [each.describe() for each in sorted(members, key=lambda each: len(repr(each.case.operation)))[:example_count]]
     if partial := sum(each.ours.is_lower_bound and each.is_within_bound for each in results):
-        lines.append(f"{partial} cases within the bound count only the documents of their own collection, for lack of other counters")
+        lines.append(f"{partial} cases within the bound have only a lower bound of their work: the node does not count their keys or joins")
     return "\n".join([*lines, f"{len(results)} cases: {share(results):.2%} within the bound, {len(differing(results))} with another result"])
 
 
