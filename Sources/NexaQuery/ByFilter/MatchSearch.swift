@@ -71,8 +71,8 @@ final class MatchSearch {
 
     var scan: (plan: QueryPlan, scannedCount: Int) { (matches.plan, matches.scannedCount) }
 
-    /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time is up (`paused`), or all
-    /// documents were searched (`done`).
+    /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time
+    /// is up (`paused`), or all documents were searched (`done`).
     func find(_ found: FoundKeys, countMax: Int, byteCountMax: Int, _ clock: inout StepClock, _ context: WorkContext)
         throws(DocumentError) -> StepOutcome
     {

@@ -17,8 +17,8 @@ struct EntrySource {
 /// Reads the entries of an `IndexRun` in its order, a batch at a time.
 ///
 /// The position is the unread part of the current interval; the iterator is only a cache of it. An
-/// entry that violates a residual bound makes the cursor seek to the next one that could pass, as in
-/// the multi-dimensional access method (Leslie et al., VLDB 1995).
+/// entry that violates a residual bound makes the cursor seek to the next one that could pass, as
+/// in the multi-dimensional access method (Leslie et al., VLDB 1995).
 struct EntryCursor {
     let run: IndexRun
     /// The entries that were read and lay outside the bounds.

@@ -68,7 +68,8 @@ package struct IndexBatch: ~Copyable {
         return true
     }
 
-    /// Adds an entry by the engine's key of its document. Those of the primary index have no values.
+    /// Adds an entry by the engine's key of its document. Those of the primary index have no
+    /// values.
     mutating func append(document key: UnsafeRawBufferPointer, values: UnsafeRawBufferPointer = .none, run: Int = 0) {
         let (start, end) = (arena.append(key), arena.append(values))
         entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: run))
@@ -99,8 +100,8 @@ package struct IndexBatch: ~Copyable {
         entries.removeSubrange(end...)
     }
 
-    /// From `start` on, reverses each group of entries that are equal in the first `length` bytes of
-    /// their values.
+    /// From `start` on, reverses each group of entries that are equal in the first `length` bytes
+    /// of their values.
     mutating func reverseTies(from start: Int, _ length: (UnsafeRawBufferPointer) -> Int) {
         var first = place + start
         while first < entries.count {

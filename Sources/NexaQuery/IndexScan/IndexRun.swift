@@ -50,8 +50,8 @@ struct IndexRun {
         group(values.prefix(path.index.byteCount(of: fieldCount, in: values)))
     }
 
-    /// In a skip scan, the entries that need not be read after a match with these values. A null may
-    /// stand for a missing field, which callers tell apart, so such groups are read whole.
+    /// In a skip scan, the entries that need not be read after a match with these values. A null
+    /// may stand for a missing field, which callers tell apart, so such groups are read whole.
     func skippedGroup(of values: UnsafeRawBufferPointer) -> KeyInterval? {
         for field in 0..<path.groupFieldCount
         where path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue {
@@ -104,8 +104,8 @@ struct IndexRun {
 
     // MARK: Pages
 
-    /// Excludes the entries up to `start` in `order`. If the scan provides only a prefix of the order,
-    /// those that equal `start` in that prefix are kept.
+    /// Excludes the entries up to `start` in `order`. If the scan provides only a prefix of the
+    /// order, those that equal `start` in that prefix are kept.
     mutating func begin(after start: PagePosition, _ order: MatchOrder) {
         // The key range covers the order of keys.
         guard !order.fields.isEmpty, !intervals.isEmpty else { return }
@@ -167,8 +167,8 @@ extension KeyRange {
 }
 
 extension PagePosition {
-    /// A sort value as an index stores it. An empty array sorts below all values, as does a path that
-    /// leads nowhere.
+    /// A sort value as an index stores it. An empty array sorts below all values, as does a path
+    /// that leads nowhere.
     func encodedValue(_ place: Int, isDescending: Bool, _ collation: Collation) -> [UInt8] {
         guard let range = values[place] else { return [UInt8(NEXA_ORDER_NOWHERE.rawValue) ^ (isDescending ? 0xFF : 0)] }
         return bytes[range].withUnsafeBytes { EncodedValue($0, isDescending: isDescending, collation).bytes }

@@ -35,7 +35,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// A document may have several entries.
     package var mayRepeat: Bool { entries.deduplicator != nil }
 
-    /// From here on only the scan uses the reader. `count`: how many documents are wanted; nil: all.
+    /// From here on only the scan uses the reader. `count`: how many documents are wanted; nil:
+    /// all.
     init(_ entries: EntryStream, _ data: IndexStatistics, count: Int?) {
         (self.entries, engine, snapshot, reader, wantedCount) = (entries, data.engine, data.snapshot, data.reader, count ?? .max)
     }
@@ -149,8 +150,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
 
     // MARK: Entries alone
 
-    /// An index-only scan: passes documents without fetching them, until `count` is `countMax` or the
-    /// scan ends. False: time is up.
+    /// An index-only scan: passes documents without fetching them, until `count` is `countMax` or
+    /// the scan ends. False: time is up.
     func pass(_ count: inout Int, countMax: Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd, count < countMax {
             if try clock.isTimeUp(after: takeWork(), context) { return false }
@@ -173,8 +174,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         return true
     }
 
-    /// Calls `body` with the key of each entry's document, which is not read, until it has been called
-    /// `countMax` times in all. A key may occur again. False: time is up.
+    /// Calls `body` with the key of each entry's document, which is not read, until it has been
+    /// called `countMax` times in all. A key may occur again. False: time is up.
     package func forEachKey(
         countMax: Int, _ clock: inout StepClock, _ context: WorkContext, _ body: (UnsafeRawBufferPointer) -> Void
     ) throws(DocumentError) -> Bool {

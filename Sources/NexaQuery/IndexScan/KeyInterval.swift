@@ -63,7 +63,8 @@ extension ValueCut {
 // MARK: The primary index
 
 extension KeyInterval {
-    /// The types of ids, and the document keys of each. Those of integers lie among those of strings.
+    /// The types of ids, and the document keys of each. Those of integers lie among those of
+    /// strings.
     private static let idTypes: [(values: ValueRange, keys: KeyInterval)] = {
         let (strings, integers) = (ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING), DocumentKey.integerBounds)
         return [

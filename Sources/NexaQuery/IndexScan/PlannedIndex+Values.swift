@@ -31,7 +31,8 @@ extension PlannedIndex {
     }
 }
 
-/// Recurses as deep as the value nests, which documents bound. Damaged bytes end at or past the end.
+/// Recurses as deep as the value nests, which documents bound. Damaged bytes end at or past the
+/// end.
 private func skipValue(_ bytes: UnsafeRawBufferPointer, _ mask: UInt8, _ position: inout Int) {
     func next() -> UInt8? {
         defer { position += 1 }

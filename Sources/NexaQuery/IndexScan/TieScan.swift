@@ -6,9 +6,9 @@ import NexaSystem
 /// Finds the first ties of a sort's cutoff by scanning the collection in key order.
 ///
 /// Ties are ordered by key, but an index with further fields has them in another order, so all of
-/// them would have to be read. If they are a large part of the collection, this scan meets the first
-/// ones much sooner. It takes turns with the index scan, since the ties may all have late keys, and
-/// each leaves out what the other has covered. The first to finish ends both.
+/// them would have to be read. If they are a large part of the collection, this scan meets the
+/// first ones much sooner. It takes turns with the index scan, since the ties may all have late
+/// keys, and each leaves out what the other has covered. The first to finish ends both.
 final class TieScan {
     /// The index entries of one turn, after `documentCountMax` documents.
     static let entryCountMax = 16
@@ -24,8 +24,8 @@ final class TieScan {
     private(set) var scannedCount = 0
     var hasTurn = true
 
-    /// Nil unless that is expected to pay. `lastValues`: those of the last entry that the run has read,
-    /// which is a tie of the cutoff.
+    /// Nil unless that is expected to pay. `lastValues`: those of the last entry that the run has
+    /// read, which is a tie of the cutoff.
     init?(_ run: IndexRun, _ top: TopEntries, lastValues: UnsafeRawBufferPointer, _ data: IndexStatistics) throws(DocumentError) {
         let fieldCount = top.order.fields.reduce(0) { max($0, run.path.index.field($1.path)! + 1) }
         let group = run.group(lastValues, fieldCount: fieldCount)
@@ -47,8 +47,8 @@ final class TieScan {
         position?.withUnsafeBytes { compareKeys(document, $0) * (top.order.isKeyDescending ? -1 : 1) <= 0 } ?? false
     }
 
-    /// Appends the entries of the next ties, except those that the run has read up to `lastEntry` (its
-    /// values and document key). False: no later document is needed.
+    /// Appends the entries of the next ties, except those that the run has read up to `lastEntry`
+    /// (its values and document key). False: no later document is needed.
     func fill(_ batch: inout IndexBatch, after lastEntry: (values: [UInt8], document: [UInt8])) throws(DocumentError) -> Bool {
         guard !hasPassed(top.cutoff!.document), let iterator = try documents.stand(), iterator.isValid else { return false }
         for _ in 0..<Self.documentCountMax where iterator.isValid && batch.count < top.count {

@@ -2,8 +2,8 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
 
-/// The first k matches of a scan by what their index entries hold of the order. The k-th is a cutoff:
-/// entries after it are not fetched, and presorted ones end the scan (an incremental sort).
+/// The first k matches of a scan by what their index entries hold of the order. The k-th is a
+/// cutoff: entries after it are not fetched, and presorted ones end the scan (an incremental sort).
 ///
 /// It collects up to twice the entries that it needs, then sorts and truncates them. The entries of
 /// one document are equal here, so that also removes duplicates.

@@ -19,8 +19,8 @@ enum CostModel {
     /// The cost if `matchCount` matches are spread evenly over the scan.
     static func expectedCost(_ candidate: PlanCandidate, matchCount: Int, _ requirements: PlanRequirements) -> Double {
         let worst = worstCost(candidate, matchCount: matchCount, requirements)
-        // Values often grow with the keys or with each other, so without an order a bounded index is
-        // the safer way to the first matches.
+        // Values often grow with the keys or with each other, so without an order a bounded index
+        // is the safer way to the first matches.
         guard candidate.isPipelined, !candidate.isDense, let count = requirements.count,
             requirements.order != nil || candidate.paths.first?.bounds.boundCount ?? 0 > 0
         else { return worst }
@@ -70,9 +70,9 @@ enum CostModel {
 
     /// Whether a running scan should give way to an alternative that costs at most `alternative`.
     ///
-    /// The remaining cost is extrapolated from the matches so far; a scan that has cost twice its worst
-    /// case is expected to cost as much again. Waiting for a quarter of the alternative's cost bounds
-    /// the loss when the matches are merely late.
+    /// The remaining cost is extrapolated from the matches so far; a scan that has cost twice its
+    /// worst case is expected to cost as much again. Waiting for a quarter of the alternative's
+    /// cost bounds the loss when the matches are merely late.
     static func shouldReplan(spent: Double, matchedCount: Int, wantedCount: Int?, worst: Double, alternative: Double) -> Bool {
         var remaining = spent > 2 * worst ? spent : worst - spent
         if let wantedCount {

@@ -7,8 +7,8 @@ import NexaSystem
 /// Answers the planner's questions about the data at one snapshot. There are no stored statistics:
 /// sizes come from the engine's tables and memtables, and from reading a few entries (index dives).
 struct IndexStatistics {
-    /// The engine's estimate is off by a part of a block for each table, so up to this number it may
-    /// stand for only a few entries.
+    /// The engine's estimate is off by a part of a block for each table, so up to this number it
+    /// may stand for only a few entries.
     static let doubtfulCountMax = 2_000
     /// The most intervals that are estimated or probed individually.
     private static let sampleCountMax = 64
@@ -41,8 +41,8 @@ struct IndexStatistics {
         return false
     }
 
-    /// Reads up to about `diveCountMax` entries where that improves the estimate. Without dives, all
-    /// entries in the intervals count as documents.
+    /// Reads up to about `diveCountMax` entries where that improves the estimate. Without dives,
+    /// all entries in the intervals count as documents.
     func estimate(_ path: IndexPath, diveCountMax: Int) throws(DocumentError) -> ScanEstimate {
         let run = IndexRun(path.unordered, collection)
         let total = run.intervals.count
@@ -73,7 +73,8 @@ struct IndexStatistics {
         return sum.scaled(by: Double(total) / Double(sampleCount))
     }
 
-    /// Runs the beginning of the scan of one interval, and extrapolates from the part that it covers.
+    /// Runs the beginning of the scan of one interval, and extrapolates from the part that it
+    /// covers.
     private func dive(_ run: IndexRun, estimate: Int, countMax: Int, _ source: EntrySource) throws(StorageError) -> ScanEstimate {
         var cursor = EntryCursor(run)
         var documentCount = 0

@@ -81,7 +81,8 @@ extension QueryPlan.IndexUse {
 }
 
 extension ValueCut {
-    /// Whether the bound stands for a value, not for the end of a type. Some values are one byte long.
+    /// Whether the bound stands for a value, not for the end of a type. Some values are one byte
+    /// long.
     fileprivate func isValue(from position: Int, isLower: Bool) -> Bool {
         bytes.count > position + 1 || isBehind == isLower
             || (bytes.count > position && UInt32(bytes[position]) == NEXA_ORDER_ZERO.rawValue)

@@ -69,7 +69,8 @@ struct Planner {
     }
 
     /// The scans of one index: for each way to bound it, as a whole and as a merge of its intervals
-    /// if that provides more of the order, and a skip scan. None if it lacks documents that may match.
+    /// if that provides more of the order, and a skip scan. None if it lacks documents that may
+    /// match.
     func scans(of index: PlannedIndex, _ filter: FilterBounds, keyRange: KeyRange? = nil) throws(DocumentError) -> [IndexPath] {
         var paths: [IndexPath] = []
         var (alternative, alternativeCount) = (0, 1)
@@ -112,8 +113,8 @@ struct Planner {
 
     // MARK: Unions
 
-    /// For each of `unions`, which are conjuncts of `filter`, the union of the cheapest scans of its
-    /// branches, and the merge of the cheapest ordered ones.
+    /// For each of `unions`, which are conjuncts of `filter`, the union of the cheapest scans of
+    /// its branches, and the merge of the cheapest ordered ones.
     private mutating func unions(_ unions: [[FilterBounds]], in filter: FilterBounds) throws(DocumentError) -> [PlanCandidate] {
         guard requirements.optimizations.contains(.indexUnion) else { return [] }
         var candidates: [PlanCandidate] = []
@@ -162,7 +163,8 @@ struct Planner {
         for index in indexes where index.isBounded(by: branch) {
             for path in try scans(of: index, filter, keyRange: range) where path.groupFieldCount == 0 {
                 var option = PlanCandidate([path], requirements)
-                // Fields that are constant in a branch are presorted too, since branches differ in them.
+                // Fields that are constant in a branch are presorted too, since branches differ in
+                // them.
                 if !option.isPipelined, !path.isSplit {
                     (option.paths, option.presortedCount) = ([path], path.order.presortedCount)
                 }

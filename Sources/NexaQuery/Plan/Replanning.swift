@@ -1,8 +1,8 @@
 import NexaDocumentModel
 import NexaDocuments
 
-/// Watches a running scan whose cost is uncertain, and holds the plan that replaces it if it does far
-/// more work than expected (`CostModel.shouldReplan`).
+/// Watches a running scan whose cost is uncertain, and holds the plan that replaces it if it does
+/// far more work than expected (`CostModel.shouldReplan`).
 ///
 /// The replacement starts from the beginning and leaves out the matches that were already returned.
 /// A scan that has returned more of them than are remembered is not replaced.

@@ -57,7 +57,8 @@ struct ScanOrder: Equatable, Sendable {
                 !bounds.scalar.contains($0) && !constant.contains($0) && !index.keys[$0].path.isID
             }
         }
-        /// Whether the field `next`, or the key after the last field, can be read in this direction.
+        /// Whether the field `next`, or the key after the last field, can be read in this
+        /// direction.
         func accepts(backward: Bool) -> Bool {
             if !hasDirection { (hasDirection, isBackward) = (true, backward) }
             if backward == (isBackward != (tieFieldCount != nil)) { return true }

@@ -58,8 +58,8 @@ extension TextAccess {
     /// How much more a document costs if `$text` has to be evaluated on it after the fetch.
     private static let analysisFactor = 3.0
 
-    /// Whether the text index costs less than the scan of an ordinary index in `other`. `count`: the
-    /// matches that are needed; nil: all.
+    /// Whether the text index costs less than the scan of an ordinary index in `other`. `count`:
+    /// the matches that are needed; nil: all.
     func isCheaper(than other: QueryPlan, count: Int?) -> Bool {
         let candidateCount = plan.matchCountMax
         // A plan without an estimate finds a single document.

@@ -23,7 +23,8 @@ package struct MatchScan {
     private var replacedEntryCount = 0
     var rejectedRanges: IndexRanges?
     private let presence: Presence?
-    /// Every entry of the source is a match, so they can be counted or skipped without their documents.
+    /// Every entry of the source is a match, so they can be counted or skipped without their
+    /// documents.
     private var isCountable: Bool
     private var progress = FilterProgress()
     private var parallel: ParallelScan?

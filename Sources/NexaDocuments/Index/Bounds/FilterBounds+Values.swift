@@ -7,8 +7,8 @@ package enum Multiplicity: Sendable {
 }
 
 extension FilterBounds {
-    /// Sets of which each contains a value that every match has at `path`, the narrowest first; none
-    /// if the path is unbounded.
+    /// Sets of which each contains a value that every match has at `path`, the narrowest first;
+    /// none if the path is unbounded.
     ///
     /// Conditions on a single value are intersected. Those on an array are alternatives, since each
     /// may be met by another element. A disjunction contributes the union of its branches' sets.
@@ -61,7 +61,8 @@ extension FilterBounds {
             }
     }
 
-    /// The number of ranges in all conditions, to which the cost of deriving bounds is proportional.
+    /// The number of ranges in all conditions, to which the cost of deriving bounds is
+    /// proportional.
     package var rangeCount: Int {
         (conditions + regions).reduce(0) { $0 + 1 + $1.values.ranges.count } + unions.joined().reduce(0) { $0 + $1.rangeCount }
     }

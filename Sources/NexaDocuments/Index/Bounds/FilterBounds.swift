@@ -30,8 +30,8 @@ package struct FilterBounds: Sendable {
         package var isUniversal = false
         /// A null among `values` does not stand for a missing field.
         var requiresField = false
-        /// Conditions with the same number, other than 0, are on a direct field of one element of an
-        /// `$elemMatch`.
+        /// Conditions with the same number, other than 0, are on a direct field of one element of
+        /// an `$elemMatch`.
         var element = 0
 
         package init(path: [UInt8], values: ValueRanges, certainty: Certainty) {

@@ -130,8 +130,8 @@ package struct ValueRanges: Equatable, Sendable {
 }
 
 extension [ValueRange] {
-    /// Binary search in ascending ranges: the position of the first one that does not end before the
-    /// value with which `values` begins, and whether it contains that value.
+    /// Binary search in ascending ranges: the position of the first one that does not end before
+    /// the value with which `values` begins, and whether it contains that value.
     package func search(_ values: UnsafeRawBufferPointer) -> (position: Int, isContained: Bool) {
         var (low, high) = (0, count)
         while low < high {

@@ -199,11 +199,11 @@ def counts_joins(link: wire.Wire) -> bool:
 
 
 def ask_nexadb(session: Requests, case: Query) -> Answer:
-    """The work comes from EXPLAIN, where a count stands as a find of the ids; else from the collections' counters."""
+    """The work comes from EXPLAIN, where a count is a find with the limit 0; else from the collections' counters."""
     operation, fields = case.operation, fields_of(case.operation)
     if operation["op"] == "count" and fields["filter"]:
-        fields["projection"] = {"_id": 1}
-    if operation["op"] in ("find", "aggregate") or "projection" in fields:
+        fields["limit"] = 0
+    if operation["op"] in ("find", "aggregate") or "limit" in fields:
         explained = session.link.ask(wire.EXPLAIN, {**session.defaults, **fields}).value
         if "documents_examined" in explained:
             work = explained["documents_examined"] + explained.get("keys_examined", 0)
