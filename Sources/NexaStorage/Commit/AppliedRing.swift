@@ -7,6 +7,7 @@
 // look at the other's: at least one of them must see both.
 // Invariant: an LSN enters the ring only while `lsn - applied < capacity` (`hasRoom`), so a slot is never taken twice.
 
+import Glibc
 import NexaSystem
 import Synchronization
 
@@ -30,6 +31,18 @@ final class AppliedRing: @unchecked Sendable {
 
     /// Every batch up to here is in the memtable.
     var applied: LSN { head.load(ordering: .acquiring) }
+
+    /// Waits until `lsn` is applied. False: `deadline`, in `MonotonicClock`, came first. It polls,
+    /// because writers wake nobody and an insert usually takes microseconds.
+    func wait(for lsn: LSN, until deadline: UInt64) -> Bool {
+        var pollCount = 0
+        while applied < lsn {
+            guard MonotonicClock.nanoseconds() < deadline else { return applied >= lsn }
+            pollCount += 1
+            if pollCount < 128 { sched_yield() } else { usleep(20) }
+        }
+        return true
+    }
 
     /// `lsn` may be handed out now.
     func hasRoom(for lsn: LSN) -> Bool { lsn - applied < Self.capacity }

@@ -252,19 +252,10 @@ final class GroupCommit: Sendable {
         } else if confined.pointee.unsyncedSince == nil {
             confined.pointee.unsyncedSince = now
         }
-        waitUntilApplied(last)
+        // An acknowledged write must be visible to all readers. Only a large or preempted batch takes
+        // longer to apply than its group takes to sync.
+        _ = pipeline.ring.wait(for: last, until: .max)
         positions.noteAcknowledged(last)
-    }
-
-    /// An acknowledged write, and thus every earlier batch, must be visible to all readers. The
-    /// wait is rare: only a large or preempted batch takes longer to apply than the group takes to
-    /// sync.
-    private func waitUntilApplied(_ lsn: LSN) {
-        var spinCount: Int = 0
-        while pipeline.ring.applied < lsn {
-            spinCount += 1
-            if spinCount < 16 { sched_yield() } else { usleep(20) }
-        }
     }
 
     /// Runs `body`; a failure poisons the WAL.

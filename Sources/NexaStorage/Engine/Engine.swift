@@ -118,7 +118,7 @@ package final class Engine: Sendable {
             if pipeline.state.pointee.refusal == nil { pipeline.state.pointee.refusal = .closed }
             pipeline.gate.broadcast()
         }
-        while pipeline.ring.applied < pipeline.positions.reserved { sched_yield() }
+        _ = pipeline.ring.wait(for: pipeline.positions.reserved, until: .max)
         try log.close()
         // The manifest records how far the log is durable: without that, damage of the log's last sector would look like a torn
         // tail.
@@ -146,6 +146,13 @@ package final class Engine: Sendable {
     package var epoch: Epoch { pipeline.epoch }
     /// 0 (idle) ... 1 (writers are about to stand still).
     package var pressure: Double { pressureGauge.value }
+
+    /// Waits until every batch up to `lsn` is in the memtable. Throws `overloaded` at `deadline`, in
+    /// `MonotonicClock`.
+    package func waitUntilApplied(_ lsn: LSN, deadline: UInt64) throws(StorageError) {
+        if pipeline.ring.wait(for: lsn, until: deadline) { return }
+        throw .overloaded(reason: "the writes up to LSN \(lsn) were not applied in time (applied: \(appliedLSN))")
+    }
 
     // MARK: - Writes
 

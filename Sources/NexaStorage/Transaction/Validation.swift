@@ -6,7 +6,6 @@
 // The engine keeps no conflict history, so writers pay only while a commit is being validated. The
 // snapshot keeps every newer version and tombstone that hides what it shows from being compacted.
 
-import Glibc
 import NexaSystem
 import NexaTable
 import NexaWorkspace
@@ -109,14 +108,8 @@ package final class Validation: Sendable {
     }
 
     private func awaitApplied(_ lsn: LSN, nanoseconds: UInt64) -> Bool {
-        guard pipeline.ring.applied < lsn else { return true }
-        let start: UInt64 = MonotonicClock.nanoseconds()
-        while pipeline.ring.applied < lsn {
-            let waited: UInt64 = MonotonicClock.nanoseconds() &- start
-            if waited > nanoseconds { return false }
-            if waited > Self.inlineWaitNanoseconds { usleep(50) } else { sched_yield() }
-        }
-        return true
+        pipeline.ring.applied >= lsn
+            || pipeline.ring.wait(for: lsn, until: nanoseconds == .max ? .max : MonotonicClock.nanoseconds() + nanoseconds)
     }
 
     private func search(_ table: MemTable, after lsn: LSN, _ stepsLeft: inout Int) throws(StorageError) {

@@ -13,11 +13,7 @@ package final class TextSource {
 
     /// Without `mayBlock`, every read that needs the disk throws `wouldBlock`.
     package init(_ store: DocumentStore, _ index: TextIndex, at snapshot: Snapshot, mayBlock: Bool = true) throws(DocumentError) {
-        // A client may read its own write before an earlier one of another client is applied.
-        if snapshot.lsn > store.engine.appliedLSN {
-            guard mayBlock else { throw .wouldBlock }
-            _ = try store.engine.settledLSN()
-        }
+        try store.engine.waitUntilApplied(snapshot.lsn, mayBlock: mayBlock)
         self.store = store
         self.index = index
         self.snapshot = snapshot

@@ -43,7 +43,7 @@ struct VectorSearchPlan {
         }
         choice.index = .unbuilt
         guard let partitions = index.current else { return }
-        try MatchScan.waitUntilApplied(lsn, in: engine, mayBlock: source.mayBlock)
+        try engine.waitUntilApplied(lsn, mayBlock: source.mayBlock)
         guard let table = try partitions.centroids(engine, engine.makeReader(mayBlock: source.mayBlock), at: lsn) else { return }
         let found = FoundIndex(index: index, partitions: partitions, table: table)
         self.found = found

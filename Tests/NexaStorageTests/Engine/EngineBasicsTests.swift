@@ -19,6 +19,16 @@ func smallOptions() -> EngineOptions {
 }
 
 @Suite struct EngineBasicsTests {
+    @Test func waitingForAWriteThatNeverComesFails() throws {
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
+        let lsn = try engine.write { $0.put("a", "1") }
+        try engine.waitUntilApplied(lsn, deadline: 0)
+        #expect(throws: StorageError.self) {
+            try engine.waitUntilApplied(lsn + 1, deadline: MonotonicClock.nanoseconds() + 1_000_000)
+        }
+        try engine.close()
+    }
+
     @Test func readsWhatWasWritten() throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         try engine.writeDurably {
