@@ -106,7 +106,7 @@ extension MatchScan {
         let engine: Engine = store.engine
         let presence: Presence? = Presence(of: collection, store.clock, request.snapshot)
         let snapshot: Snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
-        if collection.hasKeptIndexes { try Self.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: request.mayBlock) }
+        if collection.hasKeptIndexes { try engine.waitUntilApplied(snapshot.lsn, mayBlock: request.mayBlock) }
         let reader: Reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
         // The documents that the filter names, by key or by a unique index, are few, wherever they lie.
         var isSorted: Bool = request.behind != nil || (request.hint == nil && (keyRange.exactKeys != nil || keyRange.isEmpty))

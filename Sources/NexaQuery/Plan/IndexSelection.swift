@@ -1,4 +1,3 @@
-import Glibc
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
@@ -47,7 +46,7 @@ extension MatchScan {
         let engine = store.engine
         let presence = Presence(of: collection, store.clock, request.snapshot)
         let snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
-        if collection.hasKeptIndexes { try Self.waitUntilApplied(snapshot.lsn, in: engine, mayBlock: request.mayBlock) }
+        if collection.hasKeptIndexes { try engine.waitUntilApplied(snapshot.lsn, mayBlock: request.mayBlock) }
         let reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
         let requirements = PlanRequirements(request, filter.collation, store.optimizations, hasTTL: presence != nil)
         var keyRange = keyRange
@@ -111,19 +110,6 @@ extension MatchScan {
             let narrowest = choice.rejected.min(by: { $0.readCount! < $1.readCount! })
         {
             rejectedRanges = IndexRanges(scans.runs(of: narrowest), estimate: narrowest.readCount!)
-        }
-    }
-
-    /// Waits until all writes up to `lsn` are applied. A client can read its own write while
-    /// another client's earlier write is not yet in the memtable; index entries and documents would
-    /// then be inconsistent.
-    package static func waitUntilApplied(_ lsn: LSN, in engine: Engine, mayBlock: Bool) throws(DocumentError) {
-        // Bounded to a few seconds, because an LSN that the WAL has lost is never reached.
-        var lookCount = 0
-        while engine.appliedLSN < lsn && lookCount < 20_000 {
-            if !mayBlock { throw .wouldBlock }
-            usleep(50)
-            lookCount += 1
         }
     }
 }
