@@ -77,7 +77,7 @@ package final class OpenTransaction: Sendable {
 
     private func enforceLimits(_ transaction: Transaction) throws(DocumentError) {
         if MonotonicClock.nanoseconds() >= context.deadline { throw timeout }
-        if let name = transaction.dropped { throw error(for: TransactionConflict(name, .catalog)) }
+        if let name = transaction.invalidated { throw error(for: TransactionConflict(name, .catalog)) }
         let (written, read): (Int, Int) = (transaction.workspace.writes.byteCount, transaction.readByteCount)
         if written > manager.writeByteCountMax {
             throw Self.tooLarge("writes", manager.writeByteCountMax, "transaction-write-bytes", "split it")

@@ -1,5 +1,6 @@
 """Transactions on the raw protocol: their life cycle, what they refuse, and the rest of the node beside them."""
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -411,6 +412,73 @@ def test_dropping_what_was_read_is_a_conflict(own, other, name, kind, fields):
     other.ok(kind, collection=name, **fields)
     assert transaction.commit().code == "TRANSACTION_CONFLICT"
     assert other.ids(name + "_result") == []
+
+
+def test_an_unchanged_invalid_vector_is_accepted_whatever_index_is_created(own, other, name):
+    other.put(name, "a", v=[1, 2, 3])
+    other.ok(wire.CREATE_INDEX, collection=name, keys="v", vector={"dimensions": 2})
+    for collection in (name + "_unrelated", name):
+        transaction = own.begin()
+        transaction.ok(wire.UPDATE, collection=name, key="a", updates={"$inc": {"n": 1}})
+        other.ok(wire.CREATE_INDEX, collection=collection, keys="x")
+        assert transaction.committed() == 1
+    assert other.get(name, "a") == {"_id": "a", "v": [1, 2, 3], "n": 2}
+
+
+BY_N = (wire.CREATE_INDEX, {"keys": "n", "name": "i"})
+DROP = (wire.DROP_INDEX, {"name": "i"})
+TTL = (wire.CREATE_INDEX, {"keys": "at", "name": "i", "expire_after": 0})
+HINTED = (wire.QUERY, {"filters": {"n": 1}, "hint": "i"})
+TOUCH = (wire.UPDATE, {"key": "b", "updates": {"n": 5}})
+
+
+@pytest.mark.parametrize("before, change, statement", [
+    ([], [BY_N], HINTED),
+    ([BY_N], [DROP, BY_N], HINTED),
+    ([], [(wire.UPDATE, {"key": "b", "updates": {"m": 1}}), (wire.ALTER_COLLECTION, {"validator": {"$jsonSchema": {"required": ["m"]}}})], TOUCH),
+    ([(wire.CREATE, {"data": {"at": "2001-01-01T00:00:00Z"}})], [TTL], (wire.COUNT, {})),
+    ([(wire.CREATE_INDEX, {"keys": "s", "name": "i", "text": {}})], [DROP, (wire.CREATE_INDEX, {"keys": "t", "name": "i", "text": {}})],
+     (wire.COUNT, {"filters": {"$text": {"$search": "word"}}})),
+], ids=["new index", "rebuilt index", "migration", "ttl", "text fields"])
+def test_a_statement_that_a_catalog_change_affects_conflicts_and_its_retry_succeeds(own, other, name, before, change, statement):
+    for kind, fields in before:
+        other.ok(kind, collection=name, **fields)
+    transaction = own.begin()
+    for kind, fields in change:
+        other.ok(kind, collection=name, **fields)
+    conflict = transaction.ask(statement[0], collection=name, **statement[1])
+    assert conflict.code == "TRANSACTION_CONFLICT" and conflict.value["retryable"]
+    own.begin().ok(statement[0], collection=name, **statement[1])
+
+
+def test_a_commit_does_not_revive_a_document_that_a_new_ttl_has_expired(own, other, name):
+    other.put(name, "old", at="2001-01-01T00:00:00Z")
+    transaction = own.begin()
+    transaction.ok(wire.UPDATE, collection=name, key="old", updates={"$unset": {"at": 1}})
+    other.ok(TTL[0], collection=name, **TTL[1])
+    assert transaction.commit().code == "TRANSACTION_CONFLICT"
+    assert other.ids(name) == ["a", "b"]
+
+
+def test_a_collection_that_is_swapped_under_transactions_is_never_missing_or_empty(node, other, name):
+    def swap():
+        for _ in range(40):
+            other.put(name + "_next", "a")
+            other.ok(wire.RENAME_COLLECTION, collection=name + "_next", to=name, drop_target=True)
+
+    def write(key):
+        with Link(node) as link:
+            while not swaps.done():
+                transaction = link.begin()
+                found = transaction.ask(wire.READ, collection=name, key="a")
+                written = transaction.ask(wire.UPDATE, collection=name, key=key, updates={"n": 1}, upsert=True)
+                for response in (found, written, transaction.commit()):
+                    assert response.type == wire.SUCCESS or response.code == "TRANSACTION_CONFLICT", response.value
+
+    with ThreadPoolExecutor() as pool:
+        swaps = pool.submit(swap)
+        list(pool.map(write, "xyz"))
+        swaps.result()
 
 
 def test_a_replaced_collection_is_neither_read_nor_written(own, other, name):

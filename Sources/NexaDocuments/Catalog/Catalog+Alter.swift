@@ -14,6 +14,9 @@ extension Catalog {
     @inline(__always)
     package var renameLSN: LSN { lastRename.load(ordering: .acquiring) }
 
+    /// Blocks while a rename is being applied.
+    package func waitForRename() { if renameLSN == .max { changes.withLock {} } }
+
     /// Gives a collection, with its documents, indexes and validator, another name, and creates the
     /// target's database if necessary. If the name is taken, `replacing` drops its owner in the same
     /// record; otherwise the result is CONFLICT.

@@ -34,6 +34,18 @@ package final class Collection: Sendable {
         }
     }
 
+    /// When its definition last changed, as values of `latestVersion`; 0: never.
+    struct Versions {
+        /// The validator or any index.
+        var definition: UInt64 = 0
+        /// What a query returns from the same documents: a TTL, or the fields of `$text`.
+        var semantics: UInt64 = 0
+    }
+
+    private static let versionCounter = Atomic<UInt64>(0)
+    /// Counts the changes of all collections. Each is in effect before it is counted.
+    static var latestVersion: UInt64 { versionCounter.load(ordering: .acquiring) }
+
     package let id: UInt32
     /// Microseconds since 1970.
     package let createdAt: Int64
@@ -59,6 +71,7 @@ package final class Collection: Sendable {
     nonisolated(unsafe) private var currentTextIndex: TextIndex?  // guarded by `indexLock`
     private let isTextIndexed = Atomic<Bool>(false)
     private let hasTTLIndex = Atomic<Bool>(false)
+    nonisolated(unsafe) private var currentVersions = Versions()  // guarded by `indexLock`
 
     init(id: UInt32, database: String, name: String, vectorDimensions: Int?, createdAt: Int64, namedAt: LSN = 0) {
         self.id = id
@@ -110,8 +123,11 @@ package final class Collection: Sendable {
     package var validator: Validator? { hasValidator ? indexLock.withLock { currentValidator } : nil }
 
     func setValidator(_ validator: Validator?) {
-        indexLock.withLock { currentValidator = validator }
-        isValidated.store(validator != nil, ordering: .releasing)
+        indexLock.withLock {
+            guard validator !== currentValidator else { return }
+            currentValidator = validator
+            didChange(semantics: false)
+        }
     }
 
     /// Dimensions that every vector of the collection must have; nil until declared or until the first vector is stored.
@@ -166,12 +182,12 @@ package final class Collection: Sendable {
         let kept = indexes.filter(\.isKept)
         let ttl = TTLPolicy(kept)
         indexLock.withLock {
+            let changesTTL = ttl != currentTTL
             indexList = indexes
             keptList = kept
             currentTTL = ttl
-            noteEntries()
+            didChange(semantics: changesTTL)
         }
-        hasTTLIndex.store(ttl != nil, ordering: .releasing)
     }
 
     var hasVectorIndexes: Bool { isSearched.load(ordering: .relaxed) }
@@ -182,9 +198,8 @@ package final class Collection: Sendable {
     func setVectorIndexes(_ indexes: [VectorIndex]) {
         indexLock.withLock {
             vectorIndexList = indexes
-            noteEntries()
+            didChange(semantics: false)
         }
-        isSearched.store(!indexes.isEmpty, ordering: .releasing)
     }
 
     @inline(__always)
@@ -195,16 +210,24 @@ package final class Collection: Sendable {
 
     func setTextIndex(_ index: TextIndex?) {
         indexLock.withLock {
+            let hadIndex = currentTextIndex != nil
             currentTextIndex = index
-            noteEntries()
+            didChange(semantics: hadIndex)
         }
-        isTextIndexed.store(index != nil, ordering: .releasing)
     }
 
+    var versions: Versions { indexLock.withLock { currentVersions } }
+
     /// Under `indexLock`.
-    private func noteEntries() {
+    private func didChange(semantics: Bool) {
+        isValidated.store(currentValidator != nil, ordering: .releasing)
+        hasTTLIndex.store(currentTTL != nil, ordering: .releasing)
+        isSearched.store(!vectorIndexList.isEmpty, ordering: .releasing)
+        isTextIndexed.store(currentTextIndex != nil, ordering: .releasing)
         isIndexed.store(!keptList.isEmpty, ordering: .releasing)
         isMaintained.store(!keptList.isEmpty || !vectorIndexList.isEmpty || currentTextIndex != nil, ordering: .releasing)
+        currentVersions.definition = Self.versionCounter.add(1, ordering: .acquiringAndReleasing).newValue
+        if semantics { currentVersions.semantics = currentVersions.definition }
     }
 
     /// Writes the four bytes in front of every key.

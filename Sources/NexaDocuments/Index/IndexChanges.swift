@@ -18,6 +18,9 @@ final class IndexChanges {
     }
 
     var pass: Pass = .write
+    /// The secondary entries of replaced documents are gone. `put` still needs those documents, to
+    /// accept a vector or text that has not changed.
+    var hasRemovedOldEntries = false
     /// Its workspace gets only the entries that its queries may read; COMMIT derives all of them anew.
     var transaction: Transaction? {
         didSet { unique.reader.transaction = transaction?.workspace.latest }
@@ -104,7 +107,7 @@ final class IndexChanges {
                 continue
             }
             try new.load(document, index)
-            if let replaced, try index.hasEntries(of: replaced, unique.reader, in: engine.epoch) {
+            if let replaced, !hasRemovedOldEntries, try index.hasEntries(of: replaced, unique.reader, in: engine.epoch) {
                 try old.load(replaced.bytes, index)
             } else {
                 old.removeAll()

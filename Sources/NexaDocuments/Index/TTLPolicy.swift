@@ -8,8 +8,9 @@ import NexaWire
 /// Reads never return an expired document, whether or not `TTLSweep` has deleted it. A date is a
 /// MessagePack timestamp or an ISO 8601 string; in an array, the earliest counts. A document
 /// without a date never expires.
-final class TTLPolicy: Sendable {
+final class TTLPolicy: Sendable, Equatable {
     struct Rule: Sendable {
+        let indexID: UInt32
         let path: FieldPath
         let seconds: Int64
         /// The filter of a partial index: only documents that match it expire.
@@ -21,9 +22,15 @@ final class TTLPolicy: Sendable {
     /// Nil if no index has `expire_after`.
     init?(_ indexes: [Index]) {
         rules = indexes.compactMap { index in
-            index.expireAfter.map { Rule(path: index.definition.keys[0].path, seconds: $0, filter: index.filter) }
+            index.expireAfter.map {
+                Rule(indexID: index.id, path: index.definition.keys[0].path, seconds: $0, filter: index.filter)
+            }
         }
         if rules.isEmpty { return nil }
+    }
+
+    static func == (left: TTLPolicy, right: TTLPolicy) -> Bool {
+        left.rules.elementsEqual(right.rules) { $0.indexID == $1.indexID && $0.seconds == $1.seconds }
     }
 
     /// Whether a document has expired at `now`, in microseconds since 1970.

@@ -131,6 +131,7 @@ extension DocumentWorker {
             if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: store.catalog) {
                 return .conflict(TransactionConflict(nil, .catalog))
             }
+            if let name = transaction.invalidated { return .conflict(TransactionConflict(name, .catalog)) }
             if let expired = try firstExpired(writes, since: transaction.workspace.microseconds, options) {
                 return .conflict(
                     TransactionConflict(CollectionName(expired.collection), .document(DocumentKey(bytes: expired.key))))
@@ -139,7 +140,7 @@ extension DocumentWorker {
             return try withUniqueLatches(of: unique, options) { () throws(DocumentError) in
                 defer { (changes.indexes.pass, changes.batch.validation) = (.write, nil) }
                 changes.removeAll()
-                if !transaction.skippedIndexIDs.isEmpty || transaction.indexVersion != store.catalog.indexVersion {
+                if !transaction.skippedIndexIDs.isEmpty || collections.contains(where: transaction.isAltered) {
                     try checkNewIndexes(writes, options)
                     try checkNewValidators(writes)
                 }
@@ -171,14 +172,16 @@ extension DocumentWorker {
     private func checkNewIndexes(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) {
         guard options.mayBlock else { throw .wouldBlock }
         (changes.indexes.pass, changes.indexes.unique.isGuarded) = (.check, true)
-        defer { changes.indexes.unique.isGuarded = false }
+        defer { (changes.indexes.unique.isGuarded, changes.indexes.hasRemovedOldEntries) = (false, false) }
         let empty: WriteBatch.Mark = changes.batch.mark
         for write in writes {
             guard let old = try stored(write.entry.key, at: .max, mayBlock: true) else { continue }
             try changes.indexes.delete(old, in: write.collection, from: changes.batch)
         }
+        changes.indexes.hasRemovedOldEntries = true
         for write in writes where !write.entry.isDelete {
-            try changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: nil)
+            let old = try stored(write.entry.key, at: .max, mayBlock: true)
+            try changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: old)
             changes.batch.truncate(to: empty)
         }
         try changes.indexes.unique.checkAdditions(mayBlock: true)

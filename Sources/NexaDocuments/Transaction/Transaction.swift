@@ -14,10 +14,11 @@ package final class Transaction: @unchecked Sendable {
     package let workspace: Workspace
     /// The catalog at the snapshot, or just before it.
     private let catalog: CatalogView
-    let indexVersion: UInt64
-    private var checkedCollectionIDs: Set<UInt32> = []
+    /// `Collection.latestVersion` at BEGIN.
+    private let catalogVersion: UInt64
     private let lock: NexaLock = NexaLock()
     // Guarded by `lock`.
+    private var used: [ObjectIdentifier: Collection] = [:]
     private var missingNames: Set<CollectionName> = []
     private var droppedName: CollectionName?
     /// Indexes that were not ready at the snapshot, and so have no entries in the workspace.
@@ -28,10 +29,12 @@ package final class Transaction: @unchecked Sendable {
     /// `readByteCountMax` is nil for a read-only transaction. The snapshot is at `lsn` or later.
     /// Returns nil if an earlier write or a catalog change is still in progress.
     package init?(_ store: DocumentStore, atLeast lsn: LSN, readByteCountMax: Int?) {
-        indexVersion = store.catalog.indexVersion
+        catalogVersion = Collection.latestVersion
         catalog = store.catalog.view
         let snapshot: Snapshot = store.engine.makeSnapshot(atLeast: max(lsn, catalog.lsn))
-        guard snapshot.lsn <= store.engine.appliedLSN, catalog === store.catalog.view else { return nil }
+        // A rename is applied before it is published: the snapshot would show its target empty.
+        guard snapshot.lsn <= store.engine.appliedLSN, store.catalog.renameLSN != .max, catalog === store.catalog.view
+        else { return nil }
         workspace = Workspace(
             snapshot, microseconds: store.clock.expiryMicroseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
         ) { KeySpace.id(of: $0) != KeySpace.catalogID && (!IndexNote.isKey($0) || IndexNote.affectsScans($0)) }
@@ -41,9 +44,23 @@ package final class Transaction: @unchecked Sendable {
     package var isReadOnly: Bool { workspace.reads == nil }
     /// Collections that it has read as empty because they did not exist.
     var missing: Set<CollectionName> { lock.withLock { missingNames } }
-    /// A collection that it has used, and that was dropped or renamed after the snapshot.
-    package var dropped: CollectionName? { lock.withLock { droppedName } }
     package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * lock.withLock { missingNames.count } }
+
+    /// A collection that it has used and cannot read as of its snapshot: the name means another
+    /// one now, or queries see other documents.
+    package var invalidated: CollectionName? {
+        lock.withLock { droppedName ?? used.values.first { $0.versions.semantics > catalogVersion }.map(CollectionName.init) }
+    }
+
+    /// The collection whose change since BEGIN may have caused a statement's error. Statements use
+    /// the current catalog on an older snapshot, so a retry may succeed.
+    package func changedCollection(causing error: DocumentError) -> CollectionName? {
+        guard [.badRequest, .tooLarge, .noSuchIndex, .noSuchCollection].contains(error.code) else { return nil }
+        return lock.withLock { used.values.first { $0.isDropped || isAltered($0) }.map(CollectionName.init) }
+    }
+
+    /// Whether its validator or an index has changed since BEGIN.
+    func isAltered(_ collection: Collection) -> Bool { collection.versions.definition > catalogVersion }
 
     /// For one statement, which does not see the transaction's later writes.
     package func makeSnapshot() -> Snapshot { Snapshot(workspace.view) }
@@ -51,7 +68,7 @@ package final class Transaction: @unchecked Sendable {
     /// Records the result of looking up a collection by name.
     package func note(_ collection: Collection?, named name: @autoclosure () -> CollectionName) {
         if let current = collection?.currentName, current.since > lsn { lock.withLock { droppedName = current.name } }
-        if let collection, !checkedCollectionIDs.insert(collection.id).inserted { return }
+        if let collection, lock.withLock({ used.updateValue(collection, forKey: ObjectIdentifier(collection)) != nil }) { return }
         let name: CollectionName = name()
         if let earlier = catalog.collection(database: name.database, name: name.collection), earlier.id != collection?.id {
             lock.withLock { droppedName = name }
@@ -64,10 +81,10 @@ package final class Transaction: @unchecked Sendable {
     func hasMissedRename(in catalog: Catalog) -> Bool {
         guard catalog.renameLSN > lsn else { return false }
         let view: CatalogView = catalog.view
-        let used: [Collection] =
-            checkedCollectionIDs.compactMap(view.collection(id:))
+        let named: [Collection] =
+            lock.withLock { used.values.map(\.id) }.compactMap(view.collection(id:))
             + missing.compactMap { view.collection(database: $0.database, name: $0.collection) }
-        return used.contains { $0.currentName.since > lsn }
+        return named.contains { $0.currentName.since > lsn }
     }
 
     /// Whether statements maintain this index in the workspace: those that its queries may use.

@@ -66,7 +66,9 @@ extension Executor {
             return result
         } catch {
             if error.isWouldBlock { throw error }
-            // The error may only be the consequence of a dropped collection.
+            if let name = transaction.changedCollection(causing: error) {
+                open.abort(open.error(for: TransactionConflict(name, .catalog)))
+            }
             try open.check()
             let error: DocumentError = error.code == .notLeader ? Self.leadershipChanged : error
             if type.isWrite { open.abort(error) }

@@ -1,6 +1,5 @@
 // BEGIN, COMMIT and ABORT (docs/internals/transactions.md).
 
-import Glibc
 import NexaAccess
 import NexaCluster
 import NexaDocumentModel
@@ -72,13 +71,14 @@ extension Executor {
     /// those writes otherwise, and its own record follows them in the log.
     private func makeTransaction(atLeast lsn: LSN, isReadOnly: Bool) throws(DocumentError) -> Transaction {
         let limit: Int? = isReadOnly ? nil : node.transactions.readByteCountMax
-        for _ in 0..<20_000 {
+        for _ in 0..<1_000 {
             let least: LSN = isReadOnly ? lsn : max(lsn, engine.appliedLSN)
             if let transaction = Transaction(node.store, atLeast: least, readByteCountMax: limit) { return transaction }
             guard mayBlock else { throw .wouldBlock }
-            usleep(50)
+            try engine.waitUntilApplied(max(least, catalog.view.lsn), mayBlock: true)
+            catalog.waitForRename()
         }
-        throw DocumentError(.overloaded, "An earlier write is still being applied")
+        throw DocumentError(.overloaded, "The catalog changes too often for a transaction to begin")
     }
 
     func abort(_ number: UInt64, in table: TransactionTable, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {
