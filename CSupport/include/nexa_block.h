@@ -21,6 +21,9 @@
  * pieces of keys are copied with a fixed length. */
 #define NEXA_KEY_BUFFER_SLACK 32u
 
+/* The usual restart interval. Beyond so many entries of an interval, a step back decodes it again. */
+#define NEXA_BLOCK_TRAIL_COUNT 16u
+
 /* A checked block. It points to the raw bytes and the prefixes, which belong to the caller. */
 typedef struct nexa_block {
     const uint8_t *raw;
@@ -79,6 +82,10 @@ typedef struct nexa_block_cursor {
     /* Offset of the next entry in the keys section, and of the current value in the values section. */
     uint32_t next_offset;
     uint32_t value_offset;
+    /* For steps back: the offsets of `trail_count` entries from the restart at `trail_ordinal` on. */
+    uint32_t trail_ordinal;
+    uint32_t trail_count;
+    uint32_t trail[NEXA_BLOCK_TRAIL_COUNT];
 } nexa_block_cursor;
 
 /* Puts a cursor on a block, invalid until it is moved. The buffer has `key_len_max + NEXA_KEY_BUFFER_SLACK` bytes. */
@@ -88,9 +95,11 @@ void nexa_block_cursor_first(nexa_block_cursor *cursor);
 void nexa_block_cursor_seek(nexa_block_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn);
 /* The cursor must be valid; behind the end it becomes invalid. */
 void nexa_block_cursor_next(nexa_block_cursor *cursor);
-/* Moves to the entry before `ordinal`, at most `entry_count`; invalid for 0. Keys share a prefix
- * with their predecessor, so this decodes forward from the restart point. */
-void nexa_block_cursor_before(nexa_block_cursor *cursor, uint32_t ordinal);
+void nexa_block_cursor_last(nexa_block_cursor *cursor);
+/* The cursor must be valid, or behind the end after a seek; before the first entry it becomes
+ * invalid. Keys share a prefix with their predecessor, so each restart interval is decoded forward
+ * once, as in Pebble. */
+void nexa_block_cursor_prev(nexa_block_cursor *cursor);
 
 /* Builds one block after another. Memory grows with the blocks, up to `byte_count_max` a block. */
 typedef struct nexa_block_builder nexa_block_builder;

@@ -346,6 +346,7 @@ nexa_status nexa_block_cursor_attach(nexa_block_cursor *cursor, const nexa_block
     cursor->entry.valid = false;
     if (cursor->key_capacity < block->key_len_max + NEXA_KEY_BUFFER_SLACK) return NEXA_NO_SPACE;
     cursor->block = block;
+    cursor->trail_count = 0;
     return NEXA_OK;
 }
 
@@ -355,10 +356,9 @@ static inline void copy_key_bytes(uint8_t *to, const uint8_t *from, size_t len) 
     else memcpy(to, from, len);
 }
 
-/* Moves the cursor to the entry of `header`; the key buffer already holds the bytes that the entry shares with the one before. */
-static inline void stand_on(nexa_block_cursor *cursor, const header *header) {
+/* Moves the cursor to the entry of `header`, whose key is in the key buffer. */
+static inline void describe(nexa_block_cursor *cursor, const header *header) {
     const nexa_block *block = cursor->block;
-    copy_key_bytes(cursor->key_buffer + header->shared, header->unshared_bytes, header->unshared);
     cursor->entry.key = cursor->key_buffer;
     cursor->entry.key_len = header->shared + header->unshared;
     cursor->entry.value = block->raw + block->values_offset + cursor->value_offset;
@@ -367,6 +367,12 @@ static inline void stand_on(nexa_block_cursor *cursor, const header *header) {
     cursor->entry.kind = header->tag & 3;
     cursor->entry.valid = true;
     cursor->next_offset = header_end(block, header);
+}
+
+/* The same if the key buffer holds only the bytes that the entry shares with the one before. */
+static inline void stand_on(nexa_block_cursor *cursor, const header *header) {
+    copy_key_bytes(cursor->key_buffer + header->shared, header->unshared_bytes, header->unshared);
+    describe(cursor, header);
 }
 
 static inline void stand_on_restart(nexa_block_cursor *cursor, uint32_t restart) {
@@ -388,11 +394,46 @@ void nexa_block_cursor_next(nexa_block_cursor *cursor) {
     stand_on(cursor, &header);
 }
 
-void nexa_block_cursor_before(nexa_block_cursor *cursor, uint32_t ordinal) {
+/* Decodes from a restart point up to the entry before `ordinal`, and records the trail. */
+static void stand_before(nexa_block_cursor *cursor, uint32_t ordinal) {
     cursor->entry.valid = false;
     if (ordinal == 0) return;
-    stand_on_restart(cursor, (ordinal - 1) / cursor->block->restart_interval);
-    while (cursor->ordinal < ordinal - 1) nexa_block_cursor_next(cursor);
+    uint32_t restart = (ordinal - 1) / cursor->block->restart_interval, count = 1;
+    stand_on_restart(cursor, restart);
+    cursor->trail_ordinal = cursor->ordinal;
+    cursor->trail[0] = restart_offset(cursor->block, restart);
+    while (cursor->ordinal < ordinal - 1) {
+        if (count < NEXA_BLOCK_TRAIL_COUNT) cursor->trail[count++] = cursor->next_offset;
+        nexa_block_cursor_next(cursor);
+    }
+    cursor->trail_count = count;
+}
+
+void nexa_block_cursor_last(nexa_block_cursor *cursor) { stand_before(cursor, cursor->block->entry_count); }
+
+void nexa_block_cursor_prev(nexa_block_cursor *cursor) {
+    const nexa_block *block = cursor->block;
+    uint32_t at = cursor->ordinal - cursor->trail_ordinal;
+    if (at == 0 || at >= cursor->trail_count) {
+        stand_before(cursor, cursor->ordinal);
+        return;
+    }
+    /* The bytes that the current key shares stay. Each of the others comes from the last entry that
+     * has stored it; the restart has stored all. */
+    uint32_t kept = read_header(block, cursor->trail[at]).shared;
+    const header previous = read_header(block, cursor->trail[--at]);
+    header source = previous;
+    for (uint32_t end = previous.shared + previous.unshared;; source = read_header(block, cursor->trail[--at])) {
+        uint32_t start = source.shared > kept ? source.shared : kept;
+        if (end > start) {
+            memcpy(cursor->key_buffer + start, source.unshared_bytes + (start - source.shared), end - start);
+            end = start;
+        }
+        if (end <= kept) break;
+    }
+    cursor->ordinal--;
+    cursor->value_offset -= previous.value_len;
+    describe(cursor, &previous);
 }
 
 void nexa_block_cursor_seek(nexa_block_cursor *cursor, const uint8_t *key, size_t key_len, uint64_t lsn) {

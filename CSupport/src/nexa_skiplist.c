@@ -488,11 +488,23 @@ void nexa_skiplist_cursor_seek(nexa_skiplist_cursor *cursor, const uint8_t *key,
     stand_on(cursor, &place);
 }
 
+enum { PREFETCH_DISTANCE = 6 };
+
 /* Entries lie in the order of their inserts, not in that of their keys: prefetches one that the walk
  * will reach soon, on the assumption that it is as large as the current one. */
+static inline void prefetch_entry(const nexa_skiplist_cursor *cursor, const leaf *at, uint32_t index) {
+    enum { BYTE_COUNT_MAX = 512 };
+    /* A stale offset is harmless: it is not followed. */
+    const char *bytes = (const char *)node_at(cursor->list, atomic_load_explicit(&at->entry[index], memory_order_relaxed));
+    size_t byte_count = node_byte_count(cursor->entry.key_len, cursor->entry.value_len);
+    if (byte_count > BYTE_COUNT_MAX) byte_count = BYTE_COUNT_MAX;
+    for (size_t done = 0; done < byte_count; done += 64) __builtin_prefetch(bytes + done);
+    __builtin_prefetch(bytes + byte_count - 1);
+}
+
 static inline void prefetch_ahead(const nexa_skiplist_cursor *cursor, const leaf *at, uint32_t count, uint32_t right) {
-    enum { DISTANCE = 6, LEAF_DISTANCE = 16, BYTE_COUNT_MAX = 512 };
-    uint32_t index = cursor->index + DISTANCE;
+    enum { LEAF_DISTANCE = 16 };
+    uint32_t index = cursor->index + PREFETCH_DISTANCE;
     if (right != NIL && cursor->index + LEAF_DISTANCE == count) {
         __builtin_prefetch(leaf_at(cursor->list, right));
         for (unsigned i = 0; i < LEAF_ENTRY_COUNT; i += 16) __builtin_prefetch((const void *)&leaf_at(cursor->list, right)->entry[i]);
@@ -502,12 +514,7 @@ static inline void prefetch_ahead(const nexa_skiplist_cursor *cursor, const leaf
         at = leaf_at(cursor->list, right);
         index = (index - count) % LEAF_ENTRY_COUNT;
     }
-    /* A stale offset is harmless: it is not followed. */
-    const char *bytes = (const char *)node_at(cursor->list, atomic_load_explicit(&at->entry[index], memory_order_relaxed));
-    size_t byte_count = node_byte_count(cursor->entry.key_len, cursor->entry.value_len);
-    if (byte_count > BYTE_COUNT_MAX) byte_count = BYTE_COUNT_MAX;
-    for (size_t done = 0; done < byte_count; done += 64) __builtin_prefetch(bytes + done);
-    __builtin_prefetch(bytes + byte_count - 1);
+    prefetch_entry(cursor, at, index);
 }
 
 void nexa_skiplist_cursor_next(nexa_skiplist_cursor *cursor) {
@@ -574,6 +581,8 @@ void nexa_skiplist_cursor_seek_below(nexa_skiplist_cursor *cursor, const uint8_t
 
 void nexa_skiplist_cursor_prev(nexa_skiplist_cursor *cursor) {
     place place = {.leaf = cursor->leaf, .version = cursor->version, .index = cursor->index};
+    if (place.index >= PREFETCH_DISTANCE)
+        prefetch_entry(cursor, leaf_at(cursor->list, place.leaf), place.index - PREFETCH_DISTANCE);
     if (place.index > 0 && step_back(cursor->list, &place)) {
         stand_on(cursor, &place);
     } else {

@@ -1,7 +1,7 @@
 import NexaSystem
 
 /// One key, or the keys from `lower` up to but excluding `upper`.
-package struct KeyInterval: Equatable, Sendable {
+package struct KeyInterval: Hashable, Sendable {
     package var lower: [UInt8]
     /// Nil for a single key.
     package var upper: [UInt8]?

@@ -10,7 +10,7 @@ static void require(bool condition) {
     if (!condition) abort();
 }
 
-/* Every entry in order, and found again by its own key and LSN. */
+/* Every entry in both directions, and found again by its own key and LSN. */
 static void walk(const nexa_block *block) {
     size_t capacity = block->key_len_max + NEXA_KEY_BUFFER_SLACK;
     uint8_t *key = malloc(capacity), *other_key = malloc(capacity);
@@ -26,6 +26,11 @@ static void walk(const nexa_block *block) {
         require(found.value == cursor.entry.value && found.value_len == cursor.entry.value_len);
     }
     require(count == block->entry_count);
+    for (nexa_block_cursor_last(&cursor); cursor.entry.valid; nexa_block_cursor_prev(&cursor)) {
+        nexa_block_cursor_seek(&other, cursor.entry.key, cursor.entry.key_len, cursor.entry.lsn);
+        require(other.entry.valid && other.ordinal == --count && other.entry.value == cursor.entry.value);
+    }
+    require(count == 0);
     free(key);
     free(other_key);
 }

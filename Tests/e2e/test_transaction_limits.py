@@ -56,6 +56,16 @@ def test_the_read_set_is_limited_unless_the_transaction_is_read_only(link, name)
     assert transaction.commit().type == wire.ERROR and link.ids(name) == ["a"]
 
 
+def test_keys_that_are_read_again_count_once(link, name):
+    link.put(name, "a")
+    transaction = link.begin()
+    for _ in range(5):
+        transaction.ok(wire.MULTI_READ, collection=name, keys=[f"{n:01000}" for n in range(300)])
+    transaction.put(name, "b")
+    link.put(name, f"{7:01000}")
+    assert transaction.commit().code == "TRANSACTION_CONFLICT"
+
+
 def test_a_scan_is_one_range_of_the_read_set(link, name):
     link.ok(wire.BATCH_WRITE, collection=name, documents=[{"_id": f"{n:01000}", "n": n} for n in range(1500)])
     transaction = link.begin()

@@ -37,15 +37,15 @@ package final class EngineIterator {
     deinit { narrowReadRange() }
 
     private func narrowReadRange() {
-        guard let range = readRange.take(), isValid, let reads = transaction?.workspace.reads else { return }
-        if standing.isReverse { reads.narrow(range, from: key) } else { reads.narrow(range, through: key) }
+        guard let range = readRange.take() else { return }
+        transaction?.workspace.reads?.endScan(range, at: isValid ? key : nil, isReverse: merged?.isReverse == true)
     }
 
     @inline(never)
     private func recordSeek(to start: [UInt8], below end: [UInt8]? = nil) {
         narrowReadRange()
         guard let upperBound else { preconditionFailure("a transaction scans only within a collection or index") }
-        readRange = transaction?.workspace.reads?.add(
+        readRange = transaction?.workspace.reads?.beginScan(
             from: start, below: end.map { isBelow($0, upperBound) ? $0 : upperBound } ?? upperBound)
     }
 
@@ -143,10 +143,12 @@ package final class EngineIterator {
         var iterator = UserIterator(
             source: source, tombstones: tombstones.filter { !$0.isEmpty }, at: position, lowerBound: lowerBound,
             upperBound: upperBound)
-        (iterator.skipping, iterator.isSettled) = (skipping, isSettled)
+        iterator.runs.skipping = skipping
+        iterator.runs.use(skipping?.emptyRanges, at: position, isSettled: isSettled)
         if let transaction, transaction.version > 0 {
             let overlay: OverlayIterator = OverlayIterator(iterator, transaction)
             iterator = UserIterator(source: overlay, tombstones: [], at: .max, lowerBound: lowerBound, upperBound: upperBound)
+            iterator.runs.use(transaction.emptyRanges, at: LSN(transaction.version), isSettled: true)
         }
         merged = iterator
         return iterator

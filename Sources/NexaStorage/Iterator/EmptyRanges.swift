@@ -8,13 +8,15 @@
 // LSN sees all other batches, so its finding confirms the range for every LSN from its own on. The
 // first reader cannot do that, because it may miss a put that is in flight.
 //
+// A transaction has its own, for what it has deleted. Their LSNs are the versions of its write set.
+//
 // They are in memory only. To forget one costs time and never changes a result.
 
 import NexaSystem
 import NexaTable
 import Synchronization
 
-/// The empty ranges of one engine. Any thread.
+/// The empty ranges of one engine or one transaction. Any thread.
 final class EmptyRanges: Sendable {
     private struct Entry {
         var lower: [UInt8]
@@ -41,19 +43,21 @@ final class EmptyRanges: Sendable {
     /// An unused range is forgotten after this many calls of `expire`.
     private static let unusedTickCountMax: Int = 30
 
-    private let pipeline: CommitPipeline
-    private let snapshots: SnapshotList
+    /// Both are nil for a transaction, which calls `didBuffer`.
+    private let pipeline: CommitPipeline?
+    private let snapshots: SnapshotList?
     /// One bit for each key prefix that may lie in a range: other reads and puts take no lock.
     private let prefixBits: Atomic<UInt64> = Atomic(0)
     /// Taken before the pipeline's gate.
     private let lock: NexaLock = NexaLock()
-    /// Disjoint and ascending. Guarded by `lock`, like the next two.
+    /// Disjoint and ascending. Guarded by `lock`, like the next three.
     nonisolated(unsafe) private var entries: [Entry] = []
     nonisolated(unsafe) private var tick: Int = 0
+    nonisolated(unsafe) private var bufferedLSN: LSN = 0
     /// Batches are observed while there is a range.
     nonisolated(unsafe) private var observer: ObserverToken?
 
-    init(_ pipeline: CommitPipeline, _ snapshots: SnapshotList) {
+    init(_ pipeline: CommitPipeline? = nil, _ snapshots: SnapshotList? = nil) {
         self.pipeline = pipeline
         self.snapshots = snapshots
     }
@@ -88,7 +92,7 @@ final class EmptyRanges: Sendable {
     /// before it began.
     func note(from lower: [UInt8], below upper: [UInt8], at lsn: LSN) {
         guard max(lower.count, upper.count) <= Self.keyByteCountMax, isBelow(lower, upper) else { return }
-        let oldestRead: LSN = snapshots.oldest ?? lsn
+        let oldestRead: LSN = snapshots?.oldest ?? lsn
         lock.withLock {
             let newest: LSN = observe(from: lower, below: upper)
             let first: Int = entries.partitioningIndex { isBelow(lower, $0.upper) }
@@ -168,9 +172,16 @@ final class EmptyRanges: Sendable {
 
     // MARK: - Writers
 
+    /// A transaction has added a batch to its write set, and no reader sees it yet.
+    func didBuffer(_ payload: UnsafeRawBufferPointer, at lsn: LSN) {
+        lock.withLock { bufferedLSN = lsn }
+        split(byPutsOf: payload)
+    }
+
     /// Returns the LSN above which every put into the range reaches `split`. Under `lock`.
     private func observe(from lower: [UInt8], below upper: [UInt8]) -> LSN {
         prefixBits.bitwiseOr(Self.bits(from: lower, through: upper), ordering: .relaxed)
+        guard let pipeline else { return bufferedLSN }
         let isFirst: Bool = observer == nil
         if isFirst { observer = pipeline.watches.add { [unowned self] _, payload in split(byPutsOf: payload) } }
         // A batch that passes the gate later sees the bits and the observer.
@@ -181,7 +192,7 @@ final class EmptyRanges: Sendable {
     }
 
     private func stopObserving() {
-        guard let token = observer else { return }
+        guard let token = observer, let pipeline else { return }
         observer = nil
         pipeline.gate.withLock { pipeline.state.pointee.watchCount -= 1 }
         pipeline.watches.remove(token)

@@ -26,6 +26,8 @@ package class InternalIterator {
     final var holdsLargeBlock: Bool = false
     /// After `releaseValue`: key, LSN and kind are valid, but `value` and `next` need `reloadValue`.
     final var isValueReleased: Bool = false
+    /// The current value stays valid after one `prev`, until the iterator moves again.
+    final var keepsValueOnPrev: Bool = false
 
     deinit {
         if ownsEntry { entry.deallocate() }

@@ -3,7 +3,8 @@ import NexaSystem
 import NexaTable
 import Synchronization
 
-/// Walks tables that do not overlap, given in key order, as one run; a single table is a run of one. Holds one block at a time.
+/// Walks tables that do not overlap, given in key order, as one run; a single table is a run of one. Holds one block at a time,
+/// and in reverse also the one that it has just left, unless that is large.
 ///
 /// Within a block a step is one C call that writes the entry in place; the cache is needed only at the end of a block.
 package final class LevelIterator: InternalIterator {
@@ -12,6 +13,7 @@ package final class LevelIterator: InternalIterator {
     private let cursor: UnsafeMutablePointer<nexa_block_cursor>
     private var keyBuffer: UnsafeMutablePointer<UInt8>
     private var pin = BlockPin()
+    private var previousPin = BlockPin()
     private var readAhead: TableReadAhead?
     private var window: ReadAheadWindow = ReadAheadWindow()
     /// Where the current block is.
@@ -37,6 +39,7 @@ package final class LevelIterator: InternalIterator {
     deinit {
         // Before the tables are released: the last one may free the cache.
         pin.release()
+        previousPin.release()
         keyBuffer.deallocate()
         cursor.deallocate()
     }
@@ -93,7 +96,7 @@ package final class LevelIterator: InternalIterator {
     }
 
     package override func prev() throws(StorageError) {
-        nexa_block_cursor_before(cursor, cursor.pointee.ordinal)
+        nexa_block_cursor_prev(cursor)
         if !entry.pointee.valid { try enterPreviousBlock() }
     }
 
@@ -164,11 +167,15 @@ package final class LevelIterator: InternalIterator {
         ordinal += 1
         try attach()
         nexa_block_cursor_first(cursor)
-        // Cached blocks are scattered in memory, where the processor cannot predict the next one.
-        guard ordinal + 2 < index.count else { return }
+        if ordinal + 2 < index.count { prefetch(ordinal + 1, then: ordinal + 2, of: index) }
+    }
+
+    /// Cached blocks are scattered in memory, where the processor cannot predict the next one.
+    @inline(__always)
+    private func prefetch(_ next: Int, then later: Int, of index: TableIndex) {
         let (cache, context): (BlockCache, UInt64) = (tables[tableIndex].cache, tables[tableIndex].footer.fileContext)
-        _ = cache.expect(context: context, offset: index.offset(ordinal + 2))
-        cache.prefetchEntries(context: context, offset: index.offset(ordinal + 1))
+        _ = cache.expect(context: context, offset: index.offset(later))
+        cache.prefetchEntries(context: context, offset: index.offset(next))
     }
 
     /// To the last entry before the block at (tableIndex, ordinal), which need not exist.
@@ -179,8 +186,10 @@ package final class LevelIterator: InternalIterator {
             ordinal = tables[tableIndex].index?.count ?? 0
         }
         ordinal -= 1
+        if keepsValueOnPrev { swap(&pin, &previousPin) }
         try attach(isReverse: true)
-        nexa_block_cursor_before(cursor, cursor.pointee.block.pointee.entry_count)
+        nexa_block_cursor_last(cursor)
+        if ordinal >= 2, let index = tables[tableIndex].index { prefetch(ordinal - 1, then: ordinal - 2, of: index) }
     }
 
     /// Puts the cursor on the block at (tableIndex, ordinal), invalid.
@@ -202,6 +211,7 @@ package final class LevelIterator: InternalIterator {
             block = pin.hold(loaded, in: nil, context: table.footer.fileContext, offset: index.offset(ordinal))
         }
         (holdsLargeBlock, isValueReleased) = (pin.isLarge, false)
+        keepsValueOnPrev = !holdsLargeBlock
         if holdsLargeBlock { table.cache.largeUseCount.add(1, ordering: .relaxed) }
         growKeyBuffer(Int(block.pointee.key_len_max) + Int(NEXA_KEY_BUFFER_SLACK))
         let status = nexa_block_cursor_attach(cursor, block)

@@ -46,6 +46,7 @@ package final class MergingIterator: InternalIterator {
 
     package override func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
         try seekAll(isReverse: true) { (child) throws(StorageError) in try child.seek(below: key) }
+        keepsValueOnPrev = !hasLargeBlocks && children.allSatisfy { !$0.isValid || $0.keepsValueOnPrev }
     }
 
     private func seekAll(isReverse: Bool, _ seek: (InternalIterator) throws(StorageError) -> Void) throws(StorageError) {
@@ -75,6 +76,7 @@ package final class MergingIterator: InternalIterator {
         }
         settle()
         guard hasLargeBlocks || holdsLargeBlock else { return }
+        keepsValueOnPrev = false
         let child: InternalIterator = children[index]
         if headCount == 0 || heads[0].entry != child.entry { releaseLargeBlock(of: child) }
         try reloadFront()
@@ -106,7 +108,7 @@ package final class MergingIterator: InternalIterator {
 
     private func releaseLargeBlock(of child: InternalIterator) {
         guard child.holdsLargeBlock else { return }
-        hasLargeBlocks = true
+        (hasLargeBlocks, keepsValueOnPrev) = (true, false)
         child.releaseValue()
     }
 

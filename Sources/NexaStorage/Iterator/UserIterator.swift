@@ -4,16 +4,14 @@ import NexaTable
 
 /// What a reader at an LSN sees: one entry a key, deletes and range deletes applied, within bounds, in either order.
 ///
-/// Long runs of deleted keys are reported to `skipping`, and passed with one seek once they are known there.
-///
-/// Going forward, the source stands on the entry that is shown, and only keys are copied. In reverse
-/// it has to pass a key to know its newest version, so the value is copied too, as in Pebble.
+/// Going forward, the source stands on the entry that is shown. In reverse it has to pass a key to
+/// know its newest version; the value is copied only if the source does not keep it for that long.
 /// Confined to one thread. After a thrown error the iterator is invalid until the next seek.
 package final class UserIterator {
     private let source: InternalIterator
     /// The current entry: the source's, or `copied`. It changes only with a seek.
     private(set) var entry: UnsafeMutablePointer<nexa_entry>
-    /// In reverse: `savedKey` and `savedValue`. Allocated by the first such seek.
+    /// In reverse; its key is `savedKey`. Allocated by the first such seek.
     private var copied: UnsafeMutablePointer<nexa_entry>?
     private var savedValue = ByteBuffer()
     var isReverse: Bool { entry == copied }
@@ -21,46 +19,23 @@ package final class UserIterator {
     private let tombstones: VisibleTombstones?
     private let lowerBound: [UInt8]?
     private let upperBound: [UInt8]?
-    /// A copy of `upperBound` that is read without reference counting.
+    /// Copies of the bounds that are read without reference counting; the lower one only in reverse.
+    private var lowerBytes = ByteBuffer()
     private var upperBytes = ByteBuffer()
     /// The iterator is at an entry.
     package private(set) var isValid = false
     /// Deleted keys that were passed over so far.
-    package private(set) var deletedCount = 0
+    package var deletedCount: Int { runs.deletedCount }
     /// The key whose further versions are passed over.
     private var savedKey = ByteBuffer()
-    var skipping: SkippedEntries?
-    /// The source has all writes up to the iterator's LSN.
-    var isSettled: Bool = false
+    var runs = DeletedRuns()
     /// Where the current run of deleted keys begins: at this key, or next to it.
     private var runStart = ByteBuffer()
-    private var shownCount: Int = 0
-    /// Deletions and old versions that were read in vain, and about where they begin.
-    private var skippedCount: Int = 0
-    private var firstSkipped: [UInt8]?
-    private var reportedRunCount: Int = 0
-
-    /// What was skipped between two visible keys.
-    private struct Run {
-        /// In entries.
-        var cost: Int = 0
-        var keyCount: Int = 0
-        /// The `keyCount` at which the empty ranges are asked next, and the distance to the time after that.
-        var nextLookUp: Int = 2
-        var lookUpDistance: Int = 1
-    }
 
     /// Versions of one key passed one by one before a seek takes the rest at once.
     private static let stepsBeforeSeek = 16
     /// Hidden entries between two tries to skip a range tombstone as a whole.
     private static let stepsBetweenSkips = 64
-    /// What a seek costs, in entries.
-    private static let seekCost: Int = 4
-    /// A run is reported from this cost on. After the first few of an iterator only long ones are:
-    /// a scan must not push out the ranges that other readers need.
-    private static let reportedCostMin: Int = 16
-    private static let shortRunCountMax: Int = 8
-    private static let longRunCost: Int = 1024
 
     /// - Parameters:
     ///   - source: the entries of everything that is read; usually a `MergingIterator`.
@@ -82,10 +57,7 @@ package final class UserIterator {
     }
 
     deinit {
-        if let firstSkipped, skippedCount >= max(256, 4 * shownCount) {
-            let ends: [[UInt8]] = [firstSkipped, Array(savedKey.bytes)].sorted(by: isBelow)
-            ends[1].withUnsafeBytes { skipping?.note(skippedCount, from: ends[0], through: $0) }
-        }
+        runs.close(at: savedKey.bytes)
         copied?.deallocate()
     }
 
@@ -125,7 +97,7 @@ package final class UserIterator {
         precondition(isValid, "next() on an iterator that stands nowhere")
         isValid = false
         savedKey.set(source.key)
-        shownCount &+= 1
+        runs.shownCount &+= 1
         try source.next()
         if isPlainlyVisible { isValid = true } else { try showNext(from: nil) }
     }
@@ -134,9 +106,8 @@ package final class UserIterator {
     @inline(__always)
     private var isPlainlyVisible: Bool {
         guard source.isValid, source.kind == .put, source.lsn <= lsnLimit, tombstones == nil else { return false }
-        let (key, last, upper) = (source.key, savedKey.bytes, upperBytes.bytes)
-        // Neighboring keys mostly differ in their last byte.
-        guard key.count != last.count || key.last != last.last || compareKeys(key, last) != 0 else { return false }
+        guard !isAtSavedKey else { return false }
+        let (key, upper) = (source.key, upperBytes.bytes)
         guard upper.count > 0 else { return upperBound == nil }
         let common: Int = nexa_common_prefix(key.bytePointer, key.count, upper.bytePointer, upper.count)
         return common < upper.count && (common == key.count || key[common] < upper[common])
@@ -146,7 +117,7 @@ package final class UserIterator {
     /// source has moved on from `savedKey`, whose further entries do not count.
     private func showNext(from sought: UnsafeRawBufferPointer?) throws(StorageError) {
         var passing: Bool = sought == nil
-        var run = Run()
+        var run = DeletedRuns.Run()
         var steps = 0
         var hidden = 0
         while source.isValid {
@@ -176,13 +147,10 @@ package final class UserIterator {
                 break
             }
             if run.keyCount == 0 { runStart.set(sought ?? savedKey.bytes) }
-            run.keyCount &+= 1
-            run.cost &+= 1
             savedKey.set(key)
             passing = true
             steps = 0
-            deletedCount &+= 1
-            if run.keyCount == run.nextLookUp, let end = emptyRangeEnd(from: key, &run) {
+            if let end = runs.pass(key, isReverse: false, &run) {
                 if let upperBound, !isBelow(end, upperBound) { break }
                 try end.withBytes { (end) throws(StorageError) in try source.seek(end, .max) }
                 continue
@@ -204,7 +172,10 @@ package final class UserIterator {
     /// To the last visible key below `key`. Only `prev` may follow.
     package func seek(below key: UnsafeRawBufferPointer) throws(StorageError) {
         if upperBound != nil, compareKeys(key, upperBytes.bytes) > 0 { return try seek(below: upperBytes.bytes) }
-        if copied == nil { copied = .allocate(capacity: 1) }
+        if copied == nil {
+            copied = .allocate(capacity: 1)
+            lowerBound?.withUnsafeBytes { lowerBytes.set($0) }
+        }
         (isValid, entry) = (false, copied!)
         savedKey.set(key)
         try source.seek(below: savedKey.bytes)
@@ -215,32 +186,25 @@ package final class UserIterator {
     package func prev() throws(StorageError) {
         precondition(isValid && isReverse, "prev() on an iterator that is not positioned in reverse")
         isValid = false
-        shownCount &+= 1
+        runs.shownCount &+= 1
         try showPrevious()
     }
 
     /// The source stands on its last entry below `savedKey`.
     private func showPrevious() throws(StorageError) {
-        var run = Run()
+        var run = DeletedRuns.Run()
         var hidden = 0
-        runStart.set(savedKey.bytes)
-        while source.isValid {
-            if let lowerBound, isBelow(source.key, lowerBound) { break }
-            guard let newest = try passKey(&run) else { continue }
+        swap(&runStart, &savedKey)
+        while source.isValid, isAtOrAboveLowerBound {
+            guard try passKey(&run) else { continue }
             let key = savedKey.bytes
-            let isHidden = tombstones?.hides(key, newest.lsn) ?? false
-            if !isHidden, newest.kind == .put {
-                let value = savedValue.bytes
-                entry.pointee = nexa_entry(
-                    key: key.bytePointer, value: value.bytePointer, key_len: UInt32(key.count), value_len: UInt32(value.count),
-                    lsn: newest.lsn, kind: OpKind.put.rawValue, valid: true)
+            let isHidden = tombstones?.hides(key, entry.pointee.lsn) ?? false
+            if !isHidden, entry.pointee.kind == OpKind.put.rawValue {
+                entry.pointee.key = key.bytePointer
                 isValid = true
                 break
             }
-            run.keyCount &+= 1
-            run.cost &+= 1
-            deletedCount &+= 1
-            if run.keyCount == run.nextLookUp, let start = emptyRangeEnd(from: key, &run) {
+            if let start = runs.pass(key, isReverse: true, &run) {
                 if let lowerBound, !isBelow(lowerBound, start) { break }
                 try start.withBytes { (start) throws(StorageError) in try source.seek(below: start) }
             } else if isHidden, let fragment = tombstones?.current, source.isValid, !isBelow(source.key, fragment.start) {
@@ -254,56 +218,66 @@ package final class UserIterator {
         if run.cost > 0 { report(run, includesStart: false) }
     }
 
-    /// Moves the source back over all versions of its key, and saves the key and the newest version
-    /// that this reader sees, if there is one.
-    private func passKey(_ run: inout Run) throws(StorageError) -> (kind: OpKind, lsn: LSN)? {
-        var newest: (kind: OpKind, lsn: LSN)?
+    @inline(__always)
+    private var isAtOrAboveLowerBound: Bool {
+        let (key, lower) = (source.key, lowerBytes.bytes)
+        guard lower.count > 0 else { return true }
+        let common = nexa_common_prefix(key.bytePointer, key.count, lower.bytePointer, lower.count)
+        return common == lower.count || (common < key.count && key[common] > lower[common])
+    }
+
+    /// Moves the source back over all versions of its key. Saves the key, and in `entry` the newest
+    /// version that this reader sees. False: there is none.
+    @inline(__always)
+    private func passKey(_ run: inout DeletedRuns.Run) throws(StorageError) -> Bool {
+        var (isFound, isBorrowed) = (false, false)
         savedKey.set(source.key)
-        var isAtKey: Bool { source.isValid && compareKeys(source.key, savedKey.bytes) == 0 }
-        func save() {
-            guard source.lsn <= lsnLimit else { return }
-            newest = (source.kind, source.lsn)
-            savedValue.set(source.value)
-        }
         for _ in 0..<UserIterator.stepsBeforeSeek {
-            save()
+            if source.lsn <= lsnLimit {
+                entry.pointee = source.entry.pointee
+                (isFound, isBorrowed) = (true, source.keepsValueOnPrev)
+                if !isBorrowed { copyValue() }
+            } else if isBorrowed {
+                copyValue()
+                isBorrowed = false
+            }
             try source.prev()
-            guard isAtKey else { return newest }
+            guard source.isValid, isAtSavedKey else { return isFound }
             run.cost &+= 1
         }
         try source.seek(savedKey.bytes, lsnLimit)
-        if isAtKey { save() }
+        isFound = source.isValid && isAtSavedKey
+        if isFound {
+            entry.pointee = source.entry.pointee
+            copyValue()
+        }
         try source.seek(below: savedKey.bytes)
-        return newest
+        return isFound
+    }
+
+    @inline(__always)
+    private var isAtSavedKey: Bool {
+        let (key, saved) = (source.key, savedKey.bytes)
+        // Neighboring keys mostly differ in their last byte.
+        return key.count == saved.count && key.last == saved.last && compareKeys(key, saved) == 0
+    }
+
+    private func copyValue() {
+        savedValue.set(value)
+        entry.pointee.value = savedValue.bytes.bytePointer
     }
 
     // MARK: Runs of deleted keys
 
-    /// The far end of a known empty range at `key`. Asks less and less often while the answer is nil.
-    private func emptyRangeEnd(from key: UnsafeRawBufferPointer, _ run: inout Run) -> [UInt8]? {
-        let ranges: EmptyRanges? = skipping?.emptyRanges
-        let end: [UInt8]? = isReverse ? ranges?.start(before: Array(key), at: lsnLimit) : ranges?.end(from: key, at: lsnLimit)
-        run.lookUpDistance = end == nil ? min(run.lookUpDistance + 1, 64) : 1
-        run.nextLookUp += run.lookUpDistance
-        if end != nil { run.cost += Self.seekCost }
-        return end
-    }
-
     @inline(never)
-    private func report(_ run: Run, includesStart: Bool) {
-        skippedCount += run.cost
-        if skippedCount >= 64, firstSkipped == nil { firstSkipped = Array(run.keyCount > 0 ? runStart.bytes : savedKey.bytes) }
-        guard run.cost >= (reportedRunCount < Self.shortRunCountMax ? Self.reportedCostMin : Self.longRunCost),
-            run.keyCount > 0, isSettled, let skipping
-        else { return }
-        reportedRunCount += 1
-        guard !isReverse else {
-            let lower: [UInt8] = isValid ? Array(savedKey.bytes) + [0] : lowerBound ?? Array(savedKey.bytes)
-            return skipping.emptyRanges.note(from: lower, below: Array(runStart.bytes), at: lsnLimit)
+    private func report(_ run: DeletedRuns.Run, includesStart: Bool) {
+        guard runs.end(run, from: run.keyCount > 0 ? runStart.bytes : savedKey.bytes) else { return }
+        let (start, last) = (Array(runStart.bytes), Array(savedKey.bytes))
+        if isReverse {
+            runs.report(from: isValid ? last + [0] : lowerBound ?? last, below: start)
+        } else {
+            runs.report(from: includesStart ? start : start + [0], below: isValid ? Array(source.key) : upperBound ?? last + [0])
         }
-        let lower: [UInt8] = Array(runStart.bytes) + (includesStart ? [] : [0])
-        let upper: [UInt8] = isValid ? Array(source.key) : upperBound ?? Array(savedKey.bytes) + [0]
-        skipping.emptyRanges.note(from: lower, below: upper, at: lsnLimit)
     }
 
     /// Moves the source past what the range tombstone at its key hides, as far as the source can do that. False: it did not move.

@@ -13,6 +13,7 @@ final class MemTableIterator: InternalIterator {
         cursor.pointee.list = list
         // The entry is the first member of the cursor.
         super.init(entry: UnsafeMutableRawPointer(cursor).assumingMemoryBound(to: nexa_entry.self))
+        keepsValueOnPrev = true
     }
 
     deinit { cursor.deallocate() }

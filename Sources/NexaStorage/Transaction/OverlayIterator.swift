@@ -2,7 +2,8 @@ import CSupport
 import NexaSystem
 import NexaWorkspace
 
-/// Merges a transaction's own writes into the entries of its snapshot. It yields one put per key.
+/// Merges a transaction's own writes into the entries of its snapshot. It yields one entry per key.
+/// That may be a delete, so the `UserIterator` above it can seek past runs of them.
 final class OverlayIterator: InternalIterator {
     private let base: UserIterator
     private let view: TransactionView
@@ -40,19 +41,17 @@ final class OverlayIterator: InternalIterator {
     private func step(isReverse: Bool) throws(StorageError) {
         entry.pointee.valid = false
         let writes: WriteSet = view.workspace.writes
-        repeat {
-            if current.isBase { if isReverse { try base.prev() } else { try base.next() } }
-            if current.isOwn {
-                own = isReverse ? writes.last(below: own!.key, at: view.version) : writes.next(after: own!, at: view.version)
-            }
-            let order: Int = own.map { base.isValid ? Int(compareKeys($0.key, base.key)) * (isReverse ? -1 : 1) : -1 } ?? 1
-            current = (order <= 0, order >= 0 && base.isValid)
-        } while current.isOwn && own!.isDelete
+        if current.isBase { if isReverse { try base.prev() } else { try base.next() } }
+        if current.isOwn {
+            own = isReverse ? writes.last(below: own!.key, at: view.version) : writes.next(after: own!, at: view.version)
+        }
+        let order: Int = own.map { base.isValid ? Int(compareKeys($0.key, base.key)) * (isReverse ? -1 : 1) : -1 } ?? 1
+        current = (order <= 0, order >= 0 && base.isValid)
         guard current.isOwn || current.isBase else { return }
         let (key, value, lsn): (UnsafeRawBufferPointer, UnsafeRawBufferPointer, LSN) =
             current.isOwn ? (own!.key, own!.value, 0) : (base.key, base.value, base.lsn)
         entry.pointee = nexa_entry(
             key: key.bytePointer, value: value.bytePointer, key_len: UInt32(key.count), value_len: UInt32(value.count), lsn: lsn,
-            kind: OpKind.put.rawValue, valid: true)
+            kind: (current.isOwn && own!.isDelete ? OpKind.delete : .put).rawValue, valid: true)
     }
 }

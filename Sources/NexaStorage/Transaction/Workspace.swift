@@ -16,6 +16,9 @@ package final class Workspace: @unchecked Sendable {
     /// False for a key that only influences how a result is found.
     fileprivate let isValidated: @Sendable (UnsafeRawBufferPointer) -> Bool
     private var version: WriteSet.Version = 0
+    private var deleteCount = 0
+    /// Nil until it has deleted enough keys for a scan to report a run of them.
+    private var emptyRanges: EmptyRanges?
 
     /// All writes up to the snapshot's LSN must be applied.
     package init(
@@ -28,9 +31,9 @@ package final class Workspace: @unchecked Sendable {
     package var hasWrites: Bool { version > 0 }
 
     /// The state as of now, which later writes of the transaction do not change.
-    package var view: TransactionView { TransactionView(workspace: self, version: version) }
+    package var view: TransactionView { TransactionView(workspace: self, version: version, emptyRanges: emptyRanges) }
     /// Always the newest state.
-    package var latest: TransactionView { TransactionView(workspace: self, version: .max) }
+    package var latest: TransactionView { TransactionView(workspace: self, version: .max, emptyRanges: nil) }
 
     /// Buffers the puts and deletes of `batch`.
     package func apply(_ batch: WriteBatch) {
@@ -41,7 +44,10 @@ package final class Workspace: @unchecked Sendable {
         while let operation = try! cursor.next() {
             writes.insert(
                 operation.key, value: operation.kind == .put ? operation.value : nil, note: operation.note, version: version)
+            if operation.kind == .delete { deleteCount += 1 }
         }
+        if emptyRanges == nil, deleteCount >= DeletedRuns.reportedCostMin { emptyRanges = EmptyRanges() }
+        emptyRanges?.didBuffer(batch.bytes, at: LSN(version))
     }
 }
 
@@ -49,6 +55,7 @@ package final class Workspace: @unchecked Sendable {
 package struct TransactionView: Sendable {
     package let workspace: Workspace
     let version: WriteSet.Version
+    let emptyRanges: EmptyRanges?
 
     var lsn: LSN { workspace.snapshot.lsn }
 

@@ -112,6 +112,32 @@ import Testing
         }
     }
 
+    /// Uncached blocks are freed when they are left, and a merge releases large ones early.
+    @Test(arguments: [1, 16, 40]) func valuesOutliveTheStepBackOverTheirKey(restartInterval: Int) throws {
+        var generator = SeededGenerator(seed: UInt64(restartInterval))
+        var models = [EntryModel(), EntryModel()]
+        for number in 0..<300 {
+            let part = generator.below(2)
+            for lsn in (1...(number % 9 == 0 ? 20 : 1)).reversed() {
+                var value = generator.bytes(number % 50 == 1 ? 700 : 8)
+                if number == 100 || number == 101 { value += [UInt8](repeating: 7, count: 512 << 10) }
+                models[part].entries.append(TestEntry(key: Array("k\(1000 + number)".utf8), lsn: LSN(lsn), value: value))
+            }
+        }
+        var options = TableFixture.smallBlocks
+        (options.restartInterval, options.blockByteCount) = (restartInterval, 1024)
+        let fixture = TableFixture()
+        let tables = try (0..<2).map {
+            try fixture.makeTable(models[$0], path: "/\($0).sst", context: UInt64($0 + 1), options: options)
+        }
+        for lsn: LSN in [1, 10, 20] {
+            let source = MergingIterator(tables.map { $0.makeIterator(TableReadOptions(fillCache: false)) })
+            let expected = models.flatMap { $0.visible(at: lsn) }.sorted { $1.key.isBelow($0.key) }
+            let isEqual = try UserIterator(source: source, tombstones: [], at: lsn).descend() == expected
+            #expect(isEqual, "at \(lsn)")
+        }
+    }
+
     @Test func manyVersionsOfOneKeyAreOneSeekAway() throws {
         var model = EntryModel()
         for lsn in (1...500).reversed() { model.entries.append(TestEntry(key: [5], lsn: LSN(lsn), value: [UInt8(lsn % 256)])) }

@@ -98,6 +98,49 @@ import Testing
         #expect(outcomes == [true, false])
     }
 
+    /// Some taken keys are put back, behind the head of the queue. An older view still sees its own state.
+    @Test(arguments: [false, true]) func drainingAQueueSkipsFewDeletesAndKeepsTheReadSetSmall(isReverse: Bool) throws {
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
+        var random = SeededGenerator(seed: 5)
+        func key(_ rank: Int) -> String { "k\(isReverse ? 9000 - rank : 1000 + rank)" }
+        let count = 1000
+        try engine.writeDurably { for rank in 0..<count / 2 { $0.put(key(2 * rank), "") } }
+        let workspace = begin(engine)
+        func apply(_ fill: (WriteBatch) -> Void) {
+            let batch = WriteBatch()
+            fill(batch)
+            workspace.apply(batch)
+        }
+        apply { for rank in 0..<count / 2 { $0.put(key(2 * rank + 1), "") } }
+        var (next, skipped, taken) = (0, 0, 0)
+        var returned: Int?
+        var earlier = (view: workspace.view, first: 0)
+        while next < count {
+            let rank = returned ?? next
+            let entries = engine.makeReader(for: Snapshot(workspace.view)).makeIterator(
+                lowerBound: Array("k".utf8), upperBound: Array("l".utf8), at: .max)
+            try isReverse ? Array("l".utf8).withUnsafeBytes(entries.seek(below:)) : entries.seekToFirst()
+            try #require(entries.isValid && String(decoding: entries.key, as: UTF8.self) == key(rank))
+            skipped += entries.deletedCount
+            taken += 1
+            if random.chance(0.03) {
+                #expect(try scan("k"..<"l", limit: 1, isReverse: isReverse, earlier.view, engine) == [key(earlier.first) + "="])
+                earlier = (workspace.view, rank)
+            }
+            apply { $0.delete(key(rank)) }
+            if returned == nil { next += 1 }
+            returned = random.chance(0.05) ? random.below(next) : nil
+            if let returned { apply { $0.put(key(returned), "") } }
+        }
+        // Without empty ranges it would be 500 for each.
+        #expect(skipped < 30 * taken)
+        #expect(workspace.reads!.all.count < 200)
+        try engine.writeDurably { $0.put(key(count), "") }
+        #expect(try validate(workspace, engine).conflict == nil)
+        try engine.writeDurably { $0.put(key(count - 1), "") }
+        #expect(try validate(workspace, engine).conflict != nil)
+    }
+
     @Test(arguments: [false, true]) func aRangeDeleteConflictsWithWhatItCovers(isFlushed: Bool) throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         try engine.writeDurably { for key in ["a", "c", "e"] { $0.put(key, "") } }
