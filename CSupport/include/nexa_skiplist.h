@@ -102,6 +102,8 @@ uint64_t nexa_skiplist_estimate(
 
 /* Finds an entry `leaf_count` leaves, at least one, after that of `key`. False: there are fewer. */
 bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry);
+/* The same before `key`, with one search for each leaf. */
+bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry);
 
 /* Walks the list while other threads insert; an entry inserted meanwhile may or may not be met. Set all fields but `list` to zero
  * first. */

@@ -43,3 +43,15 @@ bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t k
     describe(node_at(list, leaf_at(list, at)->low), entry);
     return true;
 }
+
+bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry) {
+    nexa_skiplist_settle(list);
+    target target = make_target(list, key, key_len, UINT64_MAX);
+    for (;;) {
+        uint32_t low = leaf_at(list, nexa_skiplist_find_leaf(list, &target))->low;
+        if (low == NIL) return false;
+        describe(node_at(list, low), entry);
+        if (leaf_count-- <= 1) return true;
+        target = make_target(list, entry->key, entry->key_len, UINT64_MAX);
+    }
+}

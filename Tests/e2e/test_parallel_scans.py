@@ -35,6 +35,10 @@ def test_results_do_not_depend_on_helpers(make_node, rng):
                 ask(link, wire.COUNT, filters={"items.k": 7})["count"],
                 ask(link, wire.QUERY, sort={"items.k": -1}, limit=20, projection=["n"]),
                 ask(link, wire.AGGREGATE, pipeline=[{"$unwind": "$items"}, GROUP])])
+            for _ in ("memtable", "tables"):
+                newest = ask(link, wire.QUERY, filters={"items.k": 7}, sort={"_id": -1}, limit=COUNT, projection=["n"])
+                assert [each["n"] for each in newest] == [each["n"] for each in reversed(documents) if {"k": 7} in each["items"]]
+                ask(link, wire.COMPACT)
             ask(link, wire.CREATE_INDEX, keys={"items.k": 1}, name="k")
             results[-1].append(ask(link, wire.COUNT, filters={"items.k": 7}, hint="k")["count"])
         if workers == "1":

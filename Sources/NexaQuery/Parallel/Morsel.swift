@@ -18,9 +18,9 @@ package final class Morsel {
     static let byteCountMax: Int = 256 << 10
     private static let headerByteCount: Int = 12
 
-    /// Keys of the engine.
-    let lower: [UInt8]
-    let upper: [UInt8]
+    /// Keys of the engine, in the order of the scan: see `CollectionScan.remainingRange`.
+    let start: [UInt8]
+    let end: [UInt8]
     /// What `Engine.splitKey` was asked for.
     let blockCount: Int
     /// Of a sort with a limit: documents that sort after it are not needed.
@@ -38,11 +38,11 @@ package final class Morsel {
     private var recordStart: Int = 0
     private var readOffset: Int = 0
 
-    init(from lower: [UInt8], below upper: [UInt8], blockCount: Int) {
-        self.lower = lower
-        self.upper = upper
+    init(from start: [UInt8], to end: [UInt8], blockCount: Int) {
+        self.start = start
+        self.end = end
         self.blockCount = blockCount
-        rest = lower
+        rest = start
     }
 
     var isOpen: Bool { if case .open = state { true } else { false } }
@@ -55,7 +55,7 @@ package final class Morsel {
         guard count > 0 else { return nil }
         let fitting: Int = count * (Self.byteCountMax * 3 / 8) / max(byteCount, 1)
         // A helper that stopped early for another reason ran out of time.
-        return max(1, rest == upper ? fitting : min(fitting, count * 3 / 4))
+        return max(1, rest == end ? fitting : min(fitting, count * 3 / 4))
     }
 
     // MARK: Writing
@@ -97,7 +97,7 @@ package final class Morsel {
     /// Leaves the whole range to the request's thread.
     func discard() {
         records.removeAll(keepingCapacity: false)
-        (rest, recordedCount, scannedCount, matchedCount) = (lower, 0, 0, 0)
+        (rest, recordedCount, scannedCount, matchedCount) = (start, 0, 0, 0)
     }
 
     // MARK: Reading

@@ -3,7 +3,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// The morsels ahead of a scan, in key order, and the workers that no helper is using.
+/// The morsels ahead of a scan, in its order, and the workers that no helper is using.
 ///
 /// The request's thread takes morsels from the front and helpers claim them from the back, as in a
 /// work-stealing deque, so the two rarely want the same one.
@@ -46,7 +46,7 @@ final class MorselQueue: @unchecked Sendable {
             let morsel: Morsel = morsels.removeFirst()
             guard case .claimed(let worker) = morsel.state else { return morsel }
             worker.context.deadline = 0
-            return Morsel(from: morsel.lower, below: morsel.upper, blockCount: morsel.blockCount)
+            return Morsel(from: morsel.start, to: morsel.end, blockCount: morsel.blockCount)
         }
     }
 

@@ -40,11 +40,11 @@ final class MorselWorker {
     /// Scans the morsel or its beginning. After an error neither its records nor the worker are usable.
     func run(_ morsel: Morsel) throws(DocumentError) {
         context.beginYielding(endsWhenPreempted: true)
-        scan.move(from: morsel.lower, below: morsel.upper)
+        scan.move(from: morsel.start, to: morsel.end)
         defer { scan.park() }
         try encoder?.begin(morsel)
         if let documents = try scan.stand() { try read(documents, into: morsel) }
-        morsel.rest = scan.remainingRange()?.lower ?? morsel.upper
+        morsel.rest = scan.remainingRange()?.start ?? morsel.end
     }
 
     private func read(_ documents: EngineIterator, into morsel: Morsel) throws(DocumentError) {

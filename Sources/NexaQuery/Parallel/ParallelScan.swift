@@ -7,7 +7,7 @@ import NexaStorage
 ///     request's thread ─► │ scans │ replays │ scans │ replays │ open │ open │ claimed │ ◄─ helpers
 ///
 /// Helpers only do what needs no state: read, filter, evaluate expressions. The request's thread
-/// replays their records in key order, so every sum, sort and limit gets the same input in the same
+/// replays their records in scan order, so every sum, sort and limit gets the same input in the same
 /// order as on one thread. It also scans whatever a helper has left, for lack of time or memory or
 /// because of an error: errors are therefore those of one thread, and it never waits for a helper.
 ///
@@ -65,10 +65,10 @@ package final class ParallelScan {
         self.makeWorker = makeWorker
         self.cutoff = cutoff
         memory = MemoryReservation(context, for: "The scan")
-        (position, queuedEnd, end) = (range.lower, range.lower, range.upper)
+        (position, queuedEnd, end) = (range.start, range.start, range.end)
         documentCount = parallelism.morselDocumentCount
         blockCount = max(1, documentCount / 64)
-        scan.move(from: range.lower, below: range.lower)
+        scan.move(from: range.start, to: range.start)
     }
 
     deinit { queue.removeAll() }
@@ -87,11 +87,11 @@ package final class ParallelScan {
             blockCount = max(1, min(Int(Double(current.blockCount) / max(documents, 0.5)), Self.blockCountMax))
         }
         let morsel: Morsel = queue.takeFirst() ?? split()
-        position = morsel.upper
+        position = morsel.end
         replayed = morsel
         current = (morsel.blockCount, scannedCount)
         if let fitting = morsel.fittingDocumentCount { documentCount = min(fitting, parallelism.morselDocumentCount) }
-        scan.move(from: morsel.rest, below: morsel.upper)
+        scan.move(from: morsel.rest, to: morsel.end)
         // Contention has to be reported before the next helper is asked for.
         pause()
         hasStartedHelper = false
@@ -101,9 +101,12 @@ package final class ParallelScan {
     }
 
     private func split() -> Morsel {
-        let upper: [UInt8] = engine.splitKey(from: queuedEnd, below: end, blockCount: blockCount)
-        defer { queuedEnd = upper }
-        return Morsel(from: queuedEnd, below: upper, blockCount: blockCount)
+        let start = queuedEnd
+        queuedEnd =
+            scan.isBackward
+            ? engine.splitKey(below: start, downTo: end, blockCount: blockCount)
+            : engine.splitKey(from: start, below: end, blockCount: blockCount)
+        return Morsel(from: start, to: queuedEnd, blockCount: blockCount)
     }
 
     private func refill() {

@@ -18,8 +18,7 @@ final class CollectionScan: DocumentSource {
     /// Where to go on after `park`: the engine's key of the next document.
     private var resumeKey: [UInt8]?
     private var isAtEnd = false
-    /// Such a scan cannot be divided or moved.
-    private(set) var isBackward = false
+    let isBackward: Bool
 
     /// A scan of the keys in `range`, at the newest of `atLeast` and what is visible now.
     convenience init(_ engine: Engine, _ collection: Collection, range: KeyRange = KeyRange(), atLeast: LSN) {
@@ -37,29 +36,33 @@ final class CollectionScan: DocumentSource {
         isAtEnd = range.isEmpty
     }
 
-    private init(_ snapshot: Snapshot, _ reader: Reader) {
+    private init(_ snapshot: Snapshot, _ reader: Reader, isBackward: Bool) {
+        self.isBackward = isBackward
         self.snapshot = snapshot
         self.reader = reader
         (lower, upper, isAtEnd) = ([], [], true)
     }
 
     /// A scan of the same snapshot for another thread. It has no documents until it is moved.
-    func copy(_ engine: Engine) -> CollectionScan { CollectionScan(snapshot, engine.makeReader(for: snapshot)) }
+    func copy(_ engine: Engine) -> CollectionScan {
+        CollectionScan(snapshot, engine.makeReader(for: snapshot), isBackward: isBackward)
+    }
 
     /// All documents of the range have been read.
     var isExhausted: Bool { isAtEnd || iterator?.isValid == false }
 
     /// Parks the scan, and returns the keys of the engine that it has yet to read. Nil: there are
-    /// none.
-    func remainingRange() -> (lower: [UInt8], upper: [UInt8])? {
+    /// none. `start` is the upper bound of a backward scan; either way only the lower one is included.
+    func remainingRange() -> (start: [UInt8], end: [UInt8])? {
         park()
-        return !isAtEnd && lower.lexicographicallyPrecedes(upper) ? (resumeKey ?? lower, upper) : nil
+        guard !isAtEnd, lower.lexicographicallyPrecedes(upper) else { return nil }
+        return isBackward ? (upper, lower) : (resumeKey ?? lower, upper)
     }
 
-    /// Replaces the range by one of keys of the engine.
-    func move(from lower: [UInt8], below upper: [UInt8]) {
-        (self.lower, self.upper) = (lower, upper)
-        (iterator, resumeKey, isAtEnd) = (nil, nil, lower == upper)
+    /// Replaces the range by one like that of `remainingRange`.
+    func move(from start: [UInt8], to end: [UInt8]) {
+        (lower, upper) = isBackward ? (end, start) : (start, end)
+        (iterator, resumeKey, isAtEnd) = (nil, nil, start == end)
     }
 
     /// Opens the iterator at the next document, if it is not open. Nil if there is nothing to read.

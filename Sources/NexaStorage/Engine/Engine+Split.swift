@@ -39,4 +39,39 @@ extension Engine {
             return end
         }
     }
+
+    /// The same for a backward scan: the start of a piece that ends at `upper`. It is below `upper`,
+    /// and `lower` for the last piece.
+    package func splitKey(below upper: [UInt8], downTo lower: [UInt8], blockCount: Int) -> [UInt8] {
+        let view = views.load().view
+        defer { withExtendedLifetime(view) {} }
+        return upper.withUnsafeBytes { upper in
+            var start = lower
+            func consider(_ key: UnsafeRawBufferPointer) {
+                if compareBytes(key, start) > 0, compareKeys(key, upper) < 0 { start = Array(key) }
+            }
+            func walk(_ run: ArraySlice<TableHandle>) {
+                var remaining = blockCount
+                for table in run.reversed() {
+                    guard !isBelow(table.file.largestKey, start) else { return }
+                    guard compareBytes(upper, table.file.smallestKey) > 0, let index = try? table.reader(mayBlock: true).index
+                    else { continue }
+                    let ordinal = index.ordinal(upper, .max) - remaining
+                    if ordinal >= 0 { return consider(index.separator(ordinal).key) }
+                    remaining = -ordinal
+                }
+            }
+            for (level, tables) in view.version.levels.enumerated().reversed() {
+                if level > 0 {
+                    walk(tables.prefix(Version.firstIndex(in: tables, notBelow: upper) + 1))
+                } else {
+                    for place in tables.indices { walk(tables[place...place]) }
+                }
+            }
+            for slot in view.memTables where !slot.table.isEmpty {
+                if let key = slot.table.keyBefore(upper, leafCount: 1 + blockCount / 4) { consider(key) }
+            }
+            return start
+        }
+    }
 }

@@ -153,6 +153,13 @@ package final class MemTable: @unchecked Sendable {
         return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
     }
 
+    /// The same before `key`.
+    func keyBefore(_ key: UnsafeRawBufferPointer, leafCount: Int) -> UnsafeRawBufferPointer? {
+        var entry = nexa_entry()
+        guard nexa_skiplist_before(list, key.bytePointer, key.count, leafCount, &entry) else { return nil }
+        return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
+    }
+
     /// Bytes in use.
     package var byteCount: Int { nexa_skiplist_byte_count(list) + tombstones.byteCount }
     /// Bytes of the arena.

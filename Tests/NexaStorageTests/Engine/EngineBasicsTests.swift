@@ -29,6 +29,22 @@ func smallOptions() -> EngineOptions {
         try engine.close()
     }
 
+    @Test(arguments: [false, true]) func backwardSplitsAreOfSimilarSize(isFlushed: Bool) throws {
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
+        try engine.writeDurably { for number in 1000..<1400 { $0.put("k\(number)", String(repeating: "v", count: 50)) } }
+        if isFlushed { try engine.compactAll() }
+        let lower = Array("k".utf8)
+        var (upper, sizes) = (Array("l".utf8), [Int]())
+        while upper != lower {
+            let start = engine.splitKey(below: upper, downTo: lower, blockCount: 3)
+            try #require(start.lexicographicallyPrecedes(upper))
+            sizes.append(try engine.contents(from: start, to: upper).count)
+            upper = start
+        }
+        #expect(sizes.reduce(0, +) == 400 && sizes.count < 20 && sizes.allSatisfy { $0 <= 64 }, "\(sizes)")
+        try engine.close()
+    }
+
     @Test func readsWhatWasWritten() throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         try engine.writeDurably {
