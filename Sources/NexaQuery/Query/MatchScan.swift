@@ -147,9 +147,7 @@ package struct MatchScan {
 
     /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
     package func isDivisible(_ context: WorkContext) -> Bool {
-        guard parallel == nil, replanning == nil, case .collection(let scan) = source, !scan.isBackward,
-            let parallelism = context.parallelism
-        else {
+        guard parallel == nil, replanning == nil, case .collection = source, let parallelism = context.parallelism else {
             return false
         }
         if case .keys = plan.access { return false }
