@@ -3,6 +3,7 @@ import pytest
 
 from rig import wire
 from rig.plain import PlainClient
+from rig.transaction_link import Link
 from rig.typed import object_id
 
 
@@ -30,6 +31,17 @@ def test_the_newest_documents_cost_no_scan(db, name):
         assert db.call(wire.EXPLAIN, {**request, "limit": 10})["documents_examined"] <= 30, condition
     stages = [{"$sort": {"_id": -1}}, {"$limit": 3}]
     assert [each["_id"] for each in db.call(wire.AGGREGATE, {"collection": name, "pipeline": stages})] == keys[:-4:-1]
+
+
+def test_a_write_by_filter_takes_the_newest_document_without_a_scan(node, db, name):
+    """A transaction conflicts with what it has scanned."""
+    db.batch(name, documents=[{"_id": n, "n": n % 3} for n in range(300)])
+    request = {"collection": name, "filters": {"n": 1}, "sort": "-_id", "return": "before"}
+    with Link(node) as link:
+        transaction = link.begin()
+        assert [transaction.ok(wire.DELETE_BY_FILTER, **request)["document"]["_id"] for _ in range(3)] == [298, 295, 292]
+        db.update(name, 280, {"n": 5})
+        assert transaction.committed() == 3
 
 
 @pytest.mark.parametrize("value_count", [2, 9, 150, 5000])

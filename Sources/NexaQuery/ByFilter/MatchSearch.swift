@@ -42,6 +42,7 @@ final class MatchSearch {
         var request = MatchRequest()
         if let sort, !sort.isKeyOrder {
             request.order = sort.keys
+            request.isReverseKeyOrder = sort.isReverseKeyOrder
             request.count = Self.sortedCountMax
             request.behind = lastKey.isEmpty ? nil : lastKey
         } else if isSingle, sort == nil, filter.near != nil {
