@@ -105,6 +105,14 @@ bool nexa_skiplist_after(const nexa_skiplist *list, const uint8_t *key, size_t k
 /* The same before `key`, with one search for each leaf. */
 bool nexa_skiplist_before(const nexa_skiplist *list, const uint8_t *key, size_t key_len, size_t leaf_count, nexa_entry *entry);
 
+#define NEXA_SKIPLIST_LEAF_SLOT_COUNT 64
+/* Lists the leaves, up to `capacity`, that may have keys from `lower` on and below `upper`, and
+ * returns their number. Reads one cache line of each. */
+size_t nexa_skiplist_leaves(const nexa_skiplist *list, const uint8_t *lower, size_t lower_len, const uint8_t *upper,
+                            size_t upper_len, uint32_t *leaves, size_t capacity);
+/* The entry in a slot of such a leaf. False: the slot is empty. */
+bool nexa_skiplist_entry_at(const nexa_skiplist *list, uint32_t leaf_offset, uint32_t slot, nexa_entry *entry);
+
 /* Walks the list while other threads insert; an entry inserted meanwhile may or may not be met. Set all fields but `list` to zero
  * first. */
 typedef struct nexa_skiplist_cursor {

@@ -6,7 +6,7 @@ final class SampleStage: Stage {
     /// The array's header and the allocator's.
     private static let rowOverheadByteCount: Int = 56
 
-    private let size: Int
+    let size: Int
     private var rows: ReservedList<[UInt8]>
     private var memory: MemoryReservation
     private var byteCount = 0

@@ -160,6 +160,22 @@ package final class MemTable: @unchecked Sendable {
         return UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
     }
 
+    static var leafSlotCount: Int { Int(NEXA_SKIPLIST_LEAF_SLOT_COUNT) }
+
+    /// The leaves that may have keys in `lower..<upper`, for `entry(inLeaf:slot:)`.
+    func leaves(from lower: [UInt8], below upper: [UInt8]) -> [UInt32] {
+        // All but the last are half full. The rest is for concurrent inserts.
+        [UInt32](unsafeUninitializedCapacity: entryCount / (Self.leafSlotCount / 2) + 256) { leaves, count in
+            count = nexa_skiplist_leaves(list, lower, lower.count, upper, upper.count, leaves.baseAddress, leaves.count)
+        }
+    }
+
+    /// Nil if the slot is empty.
+    func entry(inLeaf leaf: UInt32, slot: Int) -> nexa_entry? {
+        var entry = nexa_entry()
+        return nexa_skiplist_entry_at(list, leaf, UInt32(slot), &entry) ? entry : nil
+    }
+
     /// Bytes in use.
     package var byteCount: Int { nexa_skiplist_byte_count(list) + tombstones.byteCount }
     /// Bytes of the arena.

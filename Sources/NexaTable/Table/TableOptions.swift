@@ -58,7 +58,7 @@ package struct TableOptions: Sendable {
         return options
     }
 
-    private static let scarceFactor = 4
+    package static let scarceFactor = 4
     private static let upperLevelMax = 2
     private static let upperLevelBits = 6
 }
