@@ -15,6 +15,8 @@ package final class Aggregation {
     private var matches: MatchScan?
     /// Replaces `matches` if the pipeline begins with a search.
     private let input: (any PipelineInput)?
+    /// Is tried before `matches` if the pipeline begins with a `$sample`.
+    private var seek: RandomSeek?
     private var isSearched: Bool = false
     private var isInputOver: Bool
     private var chain: StageChain
@@ -38,7 +40,7 @@ package final class Aggregation {
     /// Rows appended so far.
     package var returnedCount: Int { output.count }
     /// Documents read so far.
-    package var scannedCount: Int { matches?.scannedCount ?? input?.examinedCount ?? 0 }
+    package var scannedCount: Int { (matches?.scannedCount ?? input?.examinedCount ?? 0) + (seek?.examinedCount ?? 0) }
     /// The documents that passed the leading `$match`.
     package var neededCount: Int { matches?.matchedCount ?? scannedCount }
     /// How it finds its documents; nil without a collection.
@@ -76,6 +78,9 @@ package final class Aggregation {
         }
         isInputOver = matches == nil && input == nil
         lsn = max(matches?.lsn ?? input?.lsn ?? spec.atLeast, compiler.hasJoins && source.snapshot == nil ? joined.atLeast : 0)
+        if let matches, let collection, spec.hint == nil {
+            seek = RandomSeek(replacing: matches, of: collection, for: chain.first, computed, source)
+        }
         // Only a read is executed again if a rename has overtaken it.
         if destination != nil, let collection { try source.checkAlive(collection, work) }
     }
@@ -105,6 +110,10 @@ package final class Aggregation {
 
     private func read() throws(DocumentError) -> StepOutcome {
         if let input { return try read(input) }
+        if let outcome = try seek?.read() {
+            isInputOver = outcome == .done
+            return outcome
+        }
         var clock = work.restOfStep
         let (first, ordered, work) = (chain.first, ordered, work)
         considerHelpers()
@@ -152,6 +161,7 @@ package final class Aggregation {
     /// Releases the engine's memory while the stream waits.
     package func park() {
         matches?.park()
+        seek?.park()
         chain.park()
     }
 }
