@@ -145,10 +145,11 @@ let documents: [Target] = [
     module("NexaGeometry", []),
     module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel", "NexaStorage"], inlined),
+    module("NexaOptimizer", ["NexaDocuments"]),
     module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
     module("NexaQuery", ["NexaTextIndex"], inlined),
     module("NexaTextSearch", ["NexaQuery"]),
-    module("NexaAggregation", ["NexaQuery"]),
+    module("NexaAggregation", ["NexaOptimizer", "NexaQuery"]),
     module("NexaVectorSearch", ["NexaQuery"]),
 ]
 
@@ -226,6 +227,7 @@ let nodeTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
+    tests("NexaOptimizerTests", ["NexaOptimizer"]),
     tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextSearch", "NexaVectorSearch"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),

@@ -14,6 +14,8 @@ package struct AggregateSpec {
     /// The name of the index to use, or "none"; nil: whatever costs least.
     package var hint: String?
     package var collation: Collation = .binary
+    /// Counts the rows of each stage, for `Aggregation.explainedStages`.
+    package var isExplained: Bool = false
     /// The shape of documents in the dialect, which decides whether they have an `id`.
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0

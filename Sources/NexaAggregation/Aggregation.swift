@@ -1,11 +1,12 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaOptimizer
 import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// A running AGGREGATE: the documents that match its first `$match`, and what its stages make of them.
+/// A running AGGREGATE: the documents that its scan finds, and what its stages make of them.
 ///
 ///     documents ─► filter ─► stage ─► stage ─► ... ─► output
 ///
@@ -30,9 +31,13 @@ package final class Aggregation {
     private var buffer: OutputBytes?
     private let source: PipelineSource
     /// The first stage that depends on the order of the rows. Helpers run those before it.
-    private let ordered: Stage
-    /// The pipeline as in the request, which each helper compiles; nil: it uses no helpers.
-    private let pipeline: [UInt8]?
+    private var ordered: Stage?
+    /// The scan counts its matches, and the first stage takes their number.
+    private let countsOnly: Bool
+    private let explained: [ExplainedStage]
+    /// The pipeline as in the request, which each helper compiles, and all else that decides its
+    /// rewriting; nil: it uses no helpers.
+    private let pipeline: (bytes: [UInt8], indexes: [Index]?, isHinted: Bool)?
     /// The log position at which the documents are read: an answer made from them may be sent when it is acknowledged.
     package let lsn: LSN
 
@@ -41,10 +46,15 @@ package final class Aggregation {
     package var returnedCount: Int { output.count }
     /// Documents read so far.
     package var scannedCount: Int { (matches?.scannedCount ?? input?.examinedCount ?? 0) + (seek?.examinedCount ?? 0) }
-    /// The documents that passed the leading `$match`.
+    /// The documents that passed the scan's filter.
     package var neededCount: Int { matches?.matchedCount ?? scannedCount }
     /// How it finds its documents; nil without a collection.
     package var searchPlan: QueryPlan? { matches?.plan }
+    /// Index entries read so far.
+    package var entryCount: Int { matches?.entryCount ?? 0 }
+    /// With `AggregateSpec.isExplained`: the rewritten stages, and their rows so far.
+    package var explainedStages: [MessagePackValue] { explained.map { $0.encoded(inputCount: matches?.matchedCount) } }
+    package var collation: Collation { work.collation }
 
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
@@ -59,20 +69,21 @@ package final class Aggregation {
         joined.atLeast = max(source.atLeast, source.catalog.lsn)
         var compiler = PipelineCompiler(joined, work: work, byteCountMax: spec.stageByteCountMax)
         compiler.indexes = collection?.indexes
+        (compiler.isHinted, compiler.isExplained) = (spec.hint != nil, spec.isExplained)
         try compiler.compile(spec.pipeline)
+        (countsOnly, explained) = (compiler.scan?.countsOnly == true, compiler.explainedPipelines.last ?? [])
         (computed, destination) = (compiler.fields.computed, compiler.destination)
         origins = destination == nil ? [] : ([collection] + compiler.unions.map(\.collection)).compactMap { $0 }
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
         self.source = source
-        ordered = compiler.stages.first { !$0.isStateless } ?? output
         let isCopied: Bool = worker.context.parallelism != nil && spec.pipeline.count <= ParallelScan.requestByteCountMax
-        pipeline = isCopied ? Array(spec.pipeline) : nil
+        pipeline = isCopied && !spec.isExplained ? (Array(spec.pipeline), compiler.indexes, compiler.isHinted) : nil
         input = spec.input
         if let collection, input == nil {
             matches = try source.matches(
                 collection, compiler.scanFilter(text: collection), sort: compiler.firstSort, hint: spec.hint,
-                context: worker.context)
+                needs: compiler.scan, context: worker.context)
         } else {
             matches = nil
         }
@@ -115,8 +126,9 @@ package final class Aggregation {
             return outcome
         }
         var clock = work.restOfStep
-        let (first, ordered, work) = (chain.first, ordered, work)
         considerHelpers()
+        if countsOnly { return try count(&clock) }
+        let (first, ordered, work) = (chain.first, ordered ?? chain.first, work)
         let outcome = try matches!.each(
             &clock, work.context,
             replaying: { record throws(DocumentError) in try ordered.replay(record) == .stop || work.isStepOver ? .full : nil },
@@ -131,6 +143,14 @@ package final class Aggregation {
         return outcome
     }
 
+    private func count(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {
+        guard try matches!.count(&clock, context) == .done else { return .paused }
+        chain.first.take(count: matches!.matchedCount)
+        isInputOver = true
+        matches!.park()
+        return .done
+    }
+
     private func read(_ input: any PipelineInput) throws(DocumentError) -> StepOutcome {
         while let row: DocumentView = input.nextRow() {
             if try chain.first.take(computed.added(to: row, in: &buffer)) == .stop { return .full }
@@ -141,7 +161,11 @@ package final class Aggregation {
     }
 
     private func considerHelpers() {
-        guard let pipeline, ordered.needsFewBytes || matches!.isSelective, matches!.isDivisible(context) else { return }
+        guard let pipeline, matches!.isDivisible(context), let ordered = chain.stages.first(where: { !$0.isStateless }),
+            countsOnly || ordered.needsFewBytes || matches!.isSelective
+        else { return }
+        self.ordered = ordered
+        let (countsOnly, isSorted) = (countsOnly, (chain.first as? SortStage)?.isPassing == true)
         let cutoff: () -> SortBound? = { [sort = ordered as? SortStage] in sort?.copyCutoff() }
         matches!.divide(source.engine, context, cutoff: cutoff) {
             [source, computed, collation = work.collation, text = matches!.textSchema] (context: WorkContext)
@@ -150,11 +174,13 @@ package final class Aggregation {
                 ) in
             let work: WorkClock = WorkClock(context, deadline: nil, collation)
             var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
-            let filter: CompiledFilter = try pipeline.span.withUnsafeBytes { pipeline throws(DocumentError) in
+            (compiler.indexes, compiler.isHinted) = (pipeline.indexes, pipeline.isHinted)
+            let filter: CompiledFilter = try pipeline.bytes.span.withUnsafeBytes { pipeline throws(DocumentError) in
                 try compiler.compile(pipeline)
                 return try compiler.scanFilter(text: text)
             }
-            return (filter, PipelineEncoder(compiler.stages, computing: computed, work))
+            compiler.firstSort?.isPassing = isSorted
+            return (filter, countsOnly ? nil : PipelineEncoder(compiler.stages, computing: computed, work))
         }
     }
 

@@ -142,7 +142,7 @@ extension PipelineCompiler {
 
     private func sort(by field: String, isDescending: Bool) throws(DocumentError) -> Stage {
         let order = MessagePackValue.map([.init(field, .int(isDescending ? -1 : 1))]).encoded()
-        return try order.span.withUnsafeBytes { order throws(DocumentError) in try sort(order, capacity: .max) }
+        return try order.span.withUnsafeBytes { order throws(DocumentError) in try sort(order) }
     }
 
     mutating func sample(_ value: ValueBytes) throws(DocumentError) -> Stage {

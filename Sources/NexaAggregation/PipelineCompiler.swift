@@ -1,12 +1,12 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaOptimizer
 import NexaText
 import NexaWire
 
-/// The stages of a pipeline, checked and compiled once.
+/// The stages of a pipeline, checked, rewritten by the `Optimizer` and compiled.
 ///
-/// A `$match` that is the first stage is not among them: it becomes the filter with which the
-/// documents are read. Nor is a `SearchStage`.
+/// The filter with which the documents are read is not among them. Nor is a `SearchStage`.
 struct PipelineCompiler {
     static let stageCountMax = 1000
 
@@ -22,6 +22,15 @@ struct PipelineCompiler {
     private(set) var stages: [Stage] = []
     /// The `$sort` that is the first stage behind the filter, if there is one. An index may deliver the documents in its order.
     var firstSort: SortStage? { stages.first as? SortStage }
+    /// The leaf of the request's plan; nil after a search or `$geoNear`.
+    var scan: Scan?
+    /// The request has a `hint`, which decides the order of its documents.
+    var isHinted: Bool = false
+    /// False for the stages of an update.
+    var isOptimized: Bool = true
+    var isExplained: Bool = false
+    /// The pipelines that have been compiled, until their enclosing stage takes them.
+    var explainedPipelines: [[ExplainedStage]] = []
     private(set) var destination: Destination?
     var fields: PipelineFields
     let source: PipelineSource
@@ -36,14 +45,16 @@ struct PipelineCompiler {
     var hasJoins: Bool = false
     /// Those of the request's collection, which tell `$geoNear` its field; nil: it does not exist.
     var indexes: [Index]?
-    /// Owns `filter` if a `$geoNear` has made it.
-    private var madeFilter: OutputBytes?
+    /// Owns the filters that `$geoNear` or a rule has made.
+    var madeFilters: [OutputBytes] = []
+    /// Set by a `$unionWith` for its pipeline: the conjuncts that follow its last stage.
+    var unionFilter: [Conjunct]?
     /// The `$sample` stages so far.
     private(set) var sampleCount: Int = 0
     /// The `$unionWith` stages so far of the pipeline that is being compiled.
     var unions: [Subpipeline] = []
     /// The most levels of nesting that the stages can add to those of the documents.
-    private(set) var nesting = 0
+    var nesting = 0
     /// The limit of `nesting`. Functions that walk through a value by recursion need stack for each of its levels.
     private static let nestingMax = 500
 
@@ -70,11 +81,14 @@ struct PipelineCompiler {
             collation: work.collation)
     }
 
-    /// Except in `$facet`, a leading `$match` is returned as `filter` and is not among the stages.
+    /// Except in `$facet`, the conditions that reach the scan are returned as `filter` and are not
+    /// among the stages.
     mutating func compile(_ pipeline: ValueBytes, in place: Place) throws(DocumentError) -> (filter: ValueBytes, stages: [Stage])
     {
         guard pipeline.isArray else { throw Self.malformed }
-        var (leading, stages): (ValueBytes, [Stage]) = (.none, [])
+        let pushed: [Conjunct]? = unionFilter.take()
+        var (leading, hasScan): (ValueBytes, Bool) = (.none, place != .facet)
+        var (nodes, written): ([Node], [CompiledStage]) = ([], [])
         var elements = ElementWalk(pipeline)
         guard elements.remaining <= Self.stageCountMax else {
             throw DocumentError(
@@ -96,38 +110,52 @@ struct PipelineCompiler {
             guard nesting <= Self.nestingMax else {
                 throw refuse(name, "nests values too deeply: all stages together may add \(Self.nestingMax) levels")
             }
+            written.append(CompiledStage())
+            let node = Node(name, value, stage: number, timeNames: fields.timeNames)
             if index == 0, place != .facet, name == "$match" {
                 // The scan compiles it again, with the collection's text index.
                 var subject: FilterSubject = fields.rows
                 subject.text = TextSchema.placeholder
                 _ = try self.filter(value, on: subject)
                 leading = value
+                continue
             } else if SearchStage(rawValue: name) != nil {
                 guard index == 0, place == .request else {
                     throw refuse(name, "must be the first stage, outside $facet, $lookup and $unionWith")
                 }
+                (nodes, hasScan) = ([node], false)
                 continue
             } else if name == "$geoNear" {
                 guard index == 0, place == .request else {
                     throw refuse(name, "must be the first stage, outside $facet, $lookup and $unionWith")
                 }
                 let (filter, stage): (OutputBytes, Stage) = try geoNear(value)
-                (madeFilter, leading) = (filter, filter.bytes)
-                stages.append(stage)
+                madeFilters.append(filter)
+                (leading, written[index].stages, hasScan) = (filter.bytes, [stage], false)
             } else if name == "$out" || name == "$merge" {
                 guard index == parts.count - 1, place == .request else {
                     throw refuse(name, "must be the last stage, outside $facet, $lookup and $unionWith")
                 }
                 destination = try name == "$out" ? out(value) : merge(value)
                 continue
-            } else if name == "$sort" {
-                stages.append(try sort(value, capacity: Self.needed(parts[(index + 1)...])))
             } else {
-                stages += try stage(name, value)
+                written[index] = try compileStage(name, value)
             }
+            nodes.append(node)
             if name != "$match" { fields.pass(name, value) }
         }
-        return (leading, stages)
+        guard isOptimized else { return (leading, written.flatMap(\.stages)) }
+        if let pushed, !pushed.isEmpty { nodes.append(Node(match: pushed)) }
+        // The order of the documents that a `$lookup` finds depends on its plan.
+        let mayReorder = place == .request ? isHinted : pushed == nil
+        let plan = LogicalPlan(scan: hasScan ? Scan(filter: leading, mayReorder: mayReorder) : nil, nodes: nodes)
+        return try optimize(plan, filter: leading, written, in: place)
+    }
+
+    mutating func compileStage(_ name: String, _ value: ValueBytes) throws(DocumentError) -> CompiledStage {
+        let count = explainedPipelines.count
+        defer { explainedPipelines.removeLast(explainedPipelines.count - count) }
+        return CompiledStage(stages: try stage(name, value), pipelines: Array(explainedPipelines[count...]))
     }
 
     /// `$facet`. Error messages count the stages of its pipelines from 1 again.
@@ -174,26 +202,13 @@ struct PipelineCompiler {
             details: [.init("field", "pipeline")])
     }
 
-    /// How many rows the stages behind a `$sort` need from it, by the `$skip` and `$limit` stages that follow directly. The first
-    /// `$limit` decides: later ones cannot ask for more.
-    private static func needed(_ rest: ArraySlice<(name: String, value: ValueBytes)>) -> Int {
-        var skipped: Int64 = 0
-        for (name, value) in rest {
-            guard name == "$skip" || name == "$limit", let count = value.wholeNumber, count >= 0 else { break }
-            let (sum, overflow) = skipped.addingReportingOverflow(count)
-            if overflow { break }
-            if name == "$limit" { return Int(sum) }
-            skipped = sum
-        }
-        return .max
-    }
-
     private mutating func stage(_ name: String, _ value: ValueBytes) throws(DocumentError) -> [Stage] {
         switch name {
         case "$match":
             let filter = try filter(value, on: fields.rows)
             fields.read(filter.computedFields)
             return [MatchStage(filter, work)]
+        case "$sort": return [try sort(value)]
         case "$project": return [try project(value)]
         case "$addFields", "$set": return [try addFields(name, value)]
         case "$unset": return [try unset(value)]
@@ -203,7 +218,9 @@ struct PipelineCompiler {
         case "$facet": return [try facet(value)]
         case "$lookup": return [try lookup(value)]
         case "$graphLookup": return [try graphLookup(value)]
-        case "$unionWith": return [try unionWith(value)]
+        case "$unionWith":
+            unionFilter = unionFilter ?? []
+            return [try unionWith(value)]
         case "$bucketAuto": return try bucketAuto(value)
         case "$setWindowFields": return try setWindowFields(value)
         case "$sample":
@@ -243,12 +260,12 @@ struct PipelineCompiler {
         }
     }
 
-    func sort(_ value: ValueBytes, capacity: Int) throws(DocumentError) -> Stage {
+    func sort(_ value: ValueBytes) throws(DocumentError) -> Stage {
         do throws(DocumentError) {
             guard value.isMap, let sort = try SortSpec(value, collation: work.collation) else {
                 throw refuse("$sort", "needs an object that maps fields to 1 or -1")
             }
-            return SortStage(sort, capacity: capacity, byteCountMax: byteCountMax, source.engine, work)
+            return SortStage(sort, capacity: .max, byteCountMax: byteCountMax, source.engine, work)
         } catch {
             throw PipelineError.located(error, stage: number)
         }

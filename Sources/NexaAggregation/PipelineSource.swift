@@ -1,6 +1,7 @@
 import Glibc
 import NexaDocumentModel
 import NexaDocuments
+import NexaOptimizer
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -26,19 +27,22 @@ struct PipelineSource {
     /// is told whether they come in its order.
     func matches(
         _ collection: Collection, _ filter: CompiledFilter, sort: SortStage? = nil, hint: String? = nil,
-        context: WorkContext? = nil
+        needs: Scan? = nil, context: WorkContext? = nil
     ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
-        request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys }
+        request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys } ?? needs?.order
         request.isReverseKeyOrder = sort?.sort.isReverseKeyOrder == true
-        request.count = sort?.neededCount
+        request.count = sort?.neededCount ?? needs?.count
+        if let needs {
+            (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast)
+        }
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil
         request.hint = hint
         request.context = context
         (request.atLeast, request.snapshot) = (atLeast, snapshot)
         let scan = try MatchScan(store, collection, filter, request)
-        sort?.isPassing = scan.isOrdered
+        sort?.follow(scan)
         return scan
     }
 

@@ -25,6 +25,7 @@ final class UpdateStages: UpdatePipeline {
         let work: WorkClock = WorkClock(context, deadline: nil, collation)
         var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
         if let now { compiler.expressions = ExpressionCompiler(compiler.program, now: now) }
+        compiler.isOptimized = false
         try compiler.compile(stages)
         computedFields = compiler.fields.computed
         last = ResultStage(work)

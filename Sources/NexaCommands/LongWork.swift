@@ -30,7 +30,7 @@ package final class LongWork {
         case count(QueryCursor, collection: Collection)
         case distinct(DistinctQuery, collection: Collection)
         /// `begin` in `MonotonicClock`.
-        case explain(QueryCursor, collection: Collection, begin: UInt64, IndexAdvice?)
+        case explain(any ExplainedCursor, collection: Collection, begin: UInt64, IndexAdvice?)
         case search(VectorSearch, collection: Collection)
         case explainSearch(ExplainedSearch)
         case textSearch(SearchResponse, collection: Collection)
@@ -115,7 +115,8 @@ package final class LongWork {
         }
         switch kind {
         case .query(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount) { cursor.park() }
-        case .count(let cursor, _), .explain(let cursor, _, _, _), .vectorIndex(let cursor, _):
+        case .explain(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount + cursor.filteredCount) { cursor.park() }
+        case .count(let cursor, _), .vectorIndex(let cursor, _):
             if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
         case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
         case .change(let change): if hasAdvanced(to: change.scan?.scannedCount ?? 0) { change.park() }
@@ -150,7 +151,11 @@ package final class LongWork {
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.returnedCount)
             status.neededCount = cursor.neededCount
             if status.plan == nil { status.plan = cursor.searchPlan }
-        case .count(let cursor, _), .explain(let cursor, _, _, _), .vectorIndex(let cursor, _):
+        case .explain(let cursor, _, _, _):
+            (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.filteredCount)
+            status.neededCount = cursor.neededCount
+            if status.plan == nil { status.plan = cursor.searchPlan }
+        case .count(let cursor, _), .vectorIndex(let cursor, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.matchedCount)
             status.neededCount = cursor.neededCount
             if status.plan == nil { status.plan = cursor.plan }

@@ -89,6 +89,7 @@ import Testing
         #expect(
             try parse("db.c.vectorSearch([1, 0]).explain()")
                 == .explainVectorSearch(collection: "c", vector: [1, 0], options: nil))
+        #expect(try parse("db.c.aggregate([]).explain()") == .explainAggregate(collection: "c", pipeline: [], options: nil))
         #expect(throws: TextProblem.self) { try parse("db.c.vectorSearch()") }
         #expect(throws: TextProblem.self) { try parse("db.c.vectorSearch([1]).limit(3)") }
     }

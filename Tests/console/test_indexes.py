@@ -101,8 +101,8 @@ PLANS = {
     "exact": ('{"vector": [1, 0, 0, 1], "metric": "l2"}', ["Collection scan", "Exact search", "Result"], "has another metric"),
     "hybrid": ('{"text": "mug", "vector": [1, 0, 0, 1]}',
                ["Text index", "Fetch", "Rank", "Vector index", "Fetch", "Rank", "Fuse", "Result"], "Postings6,000"),
-    "pipeline": ('{"pipeline": [{"$match": {"city": "c1"}}, {"$group": {"_id": "$age"}}]}',
-                 ["Index scan", "Fetch", "$group"], "Documents examined120"),
+    "pipeline": ('{"pipeline": [{"$match": {"city": "c1"}}, {"$group": {"_id": "$age", "n": {"$sum": 1}}}]}',
+                 ["Index scan", "Fetch", "$match", "$group", "Result"], "Documents examined120"),
 }
 
 

@@ -21,7 +21,7 @@ LAYERS: list[set[str]] = [
     {"NexaManifest"},
     {"NexaStorage", "NexaClientTLS", "NexaTransfer", "NexaShell"},
     {"NexaDocuments", "NexaReplication"},
-    {"NexaTextIndex", "NexaBackup", "NexaSettings", "NexaTestKit"},
+    {"NexaTextIndex", "NexaOptimizer", "NexaBackup", "NexaSettings", "NexaTestKit"},
     {"NexaQuery", "NexaCluster", "NexaTracing", "NexaTransactions", "NexaWitness"},
     {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaAccess", "NexaProfiling"},
     {"NexaCommands", "NexaBench"},

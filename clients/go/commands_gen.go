@@ -233,8 +233,8 @@ var specs = [256]*spec{
 	CommandExplain: {"EXPLAIN", false, false, []string{
 		"collection", "filters", "sort", "limit", "skip", "projection", "hint", "page", "vector",
 		"like", "field", "metric", "min_score", "effort", "exact", "text", "match", "weights",
-		"candidates", "rank_constant", "check", "collation", "database", "after", "wait_ms",
-		"max_staleness_ms", "read_concern", "timeout_ms",
+		"candidates", "rank_constant", "check", "collation", "pipeline", "database", "after",
+		"wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	commandBegin: {"BEGIN", false, true, []string{

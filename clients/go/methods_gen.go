@@ -40,6 +40,8 @@ type Explanation struct {
 	Vector M `nexadb:"vector,omitempty"`
 	// The fraction of the exact results that was found.
 	Recall float64 `nexadb:"recall,omitempty"`
+	// Of a pipeline: its stages after rewriting.
+	Stages []any `nexadb:"stages,omitempty"`
 }
 
 // ListDatabases lists the databases.

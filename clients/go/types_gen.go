@@ -168,7 +168,8 @@ type Collation struct {
 // Plan is a query plan.
 type Plan struct {
 	// keys (lookups of the keys in the filter), key range, collection, index, indexes (one per
-	// branch of an $or), vector index, text index, hybrid or nothing.
+	// branch of an $or), vector index, text index, hybrid, search (a pipeline's search stage) or
+	// nothing.
 	Access string `nexadb:"access"`
 	// The number of keys looked up.
 	Keys int64 `nexadb:"keys,omitempty"`

@@ -30,7 +30,7 @@ extension PipelineCompiler {
             BucketAutoStage(plan, byteCountMax: byteCountMax, program, stage: number, work),
             // It only replays records, and so never evaluates its key.
             GroupStage(key: plan.key, accumulators, byteCountMax: byteCountMax, program, stage: number, work),
-            try order.span.withUnsafeBytes { order throws(DocumentError) in try sort(order, capacity: .max) },
+            try order.span.withUnsafeBytes { order throws(DocumentError) in try sort(order) },
         ]
     }
 }

@@ -36,6 +36,8 @@ final class SkipStage: Stage {
         remaining -= 1
         return .more
     }
+
+    override func take(count: Int) { next.take(count: max(0, count - remaining)) }
 }
 
 /// `$limit`
@@ -75,6 +77,8 @@ final class CountStage: Stage {
         count += 1
         return .more
     }
+
+    override func take(count: Int) { self.count += count }
 
     private final class Encoder: EncodingStage {
         override func encode(_ row: ValueBytes) {}

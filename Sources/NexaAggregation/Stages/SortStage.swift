@@ -3,37 +3,71 @@ import NexaQuery
 import NexaStorage
 import NexaWire
 
-/// `$sort`. If a `$limit` follows directly, only as many rows are kept as it needs.
+/// `$sort`. It is stable, and directly after a scan it orders ties by key, whatever the access path.
 final class SortStage: Stage {
     let sort: SortSpec
     private let capacity: Int
     private let byteCountMax: Int
-    /// Nil once all rows have been passed on.
+    /// Nil before the first row, and once all rows have been passed on.
     private var sorter: ExternalSort?
     private var isInputOver: Bool = false
     /// The number of rows so far. Each row gets it as its key, which makes the sort stable.
     private var rowCount: UInt64 = 0
     /// An index delivers the rows in this order already: they are passed on as they come.
     var isPassing = false
+    /// The rows are documents that do not come in key order.
+    private var breaksTiesByKey = false
+    private var projection: (shape: RowShape, program: ExpressionProgram, row: RowBuffer)?
 
     /// `capacity`: the most rows that are needed.
     init(_ sort: SortSpec, capacity: Int, byteCountMax: Int, _ engine: Engine, _ work: WorkClock) {
         self.sort = sort
         self.capacity = capacity
         self.byteCountMax = byteCountMax
-        sorter = ExternalSort(sort, capacity: capacity, byteCountMax: byteCountMax, work.context)
         super.init(work)
     }
+
+    /// Drops all other top-level fields of the rows that it has to sort.
+    func keep(_ fields: [[UInt8]], _ program: ExpressionProgram) {
+        let shape = RowShape(isIncluding: true)
+        for field in fields { _ = shape.insert([field[...]], .keep) }
+        projection = (shape, program, RowBuffer(work.context))
+    }
+
+    /// Its rows are the documents of `scan`.
+    func follow(_ scan: MatchScan) {
+        isPassing = scan.isOrdered
+        switch scan.plan.access {
+        case .collection, .range: breaksTiesByKey = false
+        default: breaksTiesByKey = true
+        }
+    }
+
+    override var isStateless: Bool { isPassing }
+
+    private func makeSorter() -> ExternalSort { ExternalSort(sort, capacity: capacity, byteCountMax: byteCountMax, work.context) }
 
     /// How many sorted rows are needed; nil: all.
     var neededCount: Int? { capacity == .max ? nil : capacity }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         if isPassing { return try next.take(row) }
+        if sorter == nil { sorter = makeSorter() }
         let sorter = sorter!
+        var kept = row
+        if let projection {
+            try projection.shape.apply(to: row, of: row, projection.program, into: projection.row)
+            kept = projection.row.bytes
+        }
+        defer { projection?.row.release() }
+        func offer(_ key: UnsafeRawBufferPointer?) throws(DocumentError) {
+            try sorter.offer(DocumentView(key: key ?? .none, bytes: kept, flags: [], lsn: 0))
+        }
         rowCount += 1
-        try withUnsafeBytes(of: rowCount.bigEndian) { key throws(DocumentError) in
-            try sorter.offer(DocumentView(key: key, bytes: row, flags: [], lsn: 0))
+        if breaksTiesByKey {
+            try DocumentKey.withKey(of: findValue("_id", in: row) ?? .none, offer)
+        } else {
+            try withUnsafeBytes(of: rowCount.bigEndian, offer)
         }
         return sorter.isPending ? .stop : .more
     }
@@ -63,7 +97,7 @@ final class SortStage: Stage {
 
     override var needsFewBytes: Bool { sorter?.cutoff != nil }
 
-    override func makeEncoder() -> EncodingStage { Encoder(sorter!, work) }
+    override func makeEncoder() -> EncodingStage { Encoder(makeSorter(), work) }
 
     func copyCutoff() -> SortBound? { sorter?.copyCutoff() }
 
@@ -73,8 +107,7 @@ final class SortStage: Stage {
     }
 
     override func restart() {
-        (sorter, isInputOver, isPassing) = (nil, false, false)
-        sorter = ExternalSort(sort, capacity: capacity, byteCountMax: byteCountMax, work.context)
+        (sorter, isInputOver, isPassing, breaksTiesByKey) = (nil, false, false, false)
     }
 
     override var isPending: Bool { sorter.map { isInputOver || $0.isPending } ?? false }

@@ -19,10 +19,14 @@ class Stage {
     /// The stage behind this one; `StageChain` holds both.
     unowned(unsafe) final var next: Stage!
     final let work: WorkClock
+    /// For EXPLAIN: `StageChain` puts it between this stage and the next.
+    final var counter: RowCounter?
 
     init(_ work: WorkClock) { self.work = work }
 
     func take(_ row: ValueBytes) throws(DocumentError) -> Flow { try next.take(row) }
+    /// Takes all rows at once as their number, if the plan says that the scan only counts.
+    func take(count: Int) { preconditionFailure("the stage needs rows") }
     /// Tells the stage that no more rows come.
     func finish() throws(DocumentError) {}
     var isPending: Bool { false }
@@ -109,7 +113,10 @@ struct StageChain {
     /// `stages` has one at least.
     init(_ stages: [Stage]) {
         self.stages = stages
-        for (stage, next) in zip(stages, stages.dropFirst()) { stage.next = next }
+        for (stage, next) in zip(stages, stages.dropFirst()) {
+            stage.counter?.next = next
+            stage.next = stage.counter ?? next
+        }
     }
 
     var first: Stage { stages[0] }

@@ -274,7 +274,7 @@ extension Request {
         page: DocumentValue? = nil, vector: DocumentValue? = nil, like: DocumentValue? = nil, field: String? = nil,
         metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil, exact: Bool? = nil,
         text: String? = nil, match: String? = nil, weights: DocumentValue? = nil, candidates: Int? = nil,
-        rankConstant: Int? = nil, check: Bool? = nil, collation: DocumentValue? = nil
+        rankConstant: Int? = nil, check: Bool? = nil, collation: DocumentValue? = nil, pipeline: [Document]
     ) -> Request {
         var request = Request(.explain, database: database, collection: collection)
         request.add(filter: filters)
@@ -298,6 +298,7 @@ extension Request {
         request.add("rank_constant", scalar: rankConstant)
         request.add("check", scalar: check)
         request.add("collation", collation)
+        request.add(pipeline: pipeline)
         return request
     }
 

@@ -7,7 +7,12 @@ package enum Optimization: UInt8, CaseIterable, Sendable {
 
     case filterPushdown
     case limitPushdown
+    case sortPushdown
+    case sortElimination
     case projectionPushdown
+    case topK
+    case countPushdown
+    case groupPushdown
 
     // MARK: Joins
 

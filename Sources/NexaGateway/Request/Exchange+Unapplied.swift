@@ -108,8 +108,6 @@ extension Exchange {
 
     private func advice(for name: String) -> String {
         switch (route, method) {
-        case (.action(_, .explain), _) where name == "pipeline":
-            ". A pipeline cannot be explained: send its leading $match and $sort as 'filter' and 'sort'"
         case (.action(_, .aggregate), _), (.action(_, .materialize), _): ". A condition belongs in a $match stage"
         case (.collection, .put), (.documents, .put): ". This path creates a collection: PUT a document at its own path"
         case (.collection, .delete): ". To delete by a filter, POST to /collections/C/delete"

@@ -81,7 +81,7 @@ extension RouteFields {
         RouteFields(
             .post, "/collections/{collection}/explain",
             parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev keep_types", tolerated: "dimensions bigints _ nocache"),
-            body: FieldNames("filter|filters|query sort fields|projection limit|k|top_k skip|offset cursor collation hint include_vector rev vector|query_vector vectors like field metric effort exact min_score text match highlight weights candidates rank_constant check", tolerated: "dimensions comment")),
+            body: FieldNames("filter|filters|query sort fields|projection limit|k|top_k skip|offset cursor collation hint include_vector rev vector|query_vector vectors like field metric effort exact min_score text match highlight weights candidates rank_constant check pipeline", tolerated: "dimensions comment")),
         RouteFields(
             .get, "/databases",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),

@@ -14,9 +14,18 @@ extension Exchange {
     /// POST /collections/{c}/query
     func query(_ target: Target) async throws(Problem) -> Answer { try await answer(try await description(), target) }
 
-    /// POST /collections/{c}/explain: the costs of the first page of a query, or of a search.
+    /// POST /collections/{c}/explain: the costs of the first page of a query, of a pipeline or of a search.
     func explain(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
+        if map.value("pipeline") != nil {
+            let route = Route.action(target, .aggregate)
+            try checkParameters(of: route)
+            var explain = NodeRequest(.explain)
+            explain.add(target, self)
+            explain.add(try applied(map, on: route))
+            try explain.addReadOptions(self)
+            return try await success(try await ask(explain.frame()))
+        }
         let isVector: Bool = ["vector", "vectors", "like"].contains { map.value($0) != nil }
         if isVector || map.value("text") != nil {
             try checkParameters(of: .action(target, .vectorSearch))

@@ -64,6 +64,8 @@ enum RequestHelp {
         #"""
         db.c.find({age: 31}).explain()
             Shows the plan and execution statistics.
+        db.c.aggregate([{$sort: {age: 1}}, {$match: {city: "Oslo"}}]).explain()
+            Also shows the rewritten stages and their rows.
         db.c.createIndex({email: 1}, {unique: true, sparse: true, name: "by_email"})
             Creates an index. Ctrl-C ends the wait, not the build.
         db.c.createIndex({a: 1, b: -1}, {filters: {c: 2}})
@@ -577,8 +579,8 @@ enum RequestHelp {
             #"""
             EXPLAIN {"collection": "users", "filters": {"age": 31}}
                 Runs a query and returns its plan and execution statistics. It takes the
-                fields of QUERY, VECTOR_SEARCH, TEXT_SEARCH or HYBRID_SEARCH, and discards
-                the documents.
+                fields of QUERY, AGGREGATE, VECTOR_SEARCH, TEXT_SEARCH or HYBRID_SEARCH,
+                and discards the documents.
             collection: string
                 The collection.
             filters?: filter
@@ -626,6 +628,8 @@ enum RequestHelp {
                 Also runs the exact vector search, to measure recall.
             collation?: Collation
                 How strings are compared. Needs the feature collation.
+            pipeline?: Pipeline
+                The stages, if an AGGREGATE is explained.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#

@@ -38,6 +38,7 @@ package enum ShellCommand: Equatable {
     case find(Find)
     case findOne(Find)
     case explain(Find)
+    case explainAggregate(collection: String, pipeline: MessagePackValue, options: MessagePackValue?)
     case get(collection: String, key: DocumentKey)
     case insert(collection: String, document: MessagePackValue, options: MessagePackValue? = nil)
     case insertMany(collection: String, documents: MessagePackValue, options: MessagePackValue? = nil)

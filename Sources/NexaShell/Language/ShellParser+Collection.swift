@@ -113,19 +113,20 @@ extension ShellParser {
         return .find(find)
     }
 
-    /// A search may be followed by `.explain()`, a pipeline by `.toArray()`.
+    /// A search may be followed by `.explain()`, a pipeline also by `.toArray()`.
     private mutating func explained(_ command: ShellCommand, _ search: String) throws(TextProblem) -> ShellCommand {
         let explained: ShellCommand
         switch command {
         case .vectorSearch(let collection, let vector, let options):
             explained = .explainVectorSearch(collection: collection, vector: vector, options: options)
         case .textSearch(_, let collection, let fields): explained = .textSearch(.explain, collection: collection, fields: fields)
-        case .aggregate:
+        case .aggregate(let collection, let pipeline, let options):
             // A pipeline shows all of its rows anyway.
             while let (method, start) = try link() {
-                let known: [String] = ["pretty", "toArray"]
+                let known: [String] = ["explain", "pretty", "toArray"]
                 guard known.contains(method) else { throw unknown("method of an aggregate", method, among: known, at: start) }
                 try checkLink(method, try arguments(of: method))
+                if method == "explain" { return .explainAggregate(collection: collection, pipeline: pipeline, options: options) }
             }
             return command
         default: return command

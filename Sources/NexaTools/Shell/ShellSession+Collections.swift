@@ -49,6 +49,8 @@ extension ShellSession {
             let answer = try send(.distinct, fields + (options?.mapValue ?? []) + readFields)
             return try show(answer["values"] ?? answer)
         case .explain(let find): return try showPlans(try send(.explain, find.fields + readFields))
+        case .explainAggregate(let collection, let pipeline, let options):
+            return try show(try send(.explain, Self.name(collection) + [.init("pipeline", pipeline)] + readFields, options))
         case .get(let collection, let key): return try show(try send(.read, Self.name(collection, key) + readFields))
         case .insert(let collection, let document, let options):
             return try show(try send(.create, Self.name(collection) + [.init("data", document)], options))

@@ -101,7 +101,8 @@ extension MessageType {
         case .explain:
             MessageRow("EXPLAIN", .read, .pool, fields: [
                 .collection, .filters, .sort, .limit, .skip, .projection, .hint, .page, .vector, .field, .metric,
-                .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+                .pipeline, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .timeoutMilliseconds
             ], tolerated: [.rev, .includeVector, .stream, .batchSize, .dimensions], others: "like min_score effort exact text match weights candidates rank_constant check collation vectors highlight")
         case .begin:
             MessageRow("BEGIN", .read, .loop, fields: [

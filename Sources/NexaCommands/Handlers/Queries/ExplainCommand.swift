@@ -1,5 +1,6 @@
-/// EXPLAIN: runs a QUERY to completion and returns its plan and cost instead of its documents.
+/// EXPLAIN: runs a QUERY or an AGGREGATE to completion and returns its plan and cost instead of its documents.
 
+import NexaAggregation
 import NexaDocumentModel
 import NexaDocuments
 import NexaProfiling
@@ -9,6 +10,7 @@ import NexaWire
 
 extension Executor {
     func explain(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
+        if fields.has(.pipeline) { return try explainPipeline(&call, payload, session) }
         if SearchFields.hasText(fields, payload) { return try explainTextSearch(&call, payload, session) }
         let vectorOptions = try VectorOptions(fields, payload)
         if fields.has(.vector) || vectorOptions.hasTarget {
@@ -26,31 +28,67 @@ extension Executor {
         return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice)))
     }
 
+    private func explainPipeline(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
+        try checkFields(payload, as: .aggregate)
+        let begin = MonotonicClock.nanoseconds()
+        var spec = try aggregateSpec(call, session)
+        spec.atLeast = try readPosition(&call)
+        spec.isExplained = true
+        let collection = try existingCollection(session)
+        spec.input = try searchInput(for: spec, session)
+        let cursor = try worker.makeAggregation(collection, spec)
+        let advice = MessagePackValue.array(cursor.explainedStages.compactMap { $0["stage"] }).encoded().withUnsafeBytes {
+            var parts = QueryParts()
+            parts.pipeline = $0
+            return collection.unlessIndexed(NormalizedQuery(parts)?.advice)
+        }
+        return .work(LongWork(.explain(cursor, collection: collection, begin: begin, advice)))
+    }
+
     func respondToExplain(
-        _ cursor: QueryCursor, _ collection: Collection, begin: UInt64, _ advice: IndexAdvice?, _ call: Call, _ session: Session,
-        _ output: OutputBytes
+        _ cursor: any ExplainedCursor, _ collection: Collection, begin: UInt64, _ advice: IndexAdvice?, _ call: Call,
+        _ session: Session, _ output: OutputBytes
     ) {
         let microseconds = (MonotonicClock.nanoseconds() &- begin) / 1000
         let mark = self.begin(.success, call, lsn: cursor.lsn, output)
-        let plan = cursor.plan
+        let plan = cursor.searchPlan
+        let access = plan?.entries ?? [.init("access", "search"), .init("filter", false), .init("sort", "none")]
         var entries: [MessagePackValue.Entry] = [
             .init("database", .string(collection.database)),
             .init("collection", .string(collection.name)),
-            .init("plan", .map(plan.entries + cursor.collation.entries)),
+            .init("plan", .map(access + cursor.collation.entries)),
             .init("documents_examined", .int(Int64(cursor.scannedCount))),
-            .init("documents_matched", .int(Int64(cursor.matchedCount))),
+            .init("documents_matched", .int(Int64(cursor.filteredCount))),
             .init("documents_returned", .int(Int64(cursor.returnedCount))),
             .init("milliseconds", .double(Double(microseconds) / 1000)),
         ]
         let wouldHelp: Bool = IndexAdvice.wouldHelp(examined: cursor.scannedCount, needed: cursor.neededCount)
         entries.append(.init("suggested_index", wouldHelp ? advice?.encoded ?? .null : .null))
-        switch plan.access {
+        switch plan?.access {
         case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
         default: if cursor.entryCount > 0 { entries.append(.init("keys_examined", .int(Int64(cursor.entryCount)))) }
         }
+        if let pipeline = cursor as? Aggregation { entries.append(.init("stages", .array(pipeline.explainedStages))) }
         MessagePackValue.map(entries).encode(into: output)
         end(mark, session, output)
     }
+}
+
+/// A cursor whose work EXPLAIN reports.
+package protocol ExplainedCursor: RowCursor {
+    var collation: Collation { get }
+    /// Index entries read so far.
+    var entryCount: Int { get }
+    /// The documents that have passed the scan's filter.
+    var filteredCount: Int { get }
+}
+
+extension QueryCursor: ExplainedCursor {
+    package var filteredCount: Int { matchedCount }
+}
+
+extension Aggregation: ExplainedCursor {
+    package var filteredCount: Int { neededCount }
 }
 
 extension QueryPlan {

@@ -1,4 +1,4 @@
-// The plan of a query or search as a diagram, with the index that would improve it.
+// The plan of a query, pipeline or search as a diagram, with the index that would improve it.
 
 import { collectionPath } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
@@ -12,7 +12,7 @@ import { notice } from "../ui/layout.js";
 import { toast } from "../ui/toast.js";
 import { fetchReport } from "./live.js";
 import { facts, inlineJson } from "./parts.js";
-import { accessTitle, planFlow, splitPipeline } from "./stages.js";
+import { accessTitle, planFlow } from "./stages.js";
 import { createSuggestedIndex, formatKeys, keyPairs, listIndexes } from "./suggestion.js";
 
 /** @typedef {import("./stages.js").Explanation} Explanation */
@@ -20,9 +20,6 @@ import { createSuggestedIndex, formatKeys, keyPairs, listIndexes } from "./sugge
 
 const BUILD_INTERVAL_MS = 500;
 const VALUE_COUNT_MAX = 5;
-
-/** @param {unknown} value A plain object or lossless JSON. @returns {Record<string, any>} */
-const members = (value) => value instanceof Map ? Object.fromEntries(value) : Object(value);
 
 /**
  * Runs EXPLAIN, which executes the query, and returns its diagram.
@@ -32,20 +29,16 @@ const members = (value) => value instanceof Map ? Object.fromEntries(value) : Ob
  * @param {AbortSignal} [signal]
  */
 export async function explain(database, collection, body, signal) {
-  const target = { database, collection }, { pipeline, hint, collation } = members(body);
-  const split = Array.isArray(pipeline) ? splitPipeline(pipeline.map(members)) : null;
+  const target = { database, collection };
   const element = h("div.plan.stack", { tabindex: -1 });
   async function run() {
     /** @type {Explanation} */
-    const explanation = await fetchReport("POST", collectionPath(target, "explain"),
-      { body: split ? { ...split.query, hint, collation } : body, signal });
+    const explanation = await fetchReport("POST", collectionPath(target, "explain"), { body, signal });
     const keys = explanation.suggested_index, rejected = explanation.plan.rejected ?? [];
     fill(element,
       totals(explanation),
       h("div.diagram", { role: "group", "aria-label": "Stages of the plan", tabindex: 0 },
-        flowView(planFlow(explanation, split?.rest), target)),
-      Boolean(split?.rest.length) && h("p.muted.small",
-        "The figures cover reading the pipeline's input. The dashed stages were not run."),
+        flowView(planFlow(explanation), target)),
       rejected.length > 0 && h("p.muted.small.name",
         `Estimated cost: ${formatCount(explanation.plan.estimate)}. Rejected: `,
         rejected.map((plan) => `${[accessTitle(plan), plan.index].filter(Boolean).join(" ")} ` +
@@ -91,7 +84,7 @@ const flowView = ({ branches, stages }, target, isBranch = false) =>
 
 /** @param {import("./stages.js").Stage} stage @param {Target} target */
 const stageView = ({ title, index, note, values = [], counts = [], tone }, target) =>
-  h("div.stage", { class: tone === "muted" ? "skipped" : tone },
+  h("div.stage", { class: tone },
     h("h3.name", tone === "warn" && icon("alert"), title),
     index && h("a.name", { href: collectionHref(target, "indexes") }, index),
     values.slice(0, VALUE_COUNT_MAX).map((value) => h("code.name", clip(inlineJson(value), 240))),

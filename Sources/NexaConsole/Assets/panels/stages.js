@@ -37,6 +37,15 @@
  * @property {Explanation} [text]
  * @property {Explanation} [vector]
  * @property {import("../core/json.js").Json} [suggested_index]
+ * @property {PipelineStage[]} [stages]
+ */
+/**
+ * @typedef {object} PipelineStage
+ * @property {Record<string, unknown>} stage
+ * @property {number} [rows]
+ * @property {number} [limit]
+ * @property {string[]} [fields]
+ * @property {PipelineStage[][]} [pipelines]
  */
 /**
  * @typedef {object} Stage
@@ -46,7 +55,7 @@
  * @property {unknown[]} [values] Shown as JSON, one per line.
  * @property {[string, number | undefined][]} [counts]
  * @property {number} [output] The number of entries or documents passed to the next stage.
- * @property {"ok" | "warn" | "muted"} [tone]
+ * @property {"ok" | "warn"} [tone]
  */
 /** @typedef {{branches: Flow[], stages: Stage[]}} Flow The branches feed the first stage. */
 
@@ -106,7 +115,7 @@ function accessFlow(plan, counters) {
     note: ACCESS_NOTES[plan.access],
     values: plan.access === "key range" ? [keyRange(plan)] : plan.bounds,
     counts: [
-      ["Keys", plan.keys], ["Terms", plan.terms], ["Postings", plan.postings],
+      ["Estimate", plan.estimate], ["Keys", plan.keys], ["Terms", plan.terms], ["Postings", plan.postings],
       ["Postings scored", counters.postings_scored],
     ],
     output: counters.documents_examined,
@@ -153,31 +162,48 @@ function searchFlow(explanation) {
 }
 
 /**
+ * The input of a pipeline. A search is one of its stages instead.
  * @param {Explanation} explanation
- * @param {object[]} [laterStages] The stages of a pipeline that EXPLAIN did not run.
  * @returns {Flow}
  */
-export function planFlow(explanation, laterStages = []) {
-  const flow = searchFlow(explanation);
-  for (const stage of laterStages) {
-    flow.stages.push({ title: Object.keys(stage)[0], values: Object.values(stage), tone: "muted" });
-  }
-  if (laterStages.length === 0) {
-    flow.stages.push({ title: "Result", counts: [["Documents", explanation.documents_returned]] });
+function scanFlow(explanation) {
+  const { plan } = explanation;
+  if (plan.access === "search") return { branches: [], stages: [] };
+  const flow = accessFlow(plan, explanation);
+  if (plan.sort === "index" || plan.sort === "key") flow.stages[0].note = "Already in the order of the sort";
+  return flow;
+}
+
+/**
+ * Appends the stages of a pipeline. The pipelines within a stage are branches that feed it.
+ * @param {Flow} flow @param {PipelineStage[]} stages
+ * @returns {Flow}
+ */
+function pipelineFlow(flow, stages) {
+  for (const { stage, rows, limit, fields, pipelines = [] } of stages) {
+    const [title, value] = Object.entries(stage)[0];
+    const isKeyOrder = title === "$sort" && Object.keys(Object(value)).length === 0;
+    const branches = pipelines.filter((inner) => inner.length > 0)
+      .map((inner) => pipelineFlow({ branches: [], stages: [] }, inner));
+    if (branches.length > 0) flow = { branches: flow.stages.length > 0 ? [flow, ...branches] : branches, stages: [] };
+    flow.stages.push({
+      title,
+      values: isKeyOrder ? [] : [value],
+      note: isKeyOrder ? "By key" : fields && `Keeps ${fields.join(", ")}`,
+      counts: [["Rows kept", limit]],
+      output: rows,
+    });
   }
   return flow;
 }
 
 /**
- * Splits a pipeline into the query that reads its input, and the remaining stages. Only a leading
- * $match and a $sort directly after it can use an index.
- * @param {Record<string, unknown>[]} pipeline
+ * @param {Explanation} explanation
+ * @returns {Flow}
  */
-export function splitPipeline(pipeline) {
-  const rest = [...pipeline];
-  const take = (/** @type {string} */ name) =>
-    rest[0]?.[name] === undefined ? undefined : rest.shift()?.[name];
-  const [filter, sort, limit] = [take("$match"), take("$sort"), take("$limit")];
-  // Without a limit, EXPLAIN would stop after the first page.
-  return { query: { filter, sort, limit: limit ?? Number.MAX_SAFE_INTEGER }, rest };
+export function planFlow(explanation) {
+  const { stages } = explanation;
+  const flow = stages ? pipelineFlow(scanFlow(explanation), stages) : searchFlow(explanation);
+  flow.stages.push({ title: "Result", counts: [["Documents", explanation.documents_returned]] });
+  return flow;
 }

@@ -213,6 +213,7 @@ class ExplainBuilder extends Builder {
   rankConstant(value) { this.writer.value('rank_constant', value); return this; }
   check(value) { this.writer.value('check', value); return this; }
   collation(value) { this.writer.value('collation', value); return this; }
+  pipeline(value) { this.writer.value('pipeline', value); return this; }
 }
 
 /** Begins a transaction on this connection, which needs the feature `transactions`. */

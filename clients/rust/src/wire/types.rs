@@ -93,8 +93,8 @@ request_types! {
     Explain = 0x29, Read, [
         "collection" "filters" "sort" "limit" "skip" "projection" "hint" "page" "vector" "like"
         "field" "metric" "min_score" "effort" "exact" "text" "match" "weights" "candidates"
-        "rank_constant" "check" "collation" "database" "after" "wait_ms" "max_staleness_ms"
-        "read_concern" "timeout_ms"
+        "rank_constant" "check" "collation" "pipeline" "database" "after" "wait_ms"
+        "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Begins a transaction on this connection, which needs the feature `transactions`.
     Begin = 0x3B, Other, [

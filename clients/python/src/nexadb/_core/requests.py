@@ -246,6 +246,7 @@ if TYPE_CHECKING:
         "rank_constant": int | None,
         "check": bool | None,
         "collation": Mapping[str, Any] | None,
+        "pipeline": Sequence[Mapping[str, Any]] | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,
         "max_staleness_ms": int | None,

@@ -64,7 +64,8 @@ public enum RequestType {
     /** Runs a query and returns its plan and execution statistics. */
     EXPLAIN(0x29, Access.READ, "collection",
             "filters sort limit skip projection hint page vector like field metric min_score effort"
-                + " exact text match weights candidates rank_constant check collation database wait_ms"),
+                + " exact text match weights candidates rank_constant check collation pipeline database"
+                + " wait_ms"),
     /** Begins a transaction on this connection, which needs the feature {@code transactions}. */
     BEGIN(0x3B, Access.NONE, "",
             "read_only require_leader retry wait_ms"),

@@ -1,0 +1,76 @@
+import NexaDocumentModel
+import NexaWire
+
+/// Moves each conjunct of a `$match` towards the scan, where an index can serve it.
+///
+///     $set {b: ...}, $match {a: 1, b: 2}   ─►   $match {a: 1}, $set {b: ...}, $match {b: 2}
+enum FilterPushdown {
+    static func apply(_ plan: inout LogicalPlan, at index: Int) -> Bool {
+        guard case .match(let conjuncts) = plan.nodes[index].kind else { return false }
+        if case .match(let earlier) = plan.kind(at: index - 1) {
+            plan.nodes[index - 1].rewrite(.match(earlier + conjuncts))
+            plan.nodes.remove(at: index)
+            return true
+        }
+        // Nothing may come between the scan and a sort that gives it its order.
+        var entersScan = index == 0
+        if index == 1, plan.scan != nil, case .sort = plan.nodes[0].kind { entersScan = true }
+        var (moved, kept): ([Conjunct], [Conjunct]) = ([], [])
+        for conjunct in conjuncts {
+            let before = entersScan ? move(conjunct, into: plan.scan) : move(conjunct, before: plan.nodes[index - 1])
+            if let before { moved.append(before) } else { kept.append(conjunct) }
+        }
+        if kept.isEmpty {
+            plan.nodes.remove(at: index)
+        } else if !moved.isEmpty {
+            plan.nodes[index].rewrite(.match(kept))
+        }
+        guard !moved.isEmpty else { return kept.isEmpty }
+        if entersScan {
+            plan.scan?.conjuncts += moved
+            // An index may now find the documents, in its own order.
+            plan.requireKeyOrder()
+            return true
+        }
+        if case .union(let others) = plan.nodes[index - 1].kind { plan.nodes[index - 1].rewrite(.union(others + moved)) }
+        plan.nodes.insert(Node(match: moved), at: index - 1)
+        return true
+    }
+
+    private static func move(_ conjunct: Conjunct, before node: Node) -> Conjunct? {
+        switch node.kind {
+        case .sort: conjunct.isMovable ? conjunct : nil
+        case .map, .unwind: conjunct.before(node.lineage)
+        // All rows of a group or partition must have the same verdict.
+        case .group, .window: conjunct.comparesByValue ? conjunct.before(node.lineage) : nil
+        case .union: conjunct.isMovable && !hasInnerPipelines(node.written) ? conjunct : nil
+        case .match, .slice, .count, .opaque: nil
+        }
+    }
+
+    private static func move(_ conjunct: Conjunct, into scan: Scan?) -> Conjunct? {
+        guard let scan, conjunct.holdsForDocuments else { return nil }
+        guard conjunct.paths.contains(where: { ComputedFields(path: $0) == .id }) else { return conjunct }
+        // A computed `id` would appear in the `$$ROOT` of the written filter.
+        return Conjunct.all(in: scan.filter, stage: 1, timeNames: []).contains(where: \.readsWholeRow) ? nil : conjunct
+    }
+
+    /// A `$unionWith` that takes conjuncts is compiled twice, which would multiply with each level.
+    private static func hasInnerPipelines(_ union: Bytes) -> Bool {
+        (findValue("pipeline", in: union) ?? .none).elements.contains { stage in
+            let inner = findValue("$lookup", in: stage) ?? findValue("$unionWith", in: stage) ?? .none
+            return findValue("$facet", in: stage) != nil || findValue("pipeline", in: inner) != nil
+        }
+    }
+}
+
+extension LogicalPlan {
+    /// Makes the key order of the written scan explicit, as a sort that most access paths serve
+    /// for free. A first sort breaks its ties by key, and needs no other.
+    mutating func requireKeyOrder() {
+        guard scan?.isKeyOrdered == true else { return }
+        scan?.isKeyOrdered = false
+        if case .sort = kind(at: 0) { return }
+        nodes.insert(Node("$sort", .sort(Node.Sort(keys: [])), stage: 1), at: 0)
+    }
+}

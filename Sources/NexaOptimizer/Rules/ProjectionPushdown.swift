@@ -1,0 +1,56 @@
+import NexaDocumentModel
+import NexaWire
+
+/// Follows the fields that are needed from the last node to the first. Removes the stages, and the
+/// parts of a `$set`, whose fields nothing reads, and tells a sort which fields to keep.
+///
+///     $lookup {as: "x"}, $sort {a: 1}, $group {_id: "$b"}   ─►   $sort {a: 1} of a and b, $group
+///
+/// A field that a node overwrites stays needed before it, because it keeps its position in the row.
+enum ProjectionPushdown {
+    /// A sort is not told of more fields, since it would save little.
+    private static let fieldCountMax = 32
+
+    /// Returns whether it has removed anything.
+    static func apply(_ plan: inout LogicalPlan) -> Bool {
+        var needed = FieldSet.all
+        var isChanged = false
+        for index in plan.nodes.indices.reversed() {
+            let node = plan.nodes[index]
+            switch node.kind {
+            case .match(let conjuncts): if needed.names != nil { for conjunct in conjuncts { needed.formUnion(conjunct.reads) } }
+            case .slice, .union: break
+            case .sort(var sort):
+                for key in sort.keys { needed.insert(key.path.text) }
+                let isWide = index == 0 || plan.nodes[index - 1].lineage.others == .kept
+                let names = isWide && needed.names?.count ?? .max <= fieldCountMax ? needed.names : nil
+                sort.fields = names?.sorted { $0.lexicographicallyPrecedes($1) }
+                plan.nodes[index].kind = .sort(sort)
+            case .map where needed.names?.isEmpty == true:
+                plan.nodes.remove(at: index)
+                isChanged = true
+            case .map(let assignments?):
+                guard needed.names != nil else { break }
+                let live = assignments.filter { needed.contains($0.name) }
+                for assignment in live { needed.formUnion(assignment.reads) }
+                if live.isEmpty {
+                    plan.nodes.remove(at: index)
+                    isChanged = true
+                } else if live.count < assignments.count, !live[0].entry.isEmpty {
+                    plan.nodes[index].rewrite(.map(assignments: live), argument: argument(of: live))
+                    isChanged = true
+                }
+            case .unwind, .window: needed.formUnion(node.reads)
+            case .map(nil), .group, .count, .opaque: needed = node.reads
+            }
+        }
+        return isChanged
+    }
+
+    private static func argument(of assignments: [Node.Assignment]) -> [UInt8] {
+        encoded { output in
+            output.writeMapHeader(assignments.count)
+            for assignment in assignments { output.append(assignment.entry) }
+        }
+    }
+}

@@ -1,0 +1,169 @@
+"""Rewritten pipelines examine fewer documents, and return what the written ones do."""
+import re
+
+import pytest
+from test_http import Http
+
+from rig import wire
+from rig.node import Node
+from rig.plain import PlainClient, Refused
+
+COUNT = 3000
+LOOKUP = {"$lookup": {"from": "c", "localField": "m", "foreignField": "_id", "as": "other"}}
+RULES = "filter-pushdown,limit-pushdown,sort-pushdown,sort-elimination,projection-pushdown,top-k,count-pushdown,group-pushdown"
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    """One with the rules and one without."""
+    folder = tmp_path_factory.mktemp("rewrites")
+    options = ("--durability", "os", "--http-port", "0", "--auth", "off")
+    with Node(folder / "on", *options) as on, Node(folder / "off", *options, "--disable-optimizations", RULES) as off:
+        for node in (on, off):
+            with PlainClient(node.port) as db:
+                db.batch("c", documents=[{"_id": n, "n": COUNT - n, "m": n % 100, "odd": n % 2} for n in range(COUNT)])
+                for keys in ("n", "m"):
+                    db.call(wire.CREATE_INDEX, {"collection": "c", "keys": keys})
+        yield on, off
+        assert on.alive and off.alive, on.output()[-3000:]
+
+
+@pytest.fixture
+def clients(nodes):
+    with PlainClient(nodes[0].port) as on, PlainClient(nodes[1].port) as off:
+        yield on, off
+
+
+def run(db, pipeline, request=wire.AGGREGATE, collection="c", **fields):
+    return db.call(request, {"collection": collection, "pipeline": pipeline, **fields})
+
+
+@pytest.mark.parametrize("pipeline, ids, examined", [
+    ([{"$set": {"x": 1}}, {"$match": {"n": 7}}], [2993], 1),
+    ([LOOKUP, {"$match": {"n": {"$lt": 4}, "other.odd": 1}}], [2997, 2999], 3),
+    ([{"$project": {"x": "$n"}}, {"$match": {"x": {"$in": [1, 2]}}}], [2998, 2999], 2),
+    ([{"$unwind": "$odd"}, {"$match": {"n": 5, "odd": 1}}], [2995], 1),
+    ([{"$sort": {"odd": -1}}, {"$match": {"n": {"$lt": 5}}}], [2997, 2999, 2996, 2998], 4),
+    ([{"$group": {"_id": "$m", "sum": {"$sum": "$n"}}}, {"$match": {"_id": 3}}], [3], 30),
+    ([{"$setWindowFields": {"partitionBy": "$n", "output": {"sum": {"$sum": 1}}}}, {"$match": {"n": 1}}], [2999], 1),
+    ([LOOKUP, {"$set": {"x": "$n"}}, {"$sort": {"x": 1}}, {"$skip": 1}, {"$limit": 2}], [2998, 2997], 3),
+    ([{"$match": {"m": 3}}, LOOKUP, {"$sort": {"odd": 1}}, {"$skip": 1}, {"$group": {"_id": 0, "n": {"$sum": 1}}}], [0], 0),
+])
+def test_a_rewritten_pipeline_examines_fewer_documents(clients, pipeline, ids, examined):
+    on, off = clients
+    rows = run(on, pipeline)
+    assert [row["_id"] for row in rows] == ids
+    assert without_times(rows) == without_times(run(off, pipeline))
+    assert run(on, pipeline, wire.EXPLAIN)["documents_examined"] == examined
+    assert run(off, pipeline, wire.EXPLAIN)["documents_examined"] == (30 if "$match" in pipeline[0] else COUNT)
+
+
+def test_ties_of_a_first_sort_are_ordered_by_id_with_any_index(clients):
+    rows = run(clients[0], [{"$match": {"n": {"$lt": 5}}}, {"$sort": {"odd": 1}}], hint="n_1")
+    assert [row["_id"] for row in rows] == [2996, 2998, 2997, 2999]
+
+
+def test_explain_shows_the_rewritten_stages_and_their_rows(nodes, clients):
+    union = {"$unionWith": {"coll": "c", "pipeline": [{"$unset": "n"}]}}
+    pipeline = [union, LOOKUP, {"$match": {"m": 3}}, {"$sort": {"_id": -1}}, {"$limit": 2}]
+    stages = [
+        {"stage": {"$match": {"m": 3}}, "rows": 30},
+        {"stage": {"$sort": {}}, "rows": 30},
+        {"stage": union, "rows": 60, "pipelines": [[
+            {"stage": {"$match": {"m": 3}}}, {"stage": {"$sort": {}}, "rows": 30}, {"stage": {"$unset": "n"}, "rows": 30}]]},
+        {"stage": {"$sort": {"_id": -1}}, "rows": 2, "limit": 2},
+        {"stage": {"$limit": 2}, "rows": 2},
+        {"stage": LOOKUP, "rows": 2}]
+    for explained in run(clients[0], pipeline, wire.EXPLAIN), Http(nodes[0])("POST", "/collections/c/explain", {"pipeline": pipeline})[1]:
+        assert explained["stages"] == stages
+        assert (explained["plan"]["index"], explained["documents_matched"], explained["documents_returned"]) == ("m_1", 30, 2)
+    assert run(clients[0], [{"$set": {"x": 1}}, {"$match": {"odd": 2}}], wire.EXPLAIN)["suggested_index"] == {"odd": 1}
+
+
+def test_errors_name_the_written_stage(clients):
+    dead = {"$set": {"x": {"$nonsense": 1}}}
+    failing = {"$set": {"x": {"$divide": [1, 0]}, "unused": 1}}
+    for pipeline in [{"$limit": 1}, dead, {"$count": "n"}], [{"$set": {"y": 1}}, failing, {"$match": {"n": 1}}, {"$project": {"x": 1}}]:
+        with pytest.raises(Refused, match="Stage 2 of the pipeline"):
+            run(clients[0], pipeline)
+
+
+def test_filters_that_cannot_be_merged_run_as_written(clients):
+    assert run(clients[0], [{"$set": {"x": 1}}, {"$match": {"_created_at": {"$gt": 5}}}]) == []
+    many = [{"$match": {"$or": [{"n": n} for n in range(start, start + 300)]}} for start in (1, 300)]
+    assert [row["n"] for row in run(clients[0], many)] == [300]
+
+
+class Generator:
+    """Documents and pipelines on a few fields, so that stages interfere."""
+
+    def __init__(self, rng, collection):
+        self.rng, self.collection = rng, collection
+
+    def field(self):
+        return self.rng.choice(["a", "a", "b", "b", "c", "_id", "id"])
+
+    def path(self):
+        return self.field() + self.rng.choice(["", "", "", ".a"])
+
+    def value(self):
+        return self.rng.choice([None, 0, 1, 1.0, 2, "x", "X", [], [1, 2], [[1]], {"a": 1}, {"a": [0, 2], "b": 1}, [{"a": 1}, 2]])
+
+    def expression(self):
+        reference = "$" + self.path()
+        return self.rng.choice([reference] * 4 + [{"$eq": [reference, 1]}, {"$ifNull": [reference, "$_rev"]}, {"$abs": reference}, "$$ROOT"])
+
+    def filter(self):
+        choice = self.rng.choice
+        operator = choice(["$eq", "$ne", "$gt", "$gte", "$lte"])
+        condition = choice([{operator: self.value()}] * 3 + [{"$exists": choice([True, False])}, {"$type": "double"}, {"$nin": [self.value()]}])
+        return choice([{self.path(): condition}] * 4 + [{"$expr": self.expression()}, {"$nor": [{self.path(): condition}, {self.path(): 1}]}])
+
+    def stage(self, depth):
+        choice, target = self.rng.choice, self.rng.choice("abc")
+        order = {self.path(): choice([1, -1]) for _ in range(choice([1, 2]))}
+        join = {"from": self.collection, "localField": self.path(), "foreignField": "_id", "as": target}
+        stages = [{"$match": self.filter() | self.filter()}, {"$match": self.filter()}, {"$sort": order}] * 3 + [
+            {"$set": {target: self.expression(), choice(["d", "d.a"]): 1}}, {"$set": {target + ".a": self.expression()}},
+            {"$unset": self.path()}, {"$project": {self.path(): 0}}, {"$project": {self.path(): 1, "d": 1}},
+            {"$project": {"a": self.expression(), "b": 1, "_id": choice([0, 1])}}, {"$lookup": join},
+            {"$replaceWith": choice(["$a", {"a": "$b", "b": "$a"}])}, {"$limit": choice([1, 5, 30])}, {"$skip": choice([0, 2, 9])},
+            {"$unwind": {"path": "$" + self.path(), "preserveNullAndEmptyArrays": True, "includeArrayIndex": "c"}},
+            {"$group": {"_id": choice([self.expression(), {"a": "$a", "b": "$b"}]), "a": {"$push": "$" + self.path()}}},
+            {"$group": {"_id": None, "a": {"$sum": 1}}}, {"$count": "a"}, {"$sortByCount": "$" + self.path()},
+            {"$setWindowFields": {"partitionBy": "$c", "sortBy": order, "output": {target: {"$push": "$_id"}}}}]
+        if depth == 0:
+            stages += [{"$unionWith": {"coll": self.collection, "pipeline": self.pipeline(1)}}, {"$facet": {"a": self.pipeline(1)}},
+                       {"$lookup": join | {"pipeline": self.pipeline(1)}}]
+        return choice(stages)
+
+    def pipeline(self, depth=0):
+        """It has no leading `$match`, with which the order of its rows would depend on the access path."""
+        stages = [self.stage(depth) for _ in range(self.rng.randrange(1, 6 - 2 * depth))]
+        return [{"$unset": "z"}, *stages] if "$match" in stages[0] else stages
+
+
+def test_random_pipelines_return_the_same_rows_without_the_rules(clients, name, rng, pipeline_count=300):
+    on, off = clients
+    generator = Generator(rng, name)
+    documents = [{"_id": n, "c": rng.randrange(3), **{key: generator.value() for key in rng.sample("ab", rng.randrange(3))}} for n in range(40)]
+    for db in clients:
+        # A stored `_rev` is the same on both nodes.
+        db.batch(name, documents=[document | {"_rev": "r"} for document in documents])
+        for keys in ("a", {"c": 1, "b": -1}):
+            db.call(wire.CREATE_INDEX, {"collection": name, "keys": keys})
+    compared = 0
+    for _ in range(pipeline_count):
+        pipeline, options = generator.pipeline(), rng.choice([{}, {}, {"collation": {"locale": "en", "strength": 2}}])
+        try:
+            expected = run(off, pipeline, collection=name, **options)
+        except Refused:
+            continue
+        assert without_times(run(on, pipeline, collection=name, **options)) == without_times(expected), (pipeline, options)
+        compared += 1
+    assert compared > pipeline_count / 2
+
+
+def without_times(rows):
+    """As text, which shows the order of fields and the types of numbers."""
+    return re.sub(r"\d{4}-[\d\-T:.]+", "", repr(rows))
