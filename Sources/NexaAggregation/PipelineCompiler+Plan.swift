@@ -21,6 +21,9 @@ extension PipelineCompiler {
     ) throws(DocumentError) -> (filter: ValueBytes, stages: [Stage]) {
         let indexes = place == .request ? indexes ?? [] : []
         var optimizer = Optimizer(source.store.optimizations, collation: work.collation) { indexes.map(\.definition.keys) }
+        let wasRecompiling = program.isRecompiling
+        program.isRecompiling = true
+        defer { program.isRecompiling = wasRecompiling }
         do throws(DocumentError) {
             return try lower(optimizer.optimize(plan), filter: filter, written, in: place)
         } catch {
@@ -39,7 +42,6 @@ extension PipelineCompiler {
         if let scan = plan.scan, !scan.conjuncts.isEmpty {
             let merged = OutputBytes()
             merged.append(scan.mergedFilter)
-            try program.charge(merged.byteCount)
             madeFilters.append(merged)
             filter = merged.bytes
             _ = try self.filter(filter, on: FilterSubject(documents: source.shape, text: TextSchema.placeholder))

@@ -110,6 +110,8 @@ struct PipelineCompiler {
             guard nesting <= Self.nestingMax else {
                 throw refuse(name, "nests values too deeply: all stages together may add \(Self.nestingMax) levels")
             }
+            // EXPLAIN decodes the stage, and each of its bytes can become a value.
+            if isExplained { try program.charge(value.count * MemoryLayout<MessagePackValue.Entry>.stride) }
             written.append(CompiledStage())
             let node = Node(name, value, stage: number, timeNames: fields.timeNames)
             if index == 0, place != .facet, name == "$match" {

@@ -65,7 +65,9 @@ def single(name: str, kind: int, fields: Callable[[int], dict], **options: Any) 
 
 
 def pipeline(name: str, stages: Callable[[int], list[dict]], **options: Any) -> Operator:
-    return single(name, wire.AGGREGATE, lambda count: {"pipeline": [*stages(count), {"$count": "rows"}]}, **options)
+    # Before a `$count` the optimizer would remove the sorts and joins that are measured.
+    count_rows = {"$group": {"_id": {"$type": "$$ROOT"}, "rows": {"$sum": 1}}}
+    return single(name, wire.AGGREGATE, lambda count: {"pipeline": [*stages(count), count_rows]}, **options)
 
 
 def lookup(_: int) -> list[dict]:

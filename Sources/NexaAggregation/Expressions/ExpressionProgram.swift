@@ -49,6 +49,8 @@ final class ExpressionProgram {
     var sets: [Int32: GroupTable] = [:]
     private var code: MemoryReservation
     private var codeByteCount: Int = 0
+    /// What is compiled replaces stages that have been charged for.
+    var isRecompiling: Bool = false
     let single = SingleByteValues()
     let work: WorkClock
     /// Its own, since threads that count references to one object slow each other down.
@@ -72,7 +74,7 @@ final class ExpressionProgram {
     /// Reserves `byteCount` more for the compiled pipeline, and for the program's lists, which may double next.
     func charge(_ byteCount: Int) throws(DocumentError) {
         try work.note(byteCount)
-        codeByteCount += byteCount
+        if !isRecompiling { codeByteCount += byteCount }
         try code.grow(to: codeByteCount + 3 * nodes.count * (MemoryLayout<Node>.stride + 8) + 2 * pool.byteCount)
     }
 

@@ -12,6 +12,9 @@ struct Lineage {
         case under(Path)
     }
 
+    /// A rename to a longer path is not followed: it is copied into each condition on the field.
+    private static let pathByteCountMax = 1024
+
     var others: Others = .unknown
     /// The source of each written field; nil: it is computed or removed. The keys are top-level
     /// names, or parts of a group's key such as `_id.city`.
@@ -27,7 +30,9 @@ struct Lineage {
     }
 
     /// The path in the input that has the values of `path` in the output; nil if there is none.
-    func source(of path: Path) -> Path? {
+    func source(of path: Path) -> Path? { find(path).flatMap { $0.count <= Self.pathByteCountMax ? $0 : nil } }
+
+    private func find(_ path: Path) -> Path? {
         for end in (path.indices.filter { path[$0] == .dot } + [path.count]).prefix(2) {
             if let source = sources[Path(path[..<end])] { return source.map { $0 + path[end...] } }
         }

@@ -114,7 +114,8 @@ struct AggregationTests {
         let things = try filled(test)
         // Found by key: each row makes a search of its own.
         let pipeline: MessagePackValue = [
-            ["$lookup": ["from": "things", "localField": "_id", "foreignField": "_id", "as": "same"]], ["$count": "count"],
+            ["$lookup": ["from": "things", "localField": "_id", "foreignField": "_id", "as": "same"]],
+            ["$match": ["same": ["$size": 1]]], ["$count": "count"],
         ]
         #expect(try run(pipeline, over: things, test, budget: StepBudget(nanoseconds: 0)) == [["count": 2_000]])
         let cursor = try withBytes(pipeline) { pipeline in

@@ -111,7 +111,8 @@ struct BatchedReadTests {
     @Test func aLookupBeforeALimitComputesNoFurtherRows() throws {
         let rows = try aggregate([
             ["$set": ["quotient": ["$divide": [1, ["$subtract": ["$n", 800]]]]]],
-            ["$lookup": ["from": "things", "localField": "to", "foreignField": "_id", "as": "found"]], ["$limit": 5],
+            ["$lookup": ["from": "things", "localField": "to", "foreignField": "_id", "as": "found"]],
+            ["$match": ["found": ["$exists": true]]], ["$limit": 5],
         ])
         #expect(numbers(rows) == [0, 16, 32, 48, 64])
     }

@@ -147,7 +147,7 @@ def unwind() -> list[Request]:
     pairs = [{"$group": {"_id": {"a": "$a", "b": "$b"}, "n": {"$sum": 1}}}, total("$n")]
     return [aggregate([{"$limit": 1}, {"$project": {"a": 1, "b": 1}}, a, b, *pairs], 10**6, "arrays"),
             aggregate([a, b, c, *pairs], 10**10, "arrays", timeout_ms=500),
-            aggregate([a, b, c, {"$sort": {"c": 1}}, total(1)], 10**10, "arrays", timeout_ms=500)]
+            aggregate([a, b, c, {"$sort": {"c": 1}}, total({"$literal": 1})], 10**10, "arrays", timeout_ms=500)]
 
 
 def index(collection: str, **fields) -> list[Request]:
