@@ -1,4 +1,6 @@
 import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaWire
@@ -19,10 +21,33 @@ package struct AggregateSpec {
     /// The shape of documents in the dialect, which decides whether they have an `id`.
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0
+    /// See `takeSnapshot`.
+    package private(set) var snapshot: StatementSnapshot?
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
     /// The size at which a stage spills even if work memory is plentiful. For tests.
     package var stageByteCountMax: Int = .max
 
     package init(pipeline: UnsafeRawBufferPointer) { self.pipeline = pipeline }
+
+    /// Fixes the state that a pipeline reads if it names other collections, unless a transaction or
+    /// an earlier call has done so. Other pipelines need no `StatementSnapshot`, and so do not wait
+    /// until an unrelated catalog change is acknowledged.
+    package mutating func takeSnapshot(_ worker: DocumentWorker) throws(DocumentError) {
+        guard snapshot == nil, worker.transaction == nil, Self.namesCollections(pipeline) else { return }
+        let taken = StatementSnapshot(worker.store, atLeast: atLeast)
+        try MatchScan.waitUntilApplied(taken.data.lsn, in: worker.store.engine, mayBlock: true)
+        snapshot = taken
+    }
+
+    private static func namesCollections(_ pipeline: ValueBytes) -> Bool {
+        var stages = ElementWalk(pipeline)
+        while let stage = stages.next() {
+            guard var walk = FieldWalk(stage), walk.next() else { continue }
+            if ["$lookup", "$graphLookup", "$unionWith", "$out", "$merge"].contains(where: { walk.isNamed($0) }) { return true }
+            guard walk.isNamed("$facet"), var facets = FieldWalk(walk.value) else { continue }
+            while facets.next() { if namesCollections(facets.value) { return true } }
+        }
+        return false
+    }
 }

@@ -29,7 +29,7 @@ package final class Aggregation {
     /// The collections whose documents enter the pipeline as rows; only with a `destination`.
     let origins: [Collection]
     private var buffer: OutputBytes?
-    private let source: PipelineSource
+    let source: PipelineSource
     /// The first stage that depends on the order of the rows. Helpers run those before it.
     private var ordered: Stage?
     /// The scan counts its matches, and the first stage takes their number.
@@ -59,15 +59,8 @@ package final class Aggregation {
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
         work = WorkClock(worker.context, deadline: spec.deadline, spec.collation)
-        let source: PipelineSource = PipelineSource(
-            store: worker.store, database: collection?.database ?? spec.database, catalog: worker.store.catalog.view,
-            atLeast: spec.atLeast, shape: spec.shape, transaction: worker.transaction,
-            snapshot: worker.transaction?.makeSnapshot(), now: worker.store.clock.microseconds())
-        // Other collections are found in this catalog. One that a rename has just published may have
-        // no visible documents yet, so they are read no earlier than the catalog's position.
-        var joined: PipelineSource = source
-        joined.atLeast = max(source.atLeast, source.catalog.lsn)
-        var compiler = PipelineCompiler(joined, work: work, byteCountMax: spec.stageByteCountMax)
+        let source = try PipelineSource(worker, collection, spec)
+        var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
         compiler.indexes = collection?.indexes
         (compiler.isHinted, compiler.isExplained) = (spec.hint != nil, spec.isExplained)
         try compiler.compile(spec.pipeline)
@@ -88,12 +81,10 @@ package final class Aggregation {
             matches = nil
         }
         isInputOver = matches == nil && input == nil
-        lsn = max(matches?.lsn ?? input?.lsn ?? spec.atLeast, compiler.hasJoins && source.snapshot == nil ? joined.atLeast : 0)
+        lsn = max(source.snapshot!.lsn, input?.lsn ?? 0)
         if let matches, let collection, spec.hint == nil {
             seek = RandomSeek(replacing: matches, of: collection, for: chain.first, computed, source)
         }
-        // Only a read is executed again if a rename has overtaken it.
-        if destination != nil, let collection { try source.checkAlive(collection, work) }
     }
 
     /// Appends whole rows to `output`, without a list header, until the budget or the rows are used up: as `QueryCursor.next`.

@@ -84,9 +84,8 @@ extension PipelineCompiler {
 
     // MARK: Parts
 
-    private mutating func joinedCollection(_ given: StageOptions, _ name: String) throws(DocumentError) -> Collection? {
-        hasJoins = true
-        return source.collection(try given.text(name).text)
+    private func joinedCollection(_ given: StageOptions, _ name: String) throws(DocumentError) -> Collection? {
+        source.collection(try given.text(name).text)
     }
 
     /// Also returns the bytes of its leading `$match`. Error messages count its stages from 1 again.

@@ -42,7 +42,6 @@ struct PipelineCompiler {
     var number = 0
     /// The number of `$lookup` stages around it, which run it for each of their rows.
     var repeatDepth: Int = 0
-    var hasJoins: Bool = false
     /// Those of the request's collection, which tell `$geoNear` its field; nil: it does not exist.
     var indexes: [Index]?
     /// Owns the filters that `$geoNear` or a rule has made.

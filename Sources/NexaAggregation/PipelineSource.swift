@@ -1,4 +1,3 @@
-import Glibc
 import NexaDocumentModel
 import NexaDocuments
 import NexaOptimizer
@@ -7,16 +6,16 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Where a pipeline reads documents: those of its own collection, and of others for joins.
+/// Where a pipeline reads documents: those of its own collection, and of others for joins. All
+/// reads use one snapshot, which is held as long as the pipeline exists.
 struct PipelineSource {
     let store: DocumentStore
     /// The database of the pipeline's collection.
     let database: String
     let catalog: CatalogView
-    var atLeast: LSN
     let shape: DocumentShape
-    /// Both are nil outside transactions.
     let transaction: Transaction?
+    /// Nil for the stages of an update, which read no collection.
     let snapshot: Snapshot?
     /// When the pipeline began, in microseconds since 1970.
     let now: Int64
@@ -40,7 +39,7 @@ struct PipelineSource {
         request.isNearestFirst = filter.near != nil
         request.hint = hint
         request.context = context
-        (request.atLeast, request.snapshot) = (atLeast, snapshot)
+        request.snapshot = snapshot
         let scan = try MatchScan(store, collection, filter, request)
         sort?.follow(scan)
         return scan
@@ -57,23 +56,23 @@ struct PipelineSource {
             }
     }
 
-    /// Call after reading another collection. Each read has a snapshot of its own, which has no
-    /// documents once the collection is dropped or replaced.
-    func checkAlive(_ collection: Collection, _ work: WorkClock) throws(DocumentError) {
-        // A rename can be visible a moment before it has marked the collection that it replaces.
-        while snapshot == nil, store.catalog.renameLSN == .max {
-            try work.look()
-            sched_yield()
-        }
-        guard collection.isDropped, snapshot == nil else { return }
-        throw DocumentError(
-            .conflict, "Collection '\(collection.name)' was dropped or replaced while the pipeline was reading it")
-    }
-
     /// Another collection of the same database; nil: there is none.
     func collection(_ name: String) -> Collection? {
         let found: Collection? = catalog.collection(database: database, name: name)
         transaction?.note(found, named: CollectionName(database: database, collection: name))
         return found
+    }
+}
+
+extension PipelineSource {
+    init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
+        var spec = spec
+        try spec.takeSnapshot(worker)
+        let store = worker.store
+        let snapshot = worker.transaction?.makeSnapshot() ?? spec.snapshot?.data
+        self.init(
+            store: store, database: spec.snapshot == nil ? collection?.database ?? spec.database : spec.database,
+            catalog: spec.snapshot?.catalog ?? store.catalog.view, shape: spec.shape, transaction: worker.transaction,
+            snapshot: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), now: store.clock.microseconds())
     }
 }

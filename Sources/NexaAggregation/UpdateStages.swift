@@ -68,7 +68,7 @@ package struct UpdateStageCompiler: UpdatePipelineCompiler {
     ) throws(DocumentError) -> any UpdatePipeline {
         // No stage of an update reads a collection.
         let source: PipelineSource = PipelineSource(
-            store: store, database: "", catalog: store.catalog.view, atLeast: 0, shape: shape, transaction: nil, snapshot: nil,
+            store: store, database: "", catalog: store.catalog.view, shape: shape, transaction: nil, snapshot: nil,
             now: store.clock.microseconds())
         return try UpdateStages(stages, source, now: now, collation, context)
     }

@@ -80,7 +80,7 @@ package final class TextSearch {
             store, index, at: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), mayBlock: spec.mayBlock)
         plan = try TextPlan(query, source, context)
         if !spec.mayBlock, try !plan.prepare() { throw .wouldBlock }
-        presence = Presence(of: collection, store.clock)
+        presence = Presence(of: collection, store.clock, snapshot)
         // A larger round costs little beside the fetches of candidates that a filter rejects.
         let surplus: Int = !filter.matchesEverything ? 16 : query.hasPhrases ? 3 : 1
         ranking = TextRanking(plan, expectedCount: (spec.limit + spec.skip) * surplus, scoreMin: spec.scoreMin)

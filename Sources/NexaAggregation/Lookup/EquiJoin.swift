@@ -90,7 +90,6 @@ final class EquiJoin {
 
     private func beginScan() throws(DocumentError) {
         documents.scan = try source.matches(collection!, CompiledFilter.compile(.none))
-        try source.checkAlive(collection!, work)
     }
 
     /// Reads the collection; false: the step's time is up.
@@ -126,7 +125,6 @@ final class EquiJoin {
             let values: ContiguousArray<ValueBytes> = local.values.elements
             if isByKey, values.count == 1 {
                 try DocumentKey.withKey(of: values[0]) { key throws(DocumentError) in try fetch(key: key ?? .none, sink) }
-                try source.checkAlive(collection!, work)
                 return .more
             }
             try filter.reserve(field.text.count + values.reduce(0) { $0 + $1.count })
@@ -144,7 +142,6 @@ final class EquiJoin {
                 collection!,
                 CompiledFilter.compile(filter.bytes, shape: source.shape, collation: work.collation, limits: .storedValues),
                 hint: hint)
-            try source.checkAlive(collection!, work)
         }
         return try documents.feed(computing: computed, work, sink.take)
     }
@@ -159,7 +156,7 @@ final class EquiJoin {
         defer { reader.release() }
         keys.removeAll()
         keys.append(key, in: collection.id)
-        let lsn: LSN = max(source.engine.visibleLSN, source.atLeast)
+        let lsn: LSN = source.snapshot!.lsn
         guard let document = try reader.document(keys[0], at: lsn),
             Presence(of: collection, source.store.clock, source.snapshot)?.includes(document.bytes) ?? true
         else { return }

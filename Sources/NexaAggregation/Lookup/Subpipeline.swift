@@ -50,7 +50,6 @@ final class Subpipeline {
         let first: Stage = chain.stages[1]
         if documents.scan == nil {
             documents.scan = try source.matches(collection!, filter, sort: first as? SortStage, context: work.context)
-            try source.checkAlive(collection!, work)
         }
         return try documents.feed(computing: computed, work, first.take)
     }

@@ -23,7 +23,7 @@ final class RowOrigins {
     init?(_ rows: Aggregation, rewriting rewritten: Collection?, _ engine: Engine) {
         guard !rows.computed.isEmpty || rewritten != nil else { return nil }
         (collections, computed, self.rewritten, self.engine) = (rows.origins, rows.computed, rewritten, engine)
-        snapshot = engine.makeSnapshot(atLeast: rows.lsn)
+        snapshot = rows.source.snapshot!
         buffer = RowBuffer(rows.context)
     }
 

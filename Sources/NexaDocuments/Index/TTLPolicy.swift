@@ -52,7 +52,7 @@ package struct Presence {
     package init?(of collection: Collection, _ clock: WallClock, _ snapshot: Snapshot? = nil) {
         guard collection.hasTTL, let ttl = collection.ttl else { return nil }
         self.ttl = ttl
-        now = snapshot?.transaction?.workspace.microseconds ?? clock.expiryMicroseconds()
+        now = snapshot?.microseconds ?? clock.expiryMicroseconds()
     }
 
     package func includes(_ document: UnsafeRawBufferPointer) -> Bool { !ttl.isExpired(document, at: now) }

@@ -230,8 +230,8 @@ package final class Engine: Sendable {
     }
 
     /// Pins what is visible now, or, where `lsn` is above that, what was applied up to there.
-    package func makeSnapshot(atLeast lsn: LSN = 0) -> Snapshot {
-        Snapshot(lsn: snapshots.pin(atLeast: lsn) { visibleLSN }, list: snapshots)
+    package func makeSnapshot(atLeast lsn: LSN = 0, microseconds: Int64? = nil) -> Snapshot {
+        Snapshot(lsn: snapshots.pin(atLeast: lsn) { visibleLSN }, list: snapshots, microseconds: microseconds)
     }
 
     /// A reader of the log behind its writer, from `lsn` on: the source of replication. Reads durable records only.

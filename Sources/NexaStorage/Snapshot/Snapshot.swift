@@ -15,11 +15,14 @@ package final class Snapshot: Sendable {
     package let lsn: LSN
     /// For a statement of a transaction: its readers have to read through this.
     package let transaction: TransactionView?
+    /// The wall-clock time at which all its readers evaluate TTLs; nil: each reads the clock.
+    package let microseconds: Int64?
     private let list: SnapshotList
     private let isReleased = Atomic<Bool>(false)
 
-    init(lsn: LSN, list: SnapshotList) {
+    init(lsn: LSN, list: SnapshotList, microseconds: Int64? = nil) {
         self.lsn = lsn
+        self.microseconds = microseconds
         self.list = list
         transaction = nil
     }
@@ -27,6 +30,7 @@ package final class Snapshot: Sendable {
     /// It has no pin of its own: the view retains the transaction's snapshot.
     package init(_ transaction: TransactionView) {
         (lsn, list, self.transaction) = (transaction.lsn, transaction.workspace.snapshot.list, transaction)
+        microseconds = transaction.workspace.microseconds
         isReleased.store(true, ordering: .relaxed)
     }
 

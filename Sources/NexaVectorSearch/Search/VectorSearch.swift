@@ -55,9 +55,8 @@ package final class VectorSearch {
     private var sortedCount: Int?
     private var filterMemory: MemoryReservation
 
-    /// `other`: a search whose snapshot this one shares.
     init(
-        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, at other: VectorSearch? = nil,
+        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, at snapshot: Snapshot?,
         _ context: WorkContext
     ) throws(DocumentError) {
         self.context = context
@@ -71,8 +70,8 @@ package final class VectorSearch {
         let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
-        let snapshot = other?.source.snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
-        let presence = Presence(of: collection, store.clock)
+        let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
+        let presence = Presence(of: collection, store.clock, snapshot)
         targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, presence, context)
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
         if field.isDefault, let expected = collection.vectorDimensions {
@@ -252,10 +251,10 @@ package final class VectorSearch {
 
 extension DocumentWorker {
     /// Creates a nearest neighbour search: step it until `done`, then read its results. It shares
-    /// the snapshot of `other`, if given.
+    /// `snapshot`, if given.
     package func makeVectorSearch(
-        _ collection: Collection, _ spec: VectorSearchSpec, at other: VectorSearch? = nil
+        _ collection: Collection, _ spec: VectorSearchSpec, at snapshot: Snapshot? = nil
     ) throws(DocumentError) -> VectorSearch {
-        try VectorSearch(store, collection, spec, at: other, context)
+        try VectorSearch(store, collection, spec, at: snapshot, context)
     }
 }

@@ -63,7 +63,7 @@ extension TestStore {
                     spec.atLeast = engine.appliedLSN
                     spec.cache = vectorCache
                     adjust(&spec)
-                    return try worker.makeVectorSearch(collection, spec, at: other)
+                    return try worker.makeVectorSearch(collection, spec, at: other?.snapshot)
                 }
                 switch wanted {
                 case .vector: return try spec(.vector(bytes))

@@ -20,15 +20,25 @@ extension Executor {
         return spec
     }
 
+    /// Takes the statement's snapshot, finds the collection in it, and begins a leading search.
+    func openInput(of spec: inout AggregateSpec, _ session: Session, missing: StaticString) throws(DocumentError) -> Collection? {
+        var found = try collection(session, create: false, missing: missing)
+        try spec.takeSnapshot(worker)
+        if let catalog = spec.snapshot?.catalog {
+            found = catalog.collection(database: spec.database, name: fields.requestedNames(session).collection)
+        }
+        spec.input = try searchInput(for: spec, in: found, session)
+        return found
+    }
+
     func aggregate(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         var spec: AggregateSpec = try aggregateSpec(call, session)
         spec.atLeast = try readPosition(&call)
         let mode = try fields.streamMode(session)
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
-        let found = try collection(session, create: false, missing: "Missing 'collection' or 'pipeline' field")
+        let found = try openInput(of: &spec, session, missing: "Missing 'collection' or 'pipeline' field")
         let names = fields.requestedNames(session)
-        spec.input = try searchInput(for: spec, session)
         allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.

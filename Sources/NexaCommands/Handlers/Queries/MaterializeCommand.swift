@@ -13,9 +13,8 @@ extension Executor {
     func materialize(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         try call.applyWriteConcern(fields, node)
         var spec: AggregateSpec = try aggregateSpec(call, session)
-        let found: Collection? = try collection(session, create: false, missing: "Missing 'collection' field")
         spec.atLeast = engine.appliedLSN
-        spec.input = try searchInput(for: spec, session)
+        let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
         if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
         return .work(LongWork(.materialize(work)))

@@ -19,6 +19,8 @@ struct SearchBuilder {
     private let payload: Bytes
     private let own: SearchFields
     var atLeast: LSN = 0
+    /// That of the pipeline; nil: the search takes its own.
+    var snapshot: Snapshot?
     var deadline: UInt64?
 
     /// `fields` are those of `payload`, and `type` is one of the three searches.
@@ -44,7 +46,7 @@ struct SearchBuilder {
         search: TextSearch, results: SearchResults
     ) {
         let spec: TextSearchSpec = try textSpec(session)
-        let search: TextSearch = try executor.worker.makeTextSearch(collection, spec)
+        let search: TextSearch = try executor.worker.makeTextSearch(collection, spec, at: snapshot)
         return (search, try results(of: search, search.query, spec.shape))
     }
 
@@ -83,11 +85,11 @@ struct SearchBuilder {
         // An empty filter is one byte.
         return VectorFieldCheck(
             field: String(decoding: spec.field, as: UTF8.self),
-            unfiltered: spec.filter.count > 1 ? try executor.worker.makeVectorSearch(collection, all, at: search) : nil)
+            unfiltered: spec.filter.count > 1 ? try executor.worker.makeVectorSearch(collection, all, at: search.snapshot) : nil)
     }
 
     private func makeVector(_ collection: Collection, _ spec: VectorSearchSpec) throws(DocumentError) -> VectorSearch {
-        let search: VectorSearch = try executor.worker.makeVectorSearch(collection, spec)
+        let search: VectorSearch = try executor.worker.makeVectorSearch(collection, spec, at: snapshot)
         executor.logWarnings(of: search, spec.metric, in: collection)
         return search
     }

@@ -56,7 +56,9 @@ extension Executor {
     }
 
     /// The input of a pipeline that begins with a search stage; otherwise nil.
-    func searchInput(for spec: AggregateSpec, _ session: Session) throws(DocumentError) -> (any PipelineInput)? {
+    func searchInput(
+        for spec: AggregateSpec, in found: Collection?, _ session: Session
+    ) throws(DocumentError) -> (any PipelineInput)? {
         guard let (stage, payload) = try SearchStage.first(in: spec.pipeline) else { return nil }
         guard worker.transaction == nil else { throw Self.notTransactional("A pipeline that begins with a search") }
         try fields.refuseCollation(in: "a pipeline that begins with a search")
@@ -69,13 +71,13 @@ extension Executor {
             case .vector: .vectorSearch
             case .hybrid: .hybridSearch
             }
-        let collection: Collection = try existingCollection(session)
+        let collection: Collection = if let found { found } else { try existingCollection(session) }
         do throws(DocumentError) {
             let stageFields: RequestFields = RequestFields()
             try RequestFields.reading { () throws(WireError) in try stageFields.parse(payload, type: type, acceptsCompact: false)
             }
             var builder: SearchBuilder = try SearchBuilder(self, type, stageFields, payload, isStage: true)
-            (builder.atLeast, builder.deadline) = (spec.atLeast, spec.deadline)
+            (builder.atLeast, builder.snapshot, builder.deadline) = (spec.atLeast, spec.snapshot?.data, spec.deadline)
             return SearchRows(try builder.make(collection, session))
         } catch {
             throw SearchStage.located(error)

@@ -16,7 +16,7 @@ extension Executor {
         if options.isChecked {
             var spec = spec
             spec.isExact = true
-            exact = try worker.makeVectorSearch(collection, spec, at: search)
+            exact = try worker.makeVectorSearch(collection, spec, at: search.snapshot)
         }
         return .work(LongWork(.explainSearch(ExplainedSearch(search, exact, collection, isFiltered: spec.filter.count > 1))))
     }
