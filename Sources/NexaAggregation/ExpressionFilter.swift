@@ -10,9 +10,15 @@ final class ExpressionFilter: FilterExpressions {
     private let stage: Int
     let now: Int64
     private var lookCount: Int = 0
+    private var boundsMemory: MemoryReservation
+    fileprivate var predicates: [Int32: SargablePredicate] = [:]
+    /// Those of its expressions in the program.
+    fileprivate var nodes: Range<Int>
 
     init(_ compiler: ExpressionCompiler, now: Int64) {
         (self.compiler, program, stage, self.now) = (compiler, compiler.program, compiler.stage, now)
+        boundsMemory = MemoryReservation(compiler.program.work.context, for: "The filter")
+        nodes = compiler.program.nodes.count..<compiler.program.nodes.count
     }
 
     /// For a filter outside of a pipeline.
@@ -23,8 +29,18 @@ final class ExpressionFilter: FilterExpressions {
     func compile(_ expression: ValueBytes) throws(DocumentError) -> (number: Int32, fields: ComputedFields) {
         var fields: PipelineFields = PipelineFields(.addsID)
         fields.readReferences(in: expression)
-        return (try compiler.compile(expression), fields.computed)
+        let parameterCount = program.variables.count
+        let number = try compiler.compile(expression)
+        predicates[number] = SargablePredicate(number, program, parameterCount: parameterCount)
+        nodes = nodes.lowerBound..<program.nodes.count
+        return (number, fields.computed)
     }
+
+    func bounds(_ number: Int32, _ derivation: inout BoundsDerivation) throws(DocumentError) -> ExpressionBounds {
+        try predicates[number]!.bounds(program, &derivation, &boundsMemory)
+    }
+
+    func refutes(_ number: Int32, _ document: ValueBytes) -> Bool { predicates[number]?.isFalse(for: document, program) ?? false }
 
     func holds(_ number: Int32, in document: ValueBytes) throws(DocumentError) -> Bool {
         program.begin(stage: stage)
@@ -35,6 +51,17 @@ final class ExpressionFilter: FilterExpressions {
         defer { lookCount = program.work.lookCount }
         return lookCount != program.work.lookCount
     }
+}
+
+extension CompiledFilter {
+    /// Those that every match satisfies.
+    var sargablePredicates: [SargablePredicate] {
+        guard let expressions, let filter = expressions.evaluator as? ExpressionFilter else { return [] }
+        return expressions.members.filter(\.isRequired).compactMap { filter.predicates[Int32($0.number)] }
+    }
+
+    /// The nodes of its `$expr` conditions in the pipeline's program.
+    var expressionNodes: Range<Int> { (expressions?.evaluator as? ExpressionFilter)?.nodes ?? 0..<0 }
 }
 
 /// For `WorkContext.makeExpressions`.

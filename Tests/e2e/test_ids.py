@@ -233,6 +233,15 @@ def test_pages_over_http_cross_the_types(node, db, name, rng, sort):
     assert numbers == sorted(range(len(ids)), reverse=sort == "-_id")
 
 
+def test_pages_over_http_do_not_repeat_a_string_that_precedes_the_integers(node, db, name):
+    db.batch(name, documents=[{"_id": key} for key in ("\0a", 1, 2, 3, "a")])
+    api, ids, cursor = Http(node), [], ""
+    while cursor is not None:
+        page = api("GET", f"/collections/{name}?limit=2" + (f"&cursor={quote(cursor)}" if cursor else ""))[1]
+        ids, cursor = ids + [each["_id"] for each in page["documents"]], page["next_cursor"]
+    assert ids == ["\0a", 1, 2, 3, "a"]
+
+
 def test_the_shell_takes_them_as_keys(node, db, name):
     for key, text in [(7, "7"), (uuid(UID), f"UUID('{UID}')"), (object_id(OID), f"ObjectId('{OID}')")]:
         run(node, "shell", "-e", f"db.{name}.put({text}, {{n: 1}}); db.{name}.updateOne({{_id: {text}}}, {{$inc: {{n: 1}}}})")

@@ -90,6 +90,15 @@ package final class CompiledFilter: @unchecked Sendable {
         near = filter.near
     }
 
+    /// `filter`, with narrower bounds on the keys of its matches.
+    init(_ filter: CompiledFilter, keyRange: KeyRange, alternatives: [KeyRange]) {
+        (self.keyRange, keyAlternatives, computedIDRange) = (keyRange, alternatives, filter.computedIDRange)
+        (program, collation, matchesEverything) = (filter.program, filter.collation, filter.matchesEverything)
+        (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
+        (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, filter.text, filter)
+        (expressions, hasExpressions, near) = (filter.expressions, filter.hasExpressions, filter.near)
+    }
+
     deinit {
         guard owner == nil else { return }
         program.nodes.deallocate()
@@ -125,7 +134,7 @@ package final class CompiledFilter: @unchecked Sendable {
     ) throws(DocumentError) -> CompiledFilter {
         var compiler = FilterCompiler(limits: limits)
         compiler.subject = subject
-        try compiler.compile(filter)
+        if let join = subject.join { try compiler.compile(filter, after: join) } else { try compiler.compile(filter) }
         return CompiledFilter(
             compiler.program, keyRange: compiler.keyRange, availableFields: subject.computedFields, collation: subject.collation)
     }

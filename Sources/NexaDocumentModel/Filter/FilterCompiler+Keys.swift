@@ -29,7 +29,7 @@ extension FilterCompiler {
         guard string.operand.kind == .string, comparesAsKey(string.operand), typed.operand.kind == .ext,
             Decimal128(typed.operand) == nil
         else { return }
-        if program.keyAlternatives.isEmpty {
+        if program.keyAlternatives.isEmpty || program.keyAlternatives.last == KeyBounds.lowStrings {
             program.keyAlternatives = [KeyRange(upper: DocumentKey.extensionBound), KeyRange()]
         }
         program.keyAlternatives[0].require(string.op, ofTypeOf: string.operand)
@@ -41,7 +41,7 @@ extension FilterCompiler {
     /// of ids of several types continues after the last one.
     mutating func compileKeyComparison(_ operand: UnsafeRawBufferPointer, bindsKey: Bool) throws(DocumentError) -> Bool {
         guard case .stored = subject.times, searches.count == 0, let (op, id) = Self.keyComparison(operand),
-            let key: DocumentKey = DocumentKey(id: id)
+            DocumentKey(id: id) != nil
         else { return false }
         let name: StaticString = "_id"
         let path: FilterPath = try self.path(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
@@ -65,7 +65,10 @@ extension FilterCompiler {
             end(node)
             end(alternatives)
         }
-        if bindsKey, comparesAsKey(id) { keyRange.require(op, key.bytes) }
+        guard bindsKey else { return true }
+        let keys = KeyBounds([ValueInterval(op, Array(id))], subject.collation)
+        keyRange = keyRange.intersection(keys.range)
+        if program.keyAlternatives.isEmpty { program.keyAlternatives = keys.alternatives }
         return true
     }
 

@@ -86,7 +86,9 @@ package struct FilterCompiler {
         // An expression can fail. It sees only documents that the other conditions accept, with any plan.
         for (name, operand) in expressions {
             try checkNodeCount()
-            if try !compileKeyComparison(operand, bindsKey: bindsKey) { try compileExpression(name, operand) }
+            if try !compileKeyComparison(operand, bindsKey: bindsKey) {
+                try compileExpression(name, operand, isRequired: bindsKey)
+            }
         }
         end(node)
     }

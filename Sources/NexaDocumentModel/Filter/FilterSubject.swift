@@ -12,6 +12,8 @@ package struct FilterSubject {
     /// Evaluates `$expr`; nil: `makeExpressions` is called if one is needed. Without both it is refused.
     package var expressions: (any FilterExpressions)?
     package var makeExpressions: (() throws(DocumentError) -> any FilterExpressions)?
+    /// A further condition of every match.
+    package var join: (any JoinCondition)?
     package var geo: Geo
 
     /// Which geospatial conditions are allowed. They can fail, so the caller has to check for that.

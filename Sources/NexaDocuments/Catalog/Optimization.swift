@@ -16,6 +16,9 @@ package enum Optimization: UInt8, CaseIterable, Sendable {
 
     // MARK: Joins
 
+    case expressionBounds
+    case hashJoin
+    case memoize
     case parameterizedJoin
 
     // MARK: Sampling

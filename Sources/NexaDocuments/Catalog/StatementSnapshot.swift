@@ -1,3 +1,4 @@
+import NexaDocumentModel
 import NexaStorage
 import NexaSystem
 

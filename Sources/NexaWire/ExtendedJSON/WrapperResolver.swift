@@ -186,8 +186,9 @@ package struct WrapperResolver: Sendable {
         }
         guard let side = constants.firstIndex(where: { $0 != .none }), let value = constants[side], constants[1 - side] == .none
         else { return .none }
-        // The other operand is evaluated, and written, once.
-        let other: MessagePackValue = "$$operand"
+        // The other operand is evaluated, and written, once. A field stays visible to the planner.
+        let isReference = operands[1 - side].stringValue?.hasPrefix("$") == true
+        let other: MessagePackValue = isReference ? operands[1 - side] : "$$operand"
         let result: MessagePackValue
         switch name {
         case "$eq": result = call("$in", [other, .array(literals(value))])
@@ -207,7 +208,7 @@ package struct WrapperResolver: Sendable {
                 result = call("$cond", [isTyped, compare(other, with: .typed), compare(other, with: .converted)])
             }
         }
-        return ["$let": ["vars": ["operand": try expression(operands[1 - side])], "in": result]]
+        return isReference ? result : ["$let": ["vars": ["operand": try expression(operands[1 - side])], "in": result]]
     }
 
     /// The value of an expression without fields, variables or operators, if it contains a wrapper.

@@ -45,7 +45,10 @@ package struct DocumentKey: Hashable, Sendable {
 
     /// The filter for the ids of all types on one side of this one. `bound` is an operator such as `$gt`.
     package func filter(_ bound: String) -> MessagePackValue {
-        ["$expr": .map([.init(bound, ["$_id", ["$literal": value]])])]
+        let comparison: MessagePackValue = .map([.init(bound, ["$_id", ["$literal": value]])])
+        guard bound == "$gt", bytes.first == 0, bytes.withUnsafeBytes(Self.isTyped) else { return ["$expr": comparison] }
+        // These strings are greater than an integer, but a scan in key order has passed them.
+        return ["$expr": comparison, "_id": ["$not": ["$lt": "\0\u{80}"]]]
     }
 
     // MARK: From an id
