@@ -14,6 +14,9 @@ extension MatchScan {
     package init(_ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest)
         throws(DocumentError)
     {
+        let filter = try filter.derivingBounds(
+            ofConstants: store.optimizations.contains(.expressionBounds),
+            ofParameters: store.optimizations.contains(.parameterizedJoin))
         let ordered = SortSpec(keys: request.order ?? []).computedFields
         let distinct = request.firstOf.reduce(ComputedFields(path: request.distinctPath?.text ?? [])) {
             $0.union(ComputedFields(path: $1.text))
