@@ -36,7 +36,7 @@ package struct AggregateSpec {
     package mutating func takeSnapshot(_ worker: DocumentWorker) throws(DocumentError) {
         guard snapshot == nil, worker.transaction == nil, Self.namesCollections(pipeline) else { return }
         let taken = StatementSnapshot(worker.store, atLeast: atLeast)
-        try MatchScan.waitUntilApplied(taken.data.lsn, in: worker.store.engine, mayBlock: true)
+        try worker.store.engine.waitUntilApplied(taken.data.lsn, mayBlock: true)
         snapshot = taken
     }
 

@@ -70,7 +70,8 @@ package final class Aggregation {
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
         self.source = source
-        let isCopied: Bool = worker.context.parallelism != nil && spec.pipeline.count <= ParallelScan.requestByteCountMax
+        let isCopied: Bool =
+            worker.context.parallelism != nil && worker.store.optimizations.contains(.parallelScan) && spec.pipeline.count <= ParallelScan.requestByteCountMax
         pipeline = isCopied && !spec.isExplained ? (Array(spec.pipeline), compiler.indexes, compiler.isHinted) : nil
         input = spec.input
         if let collection, input == nil {
@@ -117,6 +118,7 @@ package final class Aggregation {
             return outcome
         }
         var clock = work.restOfStep
+        if matches!.reconsider() { (chain.first as? SortStage)?.follow(matches!) }
         considerHelpers()
         if countsOnly { return try count(&clock) }
         let (first, ordered, work) = (chain.first, ordered ?? chain.first, work)

@@ -29,11 +29,11 @@ struct PipelineSource {
         needs: Scan? = nil, context: WorkContext? = nil
     ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
-        request.order = sort.map { $0.sort.isKeyOrder ? [] : $0.sort.keys } ?? needs?.order
-        request.isReverseKeyOrder = sort?.sort.isReverseKeyOrder == true
+        request.order = sort?.sort.keys ?? needs?.order
         request.count = sort?.neededCount ?? needs?.count
         if let needs {
             (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast)
+            request.mayReplan = true
         }
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil

@@ -114,14 +114,14 @@ package final class LongWork {
             return count != releasedAtCount
         }
         switch kind {
-        case .query(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount) { cursor.park() }
+        case .query(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount + cursor.entryCount) { cursor.park() }
         case .explain(let cursor, _, _, _): if hasAdvanced(to: cursor.scannedCount + cursor.filteredCount) { cursor.park() }
         case .count(let cursor, _), .vectorIndex(let cursor, _):
             if hasAdvanced(to: cursor.scannedCount + cursor.matchedCount) { cursor.park() }
-        case .distinct(let query, _): if hasAdvanced(to: query.scannedCount) { query.park() }
+        case .distinct(let query, _): if hasAdvanced(to: query.scannedCount + query.entryCount) { query.park() }
         case .change(let change): if hasAdvanced(to: change.scan?.scannedCount ?? 0) { change.park() }
         case .materialize(let work): if hasAdvanced(to: work.rows.scannedCount) { work.rows.park() }
-        default: if let cursor = search?.cursor, hasAdvanced(to: cursor.scannedCount) { cursor.park() }
+        default: if let cursor = search?.cursor, hasAdvanced(to: cursor.scannedCount + cursor.entryCount) { cursor.park() }
         }
     }
 
@@ -149,23 +149,23 @@ package final class LongWork {
         switch kind {
         case .query(let cursor, _, _, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.returnedCount)
-            status.neededCount = cursor.neededCount
-            if status.plan == nil { status.plan = cursor.searchPlan }
+            (status.neededCount, status.entryCount) = (cursor.neededCount, cursor.entryCount)
+            status.plan = cursor.searchPlan
         case .explain(let cursor, _, _, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.filteredCount)
-            status.neededCount = cursor.neededCount
-            if status.plan == nil { status.plan = cursor.searchPlan }
+            (status.neededCount, status.entryCount) = (cursor.neededCount, cursor.entryCount)
+            status.plan = cursor.searchPlan
         case .count(let cursor, _), .vectorIndex(let cursor, _):
             (status.examinedCount, status.resultCount) = (cursor.scannedCount, cursor.matchedCount)
-            status.neededCount = cursor.neededCount
-            if status.plan == nil { status.plan = cursor.plan }
+            (status.neededCount, status.entryCount) = (cursor.neededCount, cursor.entryCount)
+            status.plan = cursor.plan
         case .distinct(let query, _):
             (status.examinedCount, status.resultCount) = (query.scannedCount, query.valueCount)
-            status.neededCount = query.matchedCount
-            if status.plan == nil { status.plan = query.plan }
+            (status.neededCount, status.entryCount) = (query.matchedCount, query.entryCount)
+            status.plan = query.plan
         case .change(let change):
             (status.resultCount, status.neededCount) = (change.progress.modifiedCount, change.progress.matchedCount)
-            if let scan = change.scan { (status.plan, status.examinedCount) = scan }
+            if let scan = change.scan { (status.plan, status.examinedCount, status.entryCount) = scan }
         case .materialize(let work):
             (status.examinedCount, status.resultCount) = (work.rows.scannedCount, work.count)
             status.neededCount = work.rows.neededCount

@@ -197,8 +197,18 @@ type Plan struct {
 	Indexes []any `nexadb:"indexes,omitempty"`
 	// Whether the filter is evaluated on each document.
 	Filter bool `nexadb:"filter"`
-	// The source of the order: none, key, index or memory.
+	// The source of the order: none, key, index, entries or memory.
 	Sort string `nexadb:"sort"`
+	// Several index scans are merged in that order.
+	Merge bool `nexadb:"merge,omitempty"`
+	// The leading fields of the sort whose order an index provides.
+	Presorted int64 `nexadb:"presorted,omitempty"`
+	// The bounds on later fields of the index.
+	SkipTo M `nexadb:"skip_to,omitempty"`
+	// A skip scan reads one match for each combination of values in this many fields.
+	DistinctFields int64 `nexadb:"distinct_fields,omitempty"`
+	// The plan that was abandoned for this one while it ran.
+	Replaced M `nexadb:"replaced,omitempty"`
 	// That of the query.
 	Collation Collation `nexadb:"collation,omitempty"`
 	// The planner's estimate.

@@ -34,11 +34,11 @@ final class SortStage: Stage {
         projection = (shape, program, RowBuffer(work.context))
     }
 
-    /// Its rows are the documents of `scan`.
+    /// Its rows are the documents of `scan`. To be called again when its plan is replaced.
     func follow(_ scan: MatchScan) {
         isPassing = scan.isOrdered
         switch scan.plan.access {
-        case .collection, .range: breaksTiesByKey = false
+        case .collection, .range: break
         default: breaksTiesByKey = true
         }
     }

@@ -15,10 +15,11 @@ extension PoolTask {
         meter.times.disk &+= disk
         meter.times.execute &+= now &- start &- disk
         executor.load.add(now &- start, to: .busyNanoseconds, of: meter.collectionID)
-        if let examined = operation?.examinedCount, examined != meter.examinedCount {
-            // The count restarts with a read that had to wait for memory.
-            executor.load.add(UInt64(max(0, examined - meter.examinedCount)), to: .documentsExamined, of: meter.collectionID)
-            meter.examinedCount = examined
+        if let (documents, entries) = operation?.examined, documents != meter.examinedCount || entries != meter.entryCount {
+            // The counts restart with a read that had to wait for memory.
+            executor.load.add(UInt64(max(0, documents - meter.examinedCount)), to: .documentsExamined, of: meter.collectionID)
+            executor.load.add(UInt64(max(0, entries - meter.entryCount)), to: .keysExamined, of: meter.collectionID)
+            (meter.examinedCount, meter.entryCount) = (documents, entries)
         }
         guard case .finished = turn else { return }
         executor.load.count(type, of: meter.collectionID)

@@ -25,6 +25,8 @@ package final class RunningOperation: Sendable {
         /// The query plan; nil if it is unknown or there is none.
         package var plan: QueryPlan?
         package var examinedCount: Int = 0
+        /// Index entries examined.
+        package var entryCount = 0
         /// Rows returned, or documents modified.
         package var resultCount: Int = 0
         /// The documents that it would have read with an ideal index.
@@ -61,7 +63,7 @@ package final class RunningOperation: Sendable {
 
     package var status: Status { lock.withLock { current } }
 
-    var examinedCount: Int { lock.withLock { current.examinedCount } }
+    var examined: (documents: Int, entries: Int) { lock.withLock { (current.examinedCount, current.entryCount) } }
 
     package func update(_ change: (inout Status) -> Void) { lock.withLock { change(&current) } }
 }

@@ -17,6 +17,7 @@ package struct TaskMeter {
     var parts: QueryParts = QueryParts()
     /// The documents that `CollectionLoad` has counted.
     var examinedCount: Int = 0
+    var entryCount = 0
     /// The time that a stream has waited for its client, which is not part of its duration.
     private var idleNanoseconds: UInt64 = 0
     private var wait: (since: UInt64, kind: Wait)?

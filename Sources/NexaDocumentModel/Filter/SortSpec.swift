@@ -58,11 +58,6 @@ package struct SortSpec: Sendable {
     /// The order that a scan has anyway: keys are unique, so nothing after an ascending `_id` matters.
     package var isKeyOrder: Bool { keys.first.map { $0.isDocumentKey && collation.isBinary } ?? true }
 
-    /// The order of a backward scan.
-    package var isReverseKeyOrder: Bool {
-        keys.first.map { $0.isDescending && $0.path.text.elementsEqual("_id".utf8) && collation.isBinary } ?? false
-    }
-
     /// The computed fields that the keys would name, were they all available.
     package var computedFields: ComputedFields { keys.reduce([]) { $0.union(ComputedFields(path: $1.path.text)) } }
 

@@ -3,7 +3,7 @@ import Synchronization
 
 /// A counter that is kept for each collection.
 package enum LoadCell: Int, CaseIterable, Sendable {
-    case reads, writes, queries, documentsExamined, busyNanoseconds
+    case reads, writes, queries, documentsExamined, keysExamined, busyNanoseconds
 }
 
 /// One thread's counters: a direct-mapped cache, by collection id, in front of the node's

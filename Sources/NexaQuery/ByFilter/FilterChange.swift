@@ -25,7 +25,7 @@ package final class FilterChange {
     package internal(set) var commitCount = 0
 
     /// How the current search finds its documents, and how many it has read.
-    package var scan: (plan: QueryPlan, scannedCount: Int)? { search?.scan }
+    package var scan: (plan: QueryPlan, scannedCount: Int, entryCount: Int)? { search?.scan }
 
     /// Releases the engine's memory between two steps.
     package func park() { search?.park() }

@@ -42,7 +42,6 @@ final class MatchSearch {
         var request = MatchRequest()
         if let sort, !sort.isKeyOrder {
             request.order = sort.keys
-            request.isReverseKeyOrder = sort.isReverseKeyOrder
             request.count = Self.sortedCountMax
             request.behind = lastKey.isEmpty ? nil : lastKey
         } else if isSingle, sort == nil, filter.near != nil {
@@ -70,7 +69,7 @@ final class MatchSearch {
         }
     }
 
-    var scan: (plan: QueryPlan, scannedCount: Int) { (matches.plan, matches.scannedCount) }
+    var scan: (plan: QueryPlan, scannedCount: Int, entryCount: Int) { (matches.plan, matches.scannedCount, matches.entryCount) }
 
     /// Adds to `found` until it has `countMax` documents or `byteCountMax` bytes (`full`), the time
     /// is up (`paused`), or all documents were searched (`done`).

@@ -7,8 +7,6 @@ import NexaSystem
 package struct MatchRequest {
     /// Nil: any order. Ties are broken by document key; an empty array means key order.
     package var order: [SortSpec.Key]?
-    /// `order`, if there is one, is descending `_id`, which a backward collection scan provides.
-    package var isReverseKeyOrder: Bool = false
     /// The order is that of the filter's `$near`, and `order` is ignored. It needs `context`.
     package var isNearestFirst: Bool = false
     /// The number of matches needed, including skipped ones; nil: all.

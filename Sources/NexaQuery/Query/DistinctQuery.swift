@@ -31,6 +31,7 @@ package final class DistinctQuery {
     package var lsn: LSN { matches.lsn }
     package var plan: QueryPlan { matches.plan }
     package var scannedCount: Int { matches.scannedCount }
+    package var entryCount: Int { matches.entryCount }
     package var matchedCount: Int { matches.matchedCount }
     /// The number of values, once a step has answered `done`.
     package var valueCount: Int { values.count }

@@ -66,9 +66,12 @@ package struct MatchScan {
 
     /// Replaces a plan that does far more work than expected; to be called between two steps. The
     /// matches so far were the first in order, but the rest may need a sort (`isOrdered`).
-    package mutating func reconsider() {
-        guard let replanning else { return }
-        if let candidate = replanning.takeAlternative() {
+    /// Returns whether it did.
+    @discardableResult
+    package mutating func reconsider() -> Bool {
+        guard let replanning else { return false }
+        let candidate = replanning.takeAlternative()
+        if let candidate {
             let (scans, old) = (replanning.scans, plan)
             (replacedEntryCount, readCount) = (entryCount, scannedCount)
             park()
@@ -80,6 +83,7 @@ package struct MatchScan {
             candidate.noteUse()
         }
         if replanning.isOver { self.replanning = nil }
+        return candidate != nil
     }
 
     /// Releases the engine's memory between two steps.

@@ -48,7 +48,7 @@ struct ProfileCommands {
             [
                 "database": .string(collection.database), "collection": .string(collection.name),
                 "reads": .uint(counts[.reads]), "writes": .uint(counts[.writes]), "queries": .uint(counts[.queries]),
-                "documents_examined": .uint(counts[.documentsExamined]),
+                "documents_examined": .uint(counts[.documentsExamined]), "keys_examined": .uint(counts[.keysExamined]),
                 "busy_ms": .init(millisecondsOf: counts[.busyNanoseconds]),
             ]
         }

@@ -34,8 +34,8 @@ extension Executor {
         var spec = try aggregateSpec(call, session)
         spec.atLeast = try readPosition(&call)
         spec.isExplained = true
-        let collection = try existingCollection(session)
-        spec.input = try searchInput(for: spec, session)
+        let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
+        let collection: Collection = if let found { found } else { try existingCollection(session) }
         let cursor = try worker.makeAggregation(collection, spec)
         let advice = MessagePackValue.array(cursor.explainedStages.compactMap { $0["stage"] }).encoded().withUnsafeBytes {
             var parts = QueryParts()
@@ -77,8 +77,6 @@ extension Executor {
 /// A cursor whose work EXPLAIN reports.
 package protocol ExplainedCursor: RowCursor {
     var collation: Collation { get }
-    /// Index entries read so far.
-    var entryCount: Int { get }
     /// The documents that have passed the scan's filter.
     var filteredCount: Int { get }
 }

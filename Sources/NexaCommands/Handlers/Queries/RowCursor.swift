@@ -15,6 +15,8 @@ package protocol RowCursor: AnyObject {
     var matchedCount: Int { get }
     /// Documents read so far.
     var scannedCount: Int { get }
+    /// Index entries read so far.
+    var entryCount: Int { get }
     /// The documents that it would have read so far with an ideal index.
     var neededCount: Int { get }
     /// How it finds its documents; nil: there are none.

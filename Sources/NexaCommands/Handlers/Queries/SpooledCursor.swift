@@ -11,6 +11,7 @@ final class SpooledCursor: RowCursor {
     private(set) var returnedCount: Int
     private(set) var matchedCount: Int = 0
     private(set) var scannedCount: Int = 0
+    private(set) var entryCount = 0
     /// A stream that is spooled gets no index advice.
     var neededCount: Int { scannedCount }
     private(set) var nextPage: [UInt8]?
@@ -38,7 +39,7 @@ final class SpooledCursor: RowCursor {
             isDone = outcome == .done
             return count
         }
-        scannedCount = source.scannedCount
+        (scannedCount, entryCount) = (source.scannedCount, source.entryCount)
         guard isDone else { return false }
         (matchedCount, nextPage) = (source.matchedCount, source.nextPage)
         self.source = nil
