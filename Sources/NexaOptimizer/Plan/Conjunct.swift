@@ -19,11 +19,6 @@ package struct Conjunct {
     private var hasExpression: Bool = false
 
     private static let comparisons: Set<String> = ["$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin"]
-    /// The operators of expressions that have a result for all operands.
-    private static let totalOperators: Set<String> = [
-        "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$cmp", "$and", "$or", "$not", "$cond", "$ifNull", "$type", "$isArray",
-        "$isNumber",
-    ]
 
     /// The conjuncts of a filter in the order of their evaluation, in which `$expr` comes last.
     static func all(in filter: Bytes, stage: Int, timeNames: Set<String>) -> [Conjunct] {
@@ -125,7 +120,7 @@ package struct Conjunct {
                 paths += names ?? []
                 (hasExpression, comparesByValue) = (true, false)
                 if names == nil { readsWholeRow = true }
-                if names == nil || !Self.isTotal(field.value) { isMovable = false }
+                if names == nil || !field.value.isTotal { isMovable = false }
             }
         }
     }
@@ -139,14 +134,5 @@ package struct Conjunct {
             if field.name.starts(with: "$geo".utf8) { isMovable = false }
             inspect(condition: field.value)
         }
-    }
-
-    private static func isTotal(_ expression: Bytes) -> Bool {
-        var result = expression.elements.allSatisfy(isTotal)
-        expression.forEachField { field in
-            guard result, !field.isNamed("$literal") else { return }
-            result = (!field.name.isOperator || totalOperators.contains(field.name.text)) && isTotal(field.value)
-        }
-        return result
     }
 }

@@ -33,7 +33,8 @@ extension Node {
         lineage.others = .kept
         written.forEachField { field in
             lineage.write(field.name, copying: field.value)
-            assignments.append(Assignment(name: field.name.topLevel, reads: FieldSet(readBy: field.value), entry: field.entry))
+            let reads = FieldSet(readBy: field.value)
+            assignments.append(Assignment(name: field.name.topLevel, reads: reads, entry: field.entry, value: field.value))
         }
         kind = .map(assignments: assignments)
     }

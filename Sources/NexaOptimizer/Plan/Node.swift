@@ -36,6 +36,8 @@ package struct Node {
         let reads: FieldSet
         /// Its name and value in a `$set`; no bytes in other stages.
         var entry: UnsafeRawBufferPointer = .none
+        /// Its expression in a `$set`.
+        var value: UnsafeRawBufferPointer = .none
     }
 
     package internal(set) var kind: Kind = .opaque

@@ -62,5 +62,21 @@ extension UnsafeRawBufferPointer {
         return Bytes(rebasing: text.dropFirst())
     }
 
+    /// Whether an expression has a result for every row, and always the same.
+    var isTotal: Bool {
+        var result = true
+        forEachElement { result = result && $0.isTotal }
+        forEachField { field in
+            guard result, !field.isNamed("$literal") else { return }
+            result = (!field.name.isOperator || Self.totalOperators.contains(field.name.text)) && field.value.isTotal
+        }
+        return result
+    }
+
+    private static let totalOperators: Set<String> = [
+        "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$cmp", "$and", "$or", "$not", "$cond", "$ifNull", "$type", "$isArray",
+        "$isNumber",
+    ]
+
     var isRowVariable: Bool { textBytes.map { $0.starts(with: "$$ROOT".utf8) || $0.starts(with: "$$CURRENT".utf8) } ?? false }
 }

@@ -6,6 +6,7 @@ import NexaWire
 ///
 ///     $lookup {as: "x"}, $sort {a: 1}, $group {_id: "$b"}   ─►   $sort {a: 1} of a and b, $group
 ///
+/// An expression that can fail stays, as in MongoDB, so that a pipeline still reports its bad data.
 /// A field that a node overwrites stays needed before it, because it keeps its position in the row.
 enum ProjectionPushdown {
     /// A sort is not told of more fields, since it would save little.
@@ -26,12 +27,12 @@ enum ProjectionPushdown {
                 let names = isWide && needed.names?.count ?? .max <= fieldCountMax ? needed.names : nil
                 sort.fields = names?.sorted { $0.lexicographicallyPrecedes($1) }
                 plan.nodes[index].kind = .sort(sort)
-            case .map where needed.names?.isEmpty == true:
+            case .map(nil) where needed.names?.isEmpty == true && node.name == "$project" && node.written.isTotal:
                 plan.nodes.remove(at: index)
                 isChanged = true
             case .map(let assignments?):
                 guard needed.names != nil else { break }
-                let live = assignments.filter { needed.contains($0.name) }
+                let live = assignments.filter { needed.contains($0.name) || !$0.value.isTotal }
                 for assignment in live { needed.formUnion(assignment.reads) }
                 if live.isEmpty {
                     plan.nodes.remove(at: index)

@@ -144,7 +144,7 @@ struct ParallelScanTests {
             .pipeline([["$group": ["_id": "$$NOW", "count": ["$sum": 1]]], ["$unset": "_id"]]),
             // An error in a row that one thread never evaluates, then one that it does.
             .pipeline([["$group": ["_id": .null, "first": ["$first": late]]]]),
-            .pipeline([["$set": ["x": late]], group(by: "$x")]),
+            .pipeline([["$set": ["x": late]], group(by: "$a")]),
             // More records than a morsel holds.
             .pipeline([["$group": ["_id": "$a", "last": ["$last": large]]]]),
         ]
