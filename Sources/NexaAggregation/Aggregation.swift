@@ -44,14 +44,18 @@ package final class Aggregation {
     package var context: WorkContext { work.context }
     /// Rows appended so far.
     package var returnedCount: Int { output.count }
-    /// Documents read so far.
-    package var scannedCount: Int { (matches?.scannedCount ?? input?.examinedCount ?? 0) + (seek?.examinedCount ?? 0) }
-    /// The documents that passed the scan's filter.
-    package var neededCount: Int { matches?.matchedCount ?? scannedCount }
+    /// Documents read so far, in all collections.
+    package var scannedCount: Int {
+        (matches?.scannedCount ?? input?.examinedCount ?? 0) + (seek?.examinedCount ?? 0) + work.joinedDocumentCount
+    }
+    /// Those that the scan's filter has not rejected.
+    package var neededCount: Int { scannedCount - (matches.map { $0.scannedCount - $0.matchedCount } ?? 0) }
+    /// The documents that have passed the scan's filter.
+    package var filteredCount: Int { matches?.matchedCount ?? neededCount }
     /// How it finds its documents; nil without a collection.
     package var searchPlan: QueryPlan? { matches?.plan }
     /// Index entries read so far.
-    package var entryCount: Int { matches?.entryCount ?? 0 }
+    package var entryCount: Int { (matches?.entryCount ?? 0) + work.joinedEntryCount }
     /// With `AggregateSpec.isExplained`: the rewritten stages, and their rows so far.
     package var explainedStages: [MessagePackValue] { explained.map { $0.encoded(inputCount: matches?.matchedCount) } }
     package var collation: Collation { work.collation }

@@ -12,40 +12,55 @@ extension PipelineCompiler {
             optional: (hasPipeline ? keyNames : []) + ["let", "pipeline"])
         let collection: Collection? = try joinedCollection(given, "from")
         let target: JoinStage.Target = try target(given, "as")
-        var equality: (local: LocalValues, foreign: FieldPath)?
+        var key: JoinField?
         if given["localField"] != nil || given["foreignField"] != nil || given["pipeline"] == nil {
-            equality = (try localValues(given, "localField"), try given.path("foreignField"))
+            let local = try localValues(given, "localField")
+            key = JoinField(try given.path("foreignField"), local)
         }
         guard let stages = given["pipeline"] else {
             guard given["let"] == nil else { throw given.refuse("takes 'let' only with 'pipeline'") }
-            let join: EquiJoin = equiJoin(collection, on: equality!.foreign)
-            return LookupStage(join, equality!.local, target, source.engine, program, stage: number, work)
+            let join = try fieldJoin(collection, on: key!)
+            return LookupStage(join, on: key!, target, source.engine, program, stage: number, work)
         }
-        let (scope, firstNode, samples): (Int, Int, Int) = (expressions.variables.count, program.nodes.count, sampleCount)
-        let bindings: Bindings = try bind(given)
-        let ownVariable: Int32 = Int32(program.variables.count)
-        let documents: ListStage = ListStage(for: "$lookup", work)
+        let scope = expressions.variables.count
+        defer { expressions.variables.removeLast(expressions.variables.count - scope) }
+        let plan = try lookupPlan(given, stages, over: collection, on: key)
+        return PipelineLookupStage(plan, target, program, stage: number, work)
+    }
+
+    /// Leaves the variables of `let` in scope.
+    private mutating func lookupPlan(
+        _ given: StageOptions, _ value: ValueBytes, over collection: Collection?, on key: JoinField?
+    ) throws(DocumentError) -> PipelineLookupStage.Plan {
+        let enclosing = 0..<Int32(program.variables.count)
+        let bindings = try bind(given)
+        let (own, firstNode, samples) = (enclosing.upperBound..<Int32(program.variables.count), program.nodes.count, sampleCount)
         repeatDepth += 1
-        let (pipeline, filter): (Subpipeline, ValueBytes) = try subpipeline(given, stages, over: collection, into: documents)
+        let (scan, stages) = try subpipeline(given, value, over: collection, on: key)
         repeatDepth -= 1
-        var plan: PipelineLookupStage.Plan = .init(pipeline: pipeline, bindings: bindings)
-        let keys: [JoinKey] = JoinKey.all(inFilter: filter)
-        if let (local, foreign) = equality {
-            plan.join = (equiJoin(collection, on: foreign, computing: pipeline.computed), local, .field)
-        } else if let collection,
-            let key = keys.first(where: { source.hasFastWay(to: $0.field, in: collection, work.collation) }) ?? keys.first
-        {
-            plan.join = (
-                equiJoin(collection, on: key.field, computing: pipeline.computed), LocalValues([], work),
-                .expression(try expressions.compile(key.variable), isArray: key.isArray)
-            )
-        } else {
-            let nodes: [ExpressionProgram.Node] = (firstNode..<program.nodes.count).map { program.nodes[$0] }
-            plan.isCorrelated =
-                sampleCount > samples || nodes.contains { $0.op == .rand || (0..<ownVariable).contains($0.variable) }
+        func nodes(where test: (ExpressionProgram.Node) -> Bool) -> [Int] {
+            (firstNode..<program.nodes.count).filter { test(program.nodes[$0]) }
         }
-        expressions.variables.removeLast(expressions.variables.count - scope)
-        return PipelineLookupStage(plan, documents, target, program, stage: number, work)
+        let varying = nodes { $0.op == .rand || enclosing.contains($0.variable) || own.contains($0.variable) }
+        let isVolatile = sampleCount > samples || !nodes { $0.op == .rand }.isEmpty
+        let isCorrelated = key != nil || isVolatile || !nodes { own.contains($0.variable) }.isEmpty
+        let pipeline: Subpipeline
+        if key != nil || varying.contains(where: scan.filter.expressionNodes.contains) {
+            pipeline = Subpipeline(try join(scan, on: key), stages, work)
+        } else if sampleCount == samples, let first = varying.first, source.store.optimizations.contains(.hashJoin),
+            // Stages are compiled in order, so those before the first varying node are uncorrelated.
+            let end = stages.firstIndex(where: { ($0 as? MatchStage)?.filter.expressionNodes.contains(first) == true })
+        {
+            pipeline = Subpipeline(
+                join(scan, through: stages[..<end], on: stages[end] as! MatchStage), stages[(end + 1)...], work)
+        } else {
+            pipeline = Subpipeline(scan, stages, work)
+        }
+        let isMemoized = isCorrelated && !isVolatile && source.store.optimizations.contains(.memoize)
+        return .init(
+            pipeline: pipeline, bindings: bindings, local: key?.local, isCorrelated: isCorrelated,
+            readsEnclosing: !nodes { enclosing.contains($0.variable) }.isEmpty,
+            cache: isMemoized ? LookupCache(work.context) : nil)
     }
 
     mutating func unionWith(_ value: ValueBytes) throws(DocumentError) -> Stage {
@@ -53,12 +68,10 @@ extension PipelineCompiler {
             value.textBytes != nil
             ? StageOptions("$unionWith", stage: number, ["coll": value])
             : try options("$unionWith", value, required: ["coll"], optional: ["pipeline"])
-        let outlet: UnionStage.Outlet = UnionStage.Outlet(work)
         let collection: Collection? = try joinedCollection(given, "coll")
-        let stages: ValueBytes = given["pipeline"] ?? program.single.emptyArray
-        let pipeline: Subpipeline = try subpipeline(given, stages, over: collection, into: outlet).pipeline
-        unions.append(pipeline)
-        return UnionStage(pipeline, outlet, work)
+        let (scan, stages) = try subpipeline(given, given["pipeline"] ?? program.single.emptyArray, over: collection)
+        unions.append(scan)
+        return UnionStage(Subpipeline(scan, stages, work), work)
     }
 
     mutating func graphLookup(_ value: ValueBytes) throws(DocumentError) -> Stage {
@@ -66,17 +79,13 @@ extension PipelineCompiler {
             "$graphLookup", value, required: ["from", "startWith", "connectFromField", "connectToField", "as"],
             optional: ["maxDepth", "depthField", "restrictSearchWithMatch"])
         let collection: Collection? = try joinedCollection(given, "from")
-        var restriction: CompiledFilter?
-        if let filter = given["restrictSearchWithMatch"] {
-            guard filter.isMap else { throw given.refuse("needs a filter object as 'restrictSearchWithMatch'") }
-            restriction = try self.filter(filter, on: FilterSubject(documents: source.shape))
-        }
-        let computed: ComputedFields = ComputedFields(path: try given.text("connectFromField")).union(
-            restriction?.computedFields ?? [])
+        let restriction = given["restrictSearchWithMatch"]
+        guard restriction?.isMap ?? true else { throw given.refuse("needs a filter object as 'restrictSearchWithMatch'") }
+        let computed = ComputedFields(path: try given.text("connectFromField"))
+        let key = JoinField(try given.path("connectToField"), LocalValues([], work))
         var plan: GraphLookupStage.Plan = .init(
-            join: equiJoin(collection, on: try given.path("connectToField"), computing: computed),
-            start: try expressions.compile(given["startWith"]!), edges: try localValues(given, "connectFromField"),
-            restriction: restriction)
+            join: try fieldJoin(collection, on: key, and: restriction, computing: computed), key: key,
+            start: try expressions.compile(given["startWith"]!), edges: try localValues(given, "connectFromField"))
         if given["maxDepth"] != nil { plan.depthMax = UInt64(try given.integer("maxDepth", atLeast: 0)) }
         if given["depthField"] != nil { plan.depthField = try target(given, "depthField") }
         return GraphLookupStage(plan, try target(given, "as"), program, stage: number, work)
@@ -88,31 +97,54 @@ extension PipelineCompiler {
         source.collection(try given.text(name).text)
     }
 
-    /// Also returns the bytes of its leading `$match`. Error messages count its stages from 1 again.
+    /// The scan has the leading `$match` as its filter. Error messages count the stages from 1 again.
     private mutating func subpipeline(
-        _ given: StageOptions, _ value: ValueBytes, over collection: Collection?, into last: Stage
-    ) throws(DocumentError) -> (pipeline: Subpipeline, filter: ValueBytes) {
+        _ given: StageOptions, _ value: ValueBytes, over collection: Collection?, on key: JoinField? = nil
+    ) throws(DocumentError) -> (scan: InnerScan, stages: [Stage]) {
         guard value.isArray else { throw given.refuse("needs an array of stages as 'pipeline'") }
-        let (own, outer, outerUnions): (Int, PipelineFields, [Subpipeline]) = (number, fields, unions)
+        let (own, outer, outerUnions): (Int, PipelineFields, [InnerScan]) = (number, fields, unions)
         (fields, unions) = (PipelineFields(source.shape), [])
         let (leading, stages): (ValueBytes, [Stage]) = try compile(value, in: .join)
         (number, expressions.stage) = (1, 1)
-        let text: any TextSchemaSource = collection ?? TextSchema.placeholder
-        let filter: CompiledFilter = try filter(
-            leading.isEmpty ? program.single.emptyMap : leading, on: FilterSubject(documents: source.shape, text: text))
+        var subject = FilterSubject(documents: source.shape, text: collection ?? TextSchema.placeholder)
+        subject.join = key
+        let filter: CompiledFilter = try filter(leading.isEmpty ? program.single.emptyMap : leading, on: subject)
         let computed: ComputedFields = fields.computed.union(filter.computedFields)
         completeUnions()
         (number, expressions.stage, fields, unions) = (own, own, outer, outerUnions)
-        return (Subpipeline(collection, filter, stages + [last], computing: computed, source, work), leading)
+        return (InnerScan(collection, filter, computing: computed, for: stages.first, source, work), stages)
     }
 
     /// The documents of a `$unionWith` need the computed fields that later stages read.
-    func completeUnions() { for pipeline in unions { pipeline.computed.formUnion(fields.computed) } }
+    func completeUnions() { for scan in unions { scan.computed.formUnion(fields.computed) } }
 
-    private func equiJoin(_ collection: Collection?, on field: FieldPath, computing computed: ComputedFields = []) -> EquiJoin {
-        let join: EquiJoin = EquiJoin(collection, on: field, computing: computed, source, byteCountMax: byteCountMax, work)
-        join.isRepeated = repeatDepth > 0
-        return join
+    /// A join without a pipeline.
+    private func fieldJoin(
+        _ collection: Collection?, on key: JoinField, and restriction: ValueBytes? = nil, computing computed: ComputedFields = []
+    ) throws(DocumentError) -> AdaptiveJoin {
+        var subject = FilterSubject(documents: source.shape)
+        subject.join = key
+        let filter = try filter(restriction ?? program.single.emptyMap, on: subject)
+        let computed = computed.intersection(subject.computedFields).union(filter.computedFields)
+        return try join(
+            InnerScan(collection, filter, computing: computed, source, work), on: key, isFieldOnly: restriction == nil)
+    }
+
+    private func join(_ search: InnerScan, on key: JoinField?, isFieldOnly: Bool = false) throws(DocumentError) -> AdaptiveJoin {
+        let keys = JoinKeys(search.filter, key, program)
+        var hash: HashJoin?
+        if keys.isParameterized, source.store.optimizations.contains(.hashJoin) {
+            let all = InnerScan(search.collection, try CompiledFilter.compile(.none), computing: search.computed, source, work)
+            hash = HashJoin(building: all, keys, search.filter, byteCountMax: byteCountMax, work)
+        }
+        return AdaptiveJoin(search, keys, hash, isFieldOnly: isFieldOnly, isRepeated: repeatDepth > 0, source, work)
+    }
+
+    private func join(_ scan: InnerScan, through stages: ArraySlice<Stage>, on match: MatchStage) -> PrefixJoin {
+        let (prefix, keys) = (Subpipeline(scan, stages, work), JoinKeys(match.filter, nil, program))
+        let hash = HashJoin(building: prefix, keys, match.filter, byteCountMax: byteCountMax, work)
+        // Without a key each outer row would read the whole file, which is slower than a scan.
+        return PrefixJoin(prefix, scan, match, hash, maySpill: keys.isParameterized, isRepeated: repeatDepth > 0)
     }
 
     private func localValues(_ given: StageOptions, _ name: String) throws(DocumentError) -> LocalValues {
@@ -121,7 +153,7 @@ extension PipelineCompiler {
 
     private mutating func target(_ given: StageOptions, _ name: String) throws(DocumentError) -> JoinStage.Target {
         let variable: (number: Int, node: Int32) = expressions.stageVariable()
-        return .init(
-            shape: RowShape(.compute(variable.node), at: try path(given.operation, given.text(name))), variable: variable.number)
+        let path = try path(given.operation, given.text(name))
+        return .init(path: path, shape: RowShape(.compute(variable.node), at: path), variable: variable.number)
     }
 }

@@ -51,7 +51,7 @@ struct PipelineCompiler {
     /// The `$sample` stages so far.
     private(set) var sampleCount: Int = 0
     /// The `$unionWith` stages so far of the pipeline that is being compiled.
-    var unions: [Subpipeline] = []
+    var unions: [InnerScan] = []
     /// The most levels of nesting that the stages can add to those of the documents.
     var nesting = 0
     /// The limit of `nesting`. Functions that walk through a value by recursion need stack for each of its levels.

@@ -23,18 +23,17 @@ struct PipelineSource {
     var engine: Engine { store.engine }
 
     /// The documents of a collection that match `filter`. `sort` is the stage that takes them, and
-    /// is told whether they come in its order.
+    /// is told whether they come in its order. `count`: how many of them are needed. The caller has
+    /// to `reconsider` the scan between steps.
     func matches(
-        _ collection: Collection, _ filter: CompiledFilter, sort: SortStage? = nil, hint: String? = nil,
+        _ collection: Collection, _ filter: CompiledFilter, sort: SortStage? = nil, count: Int? = nil, hint: String? = nil,
         needs: Scan? = nil, context: WorkContext? = nil
     ) throws(DocumentError) -> MatchScan {
         var request = MatchRequest()
         request.order = sort?.sort.keys ?? needs?.order
-        request.count = sort?.neededCount ?? needs?.count
-        if let needs {
-            (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast)
-            request.mayReplan = true
-        }
+        request.count = sort?.neededCount ?? count ?? needs?.count
+        request.mayReplan = true
+        if let needs { (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast) }
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil
         request.hint = hint
@@ -43,17 +42,6 @@ struct PipelineSource {
         let scan = try MatchScan(store, collection, filter, request)
         sort?.follow(scan)
         return scan
-    }
-
-    /// Whether the documents with a given value in `field` are found by key or by an index, without a scan of the collection.
-    func hasFastWay(to field: FieldPath, in collection: Collection, _ collation: Collation) -> Bool {
-        (field.text == Array("_id".utf8) && collation.isBinary)
-            || collection.indexes.contains { index in
-                let definition = index.definition
-                return index.usableFrom != .max && definition.filter == nil && !definition.isSparse
-                    && definition.keys[0].path == field && !definition.isGeospatial
-                    && definition.collation.agrees(with: collation)
-            }
     }
 
     /// Another collection of the same database; nil: there is none.

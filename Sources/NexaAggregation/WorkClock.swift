@@ -15,6 +15,9 @@ final class WorkClock {
     let collation: Collation
     /// Some stage has seen that the time of this step is up. It stays set, so that the stages in front of it pause as well.
     private(set) var isStepOver: Bool = false
+    /// The documents that joins and unions have examined.
+    var joinedDocumentCount: Int = 0
+    var joinedEntryCount = 0
     /// How often `look` has been called.
     private(set) var lookCount: Int = 0
 

@@ -171,6 +171,7 @@ def test_indexes_serve_a_form_as_they_serve_its_value(node, db, name, make, othe
     for query in [{"filter": {"_id": form}}, {"filter": {"ref": form}, "sort": {"n": -1}, "limit": 2},
                   {"filter": {"_id": {"$gt": {"$oid": f"{498:024x}"}}}}, {"filter": {"ref": {"$gt": {"$oid": f"{48:024x}"}}}},
                   {"filter": {"_id": {"$gte": form, "$lt": {"$oid": f"{9:024x}"}}}}, {"filter": {"_id": {"$lt": form}}},
+                  {"filter": {"$expr": {"$eq": ["$_id", form]}}}, {"filter": {"$expr": {"$eq": [form, "$ref"]}}},
                   {"filter": {"ref": {"$gt": form}}, "sort": {"ref": 1, "n": 1}, "limit": 2}]:
         plan = api("POST", f"/collections/{name}/explain", query)[1]
         assert 1 <= plan["documents_returned"] <= plan["documents_examined"] <= plan["documents_returned"] + 1, (query, plan)

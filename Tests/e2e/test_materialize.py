@@ -85,14 +85,14 @@ def test_readers_see_all_of_the_old_result_or_all_of_the_new(node, link):
 @pytest.mark.parametrize("stages", [
     [{"$lookup": {"from": "target", "localField": "_id", "foreignField": field, "as": "found"}}, {"$unwind": "$found"}] for field in ("_id", "key")
 ] + [[{"$match": {"n": -1}}, {"$unionWith": "target"}]])
-def test_a_join_beside_out_sees_a_whole_collection_or_fails(node, link, stages):
+def test_a_join_beside_out_sees_a_whole_collection(node, link, stages):
     out = [{"$limit": 20}, {"$set": {"key": "$_id"}}, {"$out": "target"}]
     materialize(link, *out)
     with concurrent.futures.ThreadPoolExecutor(1) as pool, Link(node) as reader:
         done = pool.submit(lambda: [materialize(link, *out).type for _ in range(60)])
         while not done.done():
             response = reader.ask(wire.AGGREGATE, collection="source", pipeline=[{"$limit": 20}, *stages])
-            assert len(response.value) == 20 if response.type == wire.SUCCESS else response.code == "CONFLICT"
+            assert response.type == wire.SUCCESS and len(response.value) == 20, response.value
         assert done.result() == [wire.SUCCESS] * 60
 
 

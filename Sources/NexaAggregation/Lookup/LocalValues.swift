@@ -22,7 +22,9 @@ final class LocalValues {
     private let path: [Segment]
     private let work: WorkClock
     private let seen: GroupTable
-    /// They point into the row.
+    /// The foreign field holds server times, so a time in another form is converted, as in a filter.
+    var asServerTimes = false
+    /// They point into the row, or into `seen`.
     private(set) var values: ReservedList<ValueBytes>
 
     init(_ path: [Segment], _ work: WorkClock) {
@@ -33,19 +35,36 @@ final class LocalValues {
     }
 
     func read(_ row: ValueBytes, orNull: Bool = true) throws(DocumentError) {
-        values.removeAll()
+        removeAll()
         try collect(row, depth: 0)
-        if seen.count > 0 { seen.removeAll() }
         if values.count == 0, orNull { try values.append(SingleByteValues().null) }
     }
 
     /// Makes `value` the only one, even if it is an array.
     func set(_ value: ValueBytes) throws(DocumentError) {
+        removeAll()
+        try add(value.count > 0 ? value : SingleByteValues().null)
+    }
+
+    func contains(_ value: ValueBytes) throws(DocumentError) -> Bool {
+        try work.note(value.count)
+        for index in 0..<min(values.count, Self.uncheckedCount) where work.collation.equates(values.elements[index], value) {
+            return true
+        }
+        return seen.count > 0 && seen.find(value) != nil
+    }
+
+    private func removeAll() {
         values.removeAll()
-        try values.append(value.count > 0 ? value : SingleByteValues().null)
+        if seen.count > 0 { seen.removeAll() }
     }
 
     private func add(_ value: ValueBytes) throws(DocumentError) {
+        if asServerTimes, let instant = value.date, instant.nanoseconds % 1000 == 0 {
+            let text = MessagePackValue.string(TimestampFormatter.text(of: instant)).encoded()
+            let group = try text.span.withUnsafeBytes { text throws(DocumentError) in try seen.group(text) }
+            return try values.append(seen.key(group))
+        }
         if values.count >= Self.uncheckedCount {
             let count = seen.count
             _ = try seen.group(value)

@@ -4,7 +4,7 @@ import NexaWire
 /// The build side of a hash join that does not fit in memory: a static hash index over a temporary copy of the documents.
 ///
 ///     file   = document ... entry ...        the entries are sorted by hash, then by offset
-///     entry  = [hash of a value][offset of a document that has it][its byte count]
+///     entry  = [hash][offset of a document that has it][its byte count]
 ///
 /// Memory holds the first hash of each page of entries, 8 bytes for 128, and the entries too if it
 /// is plentiful. A probe reads its documents and otherwise one page, whatever the size of the
@@ -20,9 +20,7 @@ final class LookupFile {
     private static let pageEntryCount: Int = 128
     private static let entryByteCount: Int = MemoryLayout<Entry>.stride
 
-    private let path: FieldPath
     private let work: WorkClock
-    private let hash: ValueHash
     private let file: SpillStore
     private var sorter: RecordSorter?
     private var lastEntry: Entry?
@@ -40,9 +38,8 @@ final class LookupFile {
     private var resident: UnsafeMutableBufferPointer<Entry>?
     private var memory: MemoryReservation
 
-    init(_ path: FieldPath, byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
-        self.path = path
-        (self.work, hash) = (work, ValueHash(work.collation))
+    init(byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
+        self.work = work
         file = try SpillStore(work.context)
         sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work)
         firstHashes = RowBuffer(work.context, for: "$lookup")
@@ -56,13 +53,12 @@ final class LookupFile {
 
     // MARK: Building
 
-    func add(_ document: ValueBytes) throws(DocumentError) {
+    func add(_ document: ValueBytes, _ keys: JoinKeys) throws(DocumentError) {
         let place = (documentByteCount, document.count)
         try file.append(document)
         documentByteCount += document.count
-        try path.eachJoinValue(in: document) { value throws(DocumentError) in
-            try work.note(value.count)
-            try withUnsafeBytes(of: place) { place throws(DocumentError) in try sorter!.add(place, key: hash(value)) }
+        try keys.eachInnerHash(of: document) { hash throws(DocumentError) in
+            try withUnsafeBytes(of: place) { place throws(DocumentError) in try sorter!.add(place, key: hash) }
             addedCount += 1
             return true
         }
@@ -102,9 +98,9 @@ final class LookupFile {
 
     // MARK: Probing
 
-    /// The documents that have a value with the same hash, in order.
-    func find(_ value: ValueBytes, _ body: (LookupCandidate) throws(DocumentError) -> Void) throws(DocumentError) {
-        let (wanted, hashes) = (hash(value), firstHashes.bytes)
+    /// The documents that have the hash, in order.
+    func find(_ wanted: UInt64, _ body: (LookupCandidate) throws(DocumentError) -> Void) throws(DocumentError) {
+        let hashes = firstHashes.bytes
         var (low, high) = (0, hashes.count / 8)
         while low < high {
             let middle = (low + high) / 2
@@ -118,7 +114,7 @@ final class LookupFile {
                 let entry = entries.loadUnaligned(fromByteOffset: offset, as: Entry.self)
                 if entry.hash > wanted { return }
                 if entry.hash == wanted {
-                    try body(LookupCandidate(position: entry.offset, address: 0, byteCount: Int32(entry.byteCount)))
+                    try body(LookupCandidate(position: entry.offset, address: 0, byteCount: entry.byteCount))
                 }
             }
         }
@@ -149,15 +145,10 @@ final class LookupFile {
         return page.bytes
     }
 
-    /// The candidate's document, valid until the next call; nil if only the hash of one of its values equals that of `value`.
-    func read(_ candidate: LookupCandidate, having value: ValueBytes) throws(DocumentError) -> ValueBytes? {
+    /// The candidate's document, valid until the next call.
+    func read(_ candidate: LookupCandidate) throws(DocumentError) -> ValueBytes {
         document.release()
-        try file.read(candidate.position..<candidate.position + Int(candidate.byteCount), into: document)
-        var isFound = false
-        try path.eachJoinValue(in: document.bytes) {
-            isFound = isFound || work.collation.equates($0, value)
-            return !isFound
-        }
-        return isFound ? document.bytes : nil
+        try file.read(candidate.position..<candidate.position + candidate.byteCount, into: document)
+        return document.bytes
     }
 }

@@ -1,66 +1,58 @@
 import NexaDocumentModel
-import NexaDocuments
-import NexaQuery
 import NexaWire
 
-/// The `pipeline` of a `$lookup` or `$unionWith`: stages over the documents of another collection.
-final class Subpipeline {
-    /// Nil: there is no such collection, and so no document in it.
-    let collection: Collection?
-    /// The computed fields with which the documents enter.
-    var computed: ComputedFields
-    /// The leading `$match`: the filter of a scan, or the first stage behind a join.
-    private let filter: CompiledFilter
-    private let source: PipelineSource
-    private let work: WorkClock
-    private var chain: StageChain
-    private var documents: ScanFeed = ScanFeed()
-    private var isInputOver: Bool
+/// The `pipeline` of a `$lookup` or `$unionWith`, or a prefix of it: stages over other rows.
+final class Subpipeline: RowSource {
+    /// The last stage. Its `next` is the sink.
+    private final class Outlet: Stage {
+        var isBlocked = false
 
-    /// The last of `stages` takes the result.
-    init(
-        _ collection: Collection?, _ filter: CompiledFilter, _ stages: [Stage], computing computed: ComputedFields,
-        _ source: PipelineSource, _ work: WorkClock
-    ) {
-        (self.collection, self.filter, self.source, self.work) = (collection, filter, source, work)
-        self.computed = computed
-        chain = StageChain([MatchStage(filter, work)] + stages)
-        isInputOver = collection == nil
+        override var isPending: Bool { isBlocked }
+
+        override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
+            isBlocked = try next.take(row) == .stop
+            return isBlocked ? .stop : .more
+        }
     }
 
-    /// Goes on with the documents that `join` finds for `local`, or with a scan if there is no join.
-    /// Returns `more` after the last row, and `stop` while the last stage is pending.
-    func run(_ join: EquiJoin? = nil, _ local: LocalValues? = nil) throws(DocumentError) -> Flow {
+    private let input: any RowSource
+    private let outlet: Outlet
+    private var chain: StageChain
+    private var isInputOver = false
+
+    init(_ input: any RowSource, _ stages: some Sequence<Stage>, _ work: WorkClock) {
+        let outlet = Outlet(work)
+        (self.input, self.outlet) = (input, outlet)
+        chain = StageChain(Array(stages) + [outlet])
+    }
+
+    func feed(to sink: Stage) throws(DocumentError) -> Flow {
+        (outlet.next, outlet.isBlocked) = (sink, false)
         while true {
             switch try chain.run(isInputOver: isInputOver) {
             case .full: return .stop
             case .paused: return .pause
             case .done:
-                documents.scan = nil
+                input.restart()
                 return .more
             case .open:
-                let flow: Flow = try join == nil ? scan() : join!.feed(local!, to: chain.first)
+                let flow = try input.feed(to: chain.first)
                 if flow == .pause { return .pause }
                 isInputOver = flow == .more
             }
         }
     }
 
-    private func scan() throws(DocumentError) -> Flow {
-        let first: Stage = chain.stages[1]
-        if documents.scan == nil {
-            documents.scan = try source.matches(collection!, filter, sort: first as? SortStage, context: work.context)
-        }
-        return try documents.feed(computing: computed, work, first.take)
-    }
-
     func restart() {
-        (documents.scan, isInputOver) = (nil, collection == nil)
+        isInputOver = false
+        input.restart()
         chain.restart()
     }
 
     func park() {
-        documents.scan?.park()
+        input.park()
         chain.park()
     }
+
+    func finish() { input.finish() }
 }

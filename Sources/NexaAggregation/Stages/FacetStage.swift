@@ -129,7 +129,9 @@ final class ListStage: Stage {
 
     /// Room for the array's header, then the rows.
     private let rows: RowBuffer
-    private var count = 0
+    private(set) var count = 0
+    /// From this size on it asks for a `stop`.
+    var chunkByteCount = Int.max
 
     init(for subject: StaticString, _ work: WorkClock) {
         rows = RowBuffer(work.context, for: subject)
@@ -143,7 +145,7 @@ final class ListStage: Stage {
         guard byteCount + row.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
         try rows.append(row)
         count += 1
-        return .more
+        return byteCount < chunkByteCount ? .more : .stop
     }
 
     /// The rows as an array, valid until they change.

@@ -1,19 +1,18 @@
 import NexaDocumentModel
-import NexaQuery
 import NexaWire
 
 /// `$graphLookup`: a breadth-first search for each row. Each value is probed once and each document
 /// is visited once, so cycles end and a document has the depth of its shortest path.
 final class GraphLookupStage: JoinStage {
     struct Plan {
-        /// Finds documents by `connectToField`.
-        let join: EquiJoin
+        /// Finds documents by `key`, which is `connectToField`, and by `restrictSearchWithMatch`.
+        let join: AdaptiveJoin
+        let key: JoinField
         let start: Int32
         /// Reads `connectFromField`.
         let edges: LocalValues
         var depthMax: UInt64 = .max
         var depthField: Target?
-        var restriction: CompiledFilter?
     }
 
     private final class Visitor: Stage {
@@ -32,16 +31,15 @@ final class GraphLookupStage: JoinStage {
     private var current: GroupTable.Group?
     /// The `_id` of each visited document.
     private let visited: GroupTable
-    private let probed: LocalValues
+    private let starts: LocalValues
     private let visitor: Visitor
     private let shaped: RowBuffer
-    private var progress: FilterProgress = FilterProgress()
 
     init(_ plan: Plan, _ target: Target, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
         self.plan = plan
         (values, visited) = (GroupTable([], for: "$graphLookup", work), GroupTable([], for: "$graphLookup", isBinary: true, work))
-        (probed, visitor, shaped) = (LocalValues([], work), Visitor(work), RowBuffer(work.context))
-        super.init(target, ListStage(for: "$graphLookup", work), program, stage: number, work)
+        (starts, visitor, shaped) = (LocalValues([], work), Visitor(work), RowBuffer(work.context))
+        super.init(plan.join, target, "$graphLookup", program, stage: number, work)
         visitor.owner = self
     }
 
@@ -49,8 +47,8 @@ final class GraphLookupStage: JoinStage {
         try held.append(row)
         program.begin(stage: number)
         let start: ValueBytes = try program.evaluate(plan.start, row)
-        try probed.read(start, orNull: false)
-        try reach(probed, depth: 0)
+        try starts.read(start, orNull: false)
+        try reach(starts, depth: 0)
         (current, isHolding) = (values.first, true)
         return .stop
     }
@@ -65,8 +63,9 @@ final class GraphLookupStage: JoinStage {
 
     override func resume() throws(DocumentError) -> Flow {
         while let group = current {
-            try probed.set(values.key(group))
-            guard try plan.join.feed(probed, to: visitor) == .more else { return .pause }
+            try plan.key.local.set(values.key(group))
+            guard try inner.feed(to: visitor) == .more else { return .pause }
+            inner.restart()
             current = group.pointee.next
             if current != nil, try work.isTimeUp(after: 0) { return .pause }
         }
@@ -75,8 +74,7 @@ final class GraphLookupStage: JoinStage {
 
     private func visit(_ document: ValueBytes) throws(DocumentError) {
         // Unlike in a filter, null does not equal a missing field.
-        if values.key(current!).isNullOrMissing, plan.join.field.find(in: document) == nil { return }
-        if let filter = plan.restriction, try !work.matches(document, filter, &progress) { return }
+        if values.key(current!).isNullOrMissing, plan.key.field.find(in: document) == nil { return }
         guard var fields = FieldWalk(document), fields.next() else { return }
         let (count, depth): (Int, UInt64) = (visited.count, current!.pointee.ordinal)
         // `_id` is the first field.
@@ -101,13 +99,5 @@ final class GraphLookupStage: JoinStage {
         super.endRow()
         values.removeAll()
         visited.removeAll()
-    }
-
-    override func finish() { plan.join.finish() }
-
-    override func restart() {
-        super.restart()
-        endRow()
-        plan.join.abandon()
     }
 }

@@ -1,87 +1,68 @@
 import NexaDocumentModel
 import NexaWire
 
-/// `$lookup` with a pipeline, which runs for each row with the variables of `let`.
-///
-/// An equality between the row and the documents makes it an `EquiJoin`; without one, each row
-/// costs a scan. A pipeline whose result does not depend on the row runs once.
+/// `$lookup` with a pipeline, which runs for each row with the variables of `let`, unless its result
+/// is known from an earlier row.
 final class PipelineLookupStage: JoinStage {
-    /// What the join's field is compared with.
-    enum Key {
-        /// The values at `localField`.
-        case field
-        /// The pipeline's leading `$match` implies that the field equals this expression or, with
-        /// `isArray`, one of its elements. The join only narrows what the `$match` is evaluated on.
-        case expression(Int32, isArray: Bool)
-    }
-
     struct Plan {
         let pipeline: Subpipeline
         let bindings: Bindings
-        var join: (documents: EquiJoin, local: LocalValues, key: Key)?
-        var isCorrelated: Bool = true
+        /// Reads `localField`.
+        let local: LocalValues?
+        /// The result may differ from row to row.
+        let isCorrelated: Bool
+        /// The result depends on the variables of an enclosing `$lookup`.
+        let readsEnclosing: Bool
+        let cache: LookupCache?
     }
 
     private let plan: Plan
-    /// A copy that outlives the scratch memory.
-    private let keyValue: RowBuffer
-    /// The join serves the held row.
-    private var isJoining: Bool = false
     /// `documents` holds the result for all rows.
-    private var isCached: Bool = false
+    private var isConstant: Bool = false
+    /// The pipeline has been started for the held row.
+    private var isRunning: Bool = false
 
-    /// `documents` is the last stage of the plan's pipeline.
-    init(
-        _ plan: Plan, _ documents: ListStage, _ target: Target, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock
-    ) {
+    init(_ plan: Plan, _ target: Target, _ program: ExpressionProgram, stage number: Int, _ work: WorkClock) {
         self.plan = plan
-        keyValue = RowBuffer(work.context, for: "$lookup")
-        super.init(target, documents, program, stage: number, work)
+        super.init(plan.pipeline, target, "$lookup", program, stage: number, work)
     }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         try held.append(row)
         try plan.bindings.evaluate(on: row)
-        isJoining = try prepareJoin()
-        isHolding = true
+        try plan.local?.read(held.bytes)
+        if row.count < RowBuffer.largeByteCount, let known = plan.cache?.find(variables: plan.bindings.bytes, plan.local) {
+            return try known.span.withUnsafeBytes { known throws(DocumentError) in try handOn(known) }
+        }
+        (isHolding, isRunning) = (true, !isConstant)
         return .stop
     }
 
-    /// False if the join would miss documents that the `$match` accepts, or hide its error.
-    private func prepareJoin() throws(DocumentError) -> Bool {
-        guard let (join, local, key) = plan.join else { return false }
-        guard case .expression(let expression, let isArray) = key else {
-            try local.read(held.bytes)
-            return true
-        }
-        let value: ValueBytes = try program.evaluate(expression, .none)
-        guard value.isArray || !isArray else { return false }
-        keyValue.release()
-        try keyValue.append(value)
-        if isArray { try local.read(keyValue.bytes, orNull: false) } else { try local.set(keyValue.bytes) }
-        // Through an array, a path in an expression yields an array that no document holds as such.
-        return join.field.segmentCount == 1 || !local.values.elements.contains(where: \.isArray)
-    }
-
     override func resume() throws(DocumentError) -> Flow {
-        if !isCached {
-            guard try plan.pipeline.run(isJoining ? plan.join!.documents : nil, plan.join?.local) == .more else { return .pause }
-            isCached = !plan.isCorrelated
+        if isRunning {
+            // A result that serves all rows is worth keeping in one piece.
+            if let flow = try plan.isCorrelated ? collect() : collect(chunkByteCount: OutputStage.rowByteCountMax / 2) {
+                return flow
+            }
+            if passedCount == 0 {
+                isConstant = !plan.isCorrelated
+                if held.byteCount < RowBuffer.largeByteCount { plan.cache?.insert(documents.array) }
+            }
         }
         return try handOn()
     }
 
     override func endRow() {
-        guard !isCached else { return }
-        plan.join?.documents.abandon()
-        plan.pipeline.restart()
+        guard isRunning, !isConstant else { return }
+        isRunning = false
+        super.endRow()
     }
 
-    override func finish() { plan.join?.documents.finish() }
-
     override func restart() {
-        isHolding = false
-        held.release()
-        endRow()
+        if plan.readsEnclosing {
+            (isRunning, isConstant) = (isRunning || isConstant, false)
+            plan.cache?.removeAll()
+        }
+        super.restart()
     }
 }

@@ -4,7 +4,7 @@ import NexaWire
 
 /// `$match`
 final class MatchStage: Stage {
-    private let filter: CompiledFilter
+    let filter: CompiledFilter
     private var progress = FilterProgress()
 
     init(_ filter: CompiledFilter, _ work: WorkClock) {
@@ -42,7 +42,7 @@ final class SkipStage: Stage {
 
 /// `$limit`
 final class LimitStage: Stage {
-    private let count: Int
+    let count: Int
     private var remaining: Int
 
     init(_ count: Int, _ work: WorkClock) {

@@ -17,7 +17,9 @@ final class UnwindStage: Stage {
         var index: (shape: RowShape, variable: Int)?
     }
 
-    private let options: Options
+    let options: Options
+    /// The index of the first element of the next array, which a `JoinStage` passes in chunks.
+    var firstIndex = 0
     private let program: ExpressionProgram
     private let number: Int
     private let removal: RowShape
@@ -63,7 +65,7 @@ final class UnwindStage: Stage {
         var reader = MessagePackReader(value)
         remaining = (try? reader.readArrayHeader()) ?? 0
         position = start + reader.position
-        index = 0
+        index = firstIndex
         let flow = try handOn(row)
         guard remaining > 0 else { return flow == .stop ? .stop : .more }
         try held.append(row)

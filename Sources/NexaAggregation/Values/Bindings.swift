@@ -14,6 +14,9 @@ final class Bindings {
         values = RowBuffer(program.work.context, for: "A variable")
     }
 
+    /// All values, each with its length.
+    var bytes: ValueBytes { values.bytes }
+
     func evaluate(on row: ValueBytes) throws(DocumentError) {
         program.begin(stage: stage)
         values.release()

@@ -85,9 +85,7 @@ extension QueryCursor: ExplainedCursor {
     package var filteredCount: Int { matchedCount }
 }
 
-extension Aggregation: ExplainedCursor {
-    package var filteredCount: Int { neededCount }
-}
+extension Aggregation: ExplainedCursor {}
 
 extension QueryPlan {
     /// Bounds of an index that are shown.
