@@ -80,6 +80,16 @@ def test_explain_shows_the_rewritten_stages_and_their_rows(nodes, clients):
     assert run(clients[0], [{"$set": {"x": 1}}, {"$match": {"odd": 2}}], wire.EXPLAIN)["suggested_index"] == {"odd": 1}
 
 
+def test_explain_of_a_search_counts_the_later_stages(clients, name):
+    on = clients[0]
+    on.batch(name, documents=[{"_id": n, "vector": [1, n]} for n in range(9)])
+    search = {"$vectorSearch": {"vector": [1, 0], "limit": 4}}
+    explained = run(on, [search, {"$unset": "vector"}, {"$match": {"_id": {"$gt": 0}}}], wire.EXPLAIN, name)
+    assert explained["plan"]["access"] == "search"
+    assert explained["stages"] == [
+        {"stage": search}, {"stage": {"$match": {"_id": {"$gt": 0}}}, "rows": 3}, {"stage": {"$unset": "vector"}, "rows": 3}]
+
+
 def test_errors_name_the_written_stage(clients):
     dead = {"$set": {"x": {"$nonsense": 1}}}
     failing = {"$set": {"x": {"$divide": [1, 0]}, "unused": 1}}

@@ -41,7 +41,7 @@
  */
 /**
  * @typedef {object} PipelineStage
- * @property {Record<string, unknown>} stage
+ * @property {Map<string, unknown>} stage Lossless JSON.
  * @property {number} [rows]
  * @property {number} [limit]
  * @property {string[]} [fields]
@@ -181,8 +181,8 @@ function scanFlow(explanation) {
  */
 function pipelineFlow(flow, stages) {
   for (const { stage, rows, limit, fields, pipelines = [] } of stages) {
-    const [title, value] = Object.entries(stage)[0];
-    const isKeyOrder = title === "$sort" && Object.keys(Object(value)).length === 0;
+    const [title, value] = [...stage][0];
+    const isKeyOrder = title === "$sort" && value instanceof Map && value.size === 0;
     const branches = pipelines.filter((inner) => inner.length > 0)
       .map((inner) => pipelineFlow({ branches: [], stages: [] }, inner));
     if (branches.length > 0) flow = { branches: flow.stages.length > 0 ? [flow, ...branches] : branches, stages: [] };
