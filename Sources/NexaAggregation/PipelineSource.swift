@@ -32,8 +32,10 @@ struct PipelineSource {
         var request = MatchRequest()
         request.order = sort?.sort.keys ?? needs?.order
         request.count = sort?.neededCount ?? count ?? needs?.count
-        request.mayReplan = true
-        if let needs { (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast) }
+        (request.mayReplan, request.separatesMissing) = (true, needs?.separatesMissing ?? true)
+        if let needs {
+            (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast)
+        }
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil
         request.hint = hint

@@ -25,7 +25,7 @@ class JoinStage: Stage {
     private(set) final var passedCount = 0
     private let target: Target
     private let made: RowBuffer
-    private lazy var unwind = (next as? UnwindStage).flatMap { $0.options.path == target.path ? $0 : nil }
+    private lazy var unwind = ((counter ?? self).next as? UnwindStage).flatMap { $0.options.path == target.path ? $0 : nil }
 
     init(
         _ inner: any RowSource, _ target: Target, _ name: StaticString, _ program: ExpressionProgram, stage number: Int,

@@ -19,6 +19,8 @@ package struct Group {
 
     /// The fields of which the key consists; empty if it has other parts.
     private(set) var paths: [FieldPath] = []
+    /// The key is an object, in which a missing field differs from null.
+    private(set) var isCompound = true
     /// Nil if more than one row counts.
     private(set) var row: Row?
     /// If the key is a constant and each accumulator counts the rows: the result as an expression on
@@ -39,7 +41,7 @@ package struct Group {
         }
         row = rows.isEmpty ? .any : rows.allSatisfy { $0 == rows[0] } ? rows[0] : nil
         let key = findValue("_id", in: argument) ?? .none
-        if row != nil { paths = Self.paths(of: key) }
+        if row != nil { (paths, isCompound) = (Self.paths(of: key), key.kind == .map) }
         guard counts.count == rows.count, key.kind != .map, key.kind != .array, key.textBytes?.isOperator != true else { return }
         countRow = encoded { output in
             output.writeMapHeader(1 + counts.count)

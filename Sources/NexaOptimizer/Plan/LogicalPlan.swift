@@ -32,6 +32,7 @@ package struct Scan {
     package internal(set) var order: [SortSpec.Key]?
     package internal(set) var firstOf: [FieldPath] = []
     package internal(set) var wantsLast: Bool = false
+    package internal(set) var separatesMissing: Bool = true
 
     /// `mayReorder`: the order of the documents depends on the access path even without a filter.
     package init(filter: UnsafeRawBufferPointer, mayReorder: Bool = false) {

@@ -29,6 +29,7 @@ enum GroupPushdown {
             plan.scan?.order = served
         }
         plan.scan?.firstOf = group.paths
+        plan.scan?.separatesMissing = group.isCompound
     }
 
     /// Whether the first keys have exactly these paths, in any order.

@@ -51,7 +51,7 @@ struct IndexRun {
     }
 
     /// In a skip scan, the entries that need not be read after a match with these values. A null
-    /// may stand for a missing field, which callers tell apart, so such groups are read whole.
+    /// may stand for a missing field, so its group is read whole if the caller tells them apart.
     func skippedGroup(of values: UnsafeRawBufferPointer) -> KeyInterval? {
         for field in 0..<path.groupFieldCount
         where path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue {

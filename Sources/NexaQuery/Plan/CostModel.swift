@@ -43,9 +43,11 @@ enum CostModel {
         if candidate.isExact, candidate.isOrdered || candidate.sortsEntries {
             documentCount = max(0, documentCount - Double(requirements.unreadCount))
         }
+        // Documents that follow each other are fetched together.
+        let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : fetchCost
         // A merge opens all its runs.
         let seekCount = max(share * Double(estimate.seekCount), candidate.isMerged ? Double(candidate.runCount) : 1)
-        return share * Double(estimate.entryCount) * entryCost + documentCount * fetchCost + seekCount * seekCost + later
+        return share * Double(estimate.entryCount) * entryCost + documentCount * unitCost + seekCount * seekCost + later
     }
 
     /// The matches are among the documents of every candidate, except those that skip some.

@@ -70,7 +70,17 @@ struct IndexStatistics {
                 }
             }
         } catch { throw DocumentError(error) }
-        return sum.scaled(by: Double(total) / Double(sampleCount))
+        sum = sum.scaled(by: Double(total) / Double(sampleCount))
+        // If the arrays lie in fields that are not bounded, the scan meets all entries of its documents.
+        if path.index.isMultikey, !path.index.isSparse, path.index.filter == nil, path.bounds.residual.isEmpty,
+            path.bounds.boundCount == 1, path.index.keys.count > 1, path.index.keys[0].path.segmentCount == 1,
+            sum.documentCount > 128,
+            let all = engine.entryCount(under: path.index.index!.id, at: snapshot.lsn)?.count, all > 0,
+            try !hasArrays(path.index, field: 0, after: [ValueRange(value: [])])
+        {
+            sum.documentCount = sum.scaled(by: min(1, Double(try documentCount(in: KeyRange())) / Double(all))).documentCount
+        }
+        return sum
     }
 
     /// Runs the beginning of the scan of one interval, and extrapolates from the part that it
@@ -100,11 +110,25 @@ struct IndexStatistics {
             return ScanEstimate(
                 entryCount: max(estimate, documentCount), documentCount: max(estimate, documentCount), seekCount: 1)
         }
-        let covered = max(read.entryCount, try count(KeyInterval(lower: run.intervals[0].lower, upper: rest.lower)))
+        let covered = max(read.entryCount, try exactCount(KeyInterval(lower: run.intervals[0].lower, upper: rest.lower), source))
         var scaled = read
         // A sample without a match says only that they are rare.
         scaled.documentCount = max(1, documentCount)
         return scaled.scaled(by: max(1, Double(estimate) / Double(max(1, covered))))
+    }
+
+    /// Counts the entries if the estimate is too coarse to divide by.
+    private func exactCount(_ keys: KeyInterval, _ source: EntrySource) throws(StorageError) -> Int {
+        let estimate = try count(keys)
+        guard estimate < Self.doubtfulCountMax / 2 else { return estimate }
+        let entries = source.reader.makeIterator(lowerBound: keys.lower, upperBound: keys.upper, at: source.lsn)
+        var count = 0
+        try entries.seekToFirst()
+        while entries.isValid, count < Self.doubtfulCountMax {
+            count += 1
+            try entries.next()
+        }
+        return count
     }
 
     func count(_ keys: KeyInterval) throws(StorageError) -> Int {

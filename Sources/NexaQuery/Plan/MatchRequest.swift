@@ -20,6 +20,8 @@ package struct MatchRequest {
     package var firstOf: [FieldPath] = []
     /// The match that `firstOf` keeps is the last in `order` instead.
     package var wantsLast: Bool = false
+    /// For `firstOf`, null and a missing field are different values.
+    package var separatesMissing = true
     /// Only documents after this key, in any order. Forces a collection scan, because index entries
     /// are not in key order.
     var behind: [UInt8]?
@@ -65,6 +67,7 @@ struct PlanRequirements: Sendable {
     /// See `MatchRequest.firstOf`.
     var firstOf: [FieldPath] = []
     var wantsLast = false
+    var separatesMissing = true
     /// Documents without a value at this path are not needed.
     var distinctPath: FieldPath?
     var optimizations: Optimizations = .all
@@ -82,6 +85,7 @@ struct PlanRequirements: Sendable {
         if mayUseEntries { unreadCount = request.countsOnly ? .max : request.skipCount }
         guard count == nil, optimizations.contains(.skipScan) else { return }
         (firstOf, wantsLast) = (distinctPath.map { [$0] } ?? request.firstOf, request.wantsLast)
+        separatesMissing = request.separatesMissing
     }
 
     /// Whether matches are ordered or grouped by this path.

@@ -12,13 +12,18 @@ struct IndexPath: Sendable {
     var isSplit = false
     /// A skip scan: after a match, the entries that are equal in this many fields are skipped.
     var groupFieldCount = 0
-    /// Those of these fields by which the request groups.
+    /// Those of these fields in which the request tells null from a missing field.
     var groupKeys = FieldSet()
 
     var unordered: IndexPath {
         var path = self
         (path.order, path.isSplit) = (ScanOrder(), false)
         return path
+    }
+
+    /// The filter narrows the scan, and by more than the primary index would.
+    var isBounded: Bool {
+        bounds.boundCount > 0 || index.filter != nil || bounds.residual.contains { !index.keys[$0.field].path.isID }
     }
 
     var runCount: Int { isSplit ? bounds.intervals.count : 1 }

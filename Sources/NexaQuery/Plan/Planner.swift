@@ -53,7 +53,7 @@ struct Planner {
             let isShort =
                 ideal.paths[0].bounds.isSingle(ideal.paths[0].index) || requirements.count ?? .max <= IndexBatch.countMax
             if isForced || (isShort && !weighsAll) { return Choice(chosen: ideal) }
-            ideal.estimate = try estimate(ideal, diveCountMax: 0)
+            if isShort { ideal.estimate = try estimate(ideal, diveCountMax: 0) }
             var choice = isShort ? Choice(chosen: ideal, rejected: [try collectionScan()]) : try weigh([collectionScan(), ideal])
             guard weighsAll else { return choice }
             for var other in candidates where other.paths[0].index.index !== ideal.paths[0].index.index {
@@ -99,7 +99,7 @@ struct Planner {
     private func isUseful(_ candidate: PlanCandidate) -> Bool {
         let (index, bounds) = (candidate.paths[0].index, candidate.paths[0].bounds)
         if index.index == nil { return bounds.boundCount > 0 }
-        return bounds.boundCount > 0 || !bounds.residual.isEmpty || index.filter != nil || candidate.skipsGroups
+        return candidate.paths[0].isBounded || candidate.skipsGroups
             || (requirements.order != nil && candidate.isPipelined)
     }
 
@@ -168,7 +168,7 @@ struct Planner {
                 if !option.isPipelined, !path.isSplit {
                     (option.paths, option.presortedCount) = ([path], path.order.presortedCount)
                 }
-                if path.bounds.boundCount > 0 || !path.bounds.residual.isEmpty || index.filter != nil { options.append(option) }
+                if path.isBounded { options.append(option) }
             }
         }
         return try options + unions(branch.unions, in: filter)
@@ -252,7 +252,7 @@ extension IndexPath {
         var path = self
         for key in requirements.firstOf {
             guard let field = index.field(key), bounds.scalar.contains(field) else { return nil }
-            path.groupKeys.insert(field)
+            if requirements.separatesMissing { path.groupKeys.insert(field) }
             path.groupFieldCount = max(path.groupFieldCount, field + 1)
         }
         // Each document has to lie in one group.
