@@ -67,7 +67,8 @@ extension FilterCompiler {
         }
         guard bindsKey else { return true }
         let keys = KeyBounds([ValueInterval(op, Array(id))], subject.collation)
-        keyRange = keyRange.intersection(keys.range)
+        if let key = keys.range.lower { keyRange.require(atLeast: key) }
+        if let key = keys.range.upper { keyRange.require(below: key) }
         if program.keyAlternatives.isEmpty { program.keyAlternatives = keys.alternatives }
         return true
     }
