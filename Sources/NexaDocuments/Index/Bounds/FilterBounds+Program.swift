@@ -76,7 +76,9 @@ private struct FilterBoundsReader {
                     return branch
                 })
         case NEXA_FILTER_EXPRESSION:
-            if let member = regions?.members.first(where: { $0.number == node.operand }) { return bounds.add(member.bounds) }
+            if !isNegated, let member = regions?.members.first(where: { $0.number == node.operand }) {
+                return bounds.add(member.bounds)
+            }
             bounds.isKnown = false
             if !isNegated { readRegion(node, into: &bounds) }
         case NEXA_FILTER_ELEM_MATCH:
