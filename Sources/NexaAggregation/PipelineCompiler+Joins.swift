@@ -47,12 +47,11 @@ extension PipelineCompiler {
         let pipeline: Subpipeline
         if key != nil || varying.contains(where: scan.filter.expressionNodes.contains) {
             pipeline = Subpipeline(try join(scan, on: key), stages, work)
-        } else if sampleCount == samples, let first = varying.first, source.store.optimizations.contains(.hashJoin),
-            // Stages are compiled in order, so those before the first varying node are uncorrelated.
-            let end = stages.firstIndex(where: { ($0 as? MatchStage)?.filter.expressionNodes.contains(first) == true })
+        } else if sampleCount == samples, source.store.optimizations.contains(.hashJoin),
+            let end = stages.firstIndex(where: { varying.contains(where: $0.nodes.contains) }),
+            let match = stages[end] as? MatchStage
         {
-            pipeline = Subpipeline(
-                join(scan, through: stages[..<end], on: stages[end] as! MatchStage), stages[(end + 1)...], work)
+            pipeline = Subpipeline(join(scan, through: stages[..<end], on: match), stages[(end + 1)...], work)
         } else {
             pipeline = Subpipeline(scan, stages, work)
         }
@@ -97,7 +96,8 @@ extension PipelineCompiler {
         source.collection(try given.text(name).text)
     }
 
-    /// The scan has the leading `$match` as its filter. Error messages count the stages from 1 again.
+    /// The scan has the leading `$match` as its filter. Error messages count the stages from 1
+    /// again.
     private mutating func subpipeline(
         _ given: StageOptions, _ value: ValueBytes, over collection: Collection?, on key: JoinField? = nil
     ) throws(DocumentError) -> (scan: InnerScan, stages: [Stage]) {

@@ -27,7 +27,8 @@ extension PipelineCompiler {
         do throws(DocumentError) {
             return try lower(optimizer.optimize(plan), filter: filter, written, in: place)
         } catch {
-            // Merged filters can exceed the limits of one, and that of a scan refuses more bounds on times.
+            // Merged filters can exceed the limits of one, and that of a scan refuses more bounds
+            // on times.
             guard error.code == .badFilter else { throw error }
             optimizer.optimizations = Optimizations(
                 disabling: Optimization.allCases.filter { $0 == .filterPushdown || !optimizer.optimizations.contains($0) })
@@ -92,11 +93,12 @@ extension PipelineCompiler {
             let run = rest.prefix { $0.stage == first.stage && $0.timeNames == first.timeNames }
             rest = rest.dropFirst(run.count)
             (number, expressions.stage) = (first.stage, first.stage)
-            let bytes = Conjunct.conjunction(run.map(\.filter))
+            let (bytes, firstNode) = (Conjunct.conjunction(run.map(\.filter)), program.nodes.count)
             let filter = try bytes.span.withUnsafeBytes { bytes throws(DocumentError) in
                 try self.filter(bytes, on: FilterSubject(times: .named(first.timeNames)))
             }
             stages.append(MatchStage(filter, work))
+            stages[stages.count - 1].nodes = firstNode..<program.nodes.count
         }
         return stages
     }

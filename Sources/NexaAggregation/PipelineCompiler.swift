@@ -156,7 +156,10 @@ struct PipelineCompiler {
     mutating func compileStage(_ name: String, _ value: ValueBytes) throws(DocumentError) -> CompiledStage {
         let count = explainedPipelines.count
         defer { explainedPipelines.removeLast(explainedPipelines.count - count) }
-        return CompiledStage(stages: try stage(name, value), pipelines: Array(explainedPipelines[count...]))
+        let firstNode = program.nodes.count
+        let stages = try stage(name, value)
+        for stage in stages { stage.nodes = firstNode..<program.nodes.count }
+        return CompiledStage(stages: stages, pipelines: Array(explainedPipelines[count...]))
     }
 
     /// `$facet`. Error messages count the stages of its pipelines from 1 again.

@@ -10,7 +10,8 @@ import NexaWire
 /// The stage returns nothing before its input ends. So if too many draws are rejected, as when most
 /// documents have expired, it is restarted and the scan runs after all.
 final class RandomSeek {
-    /// A smaller collection is scanned, and so is one of which a twentieth is wanted, as in MongoDB.
+    /// A smaller collection is scanned, and so is one of which a twentieth is wanted, as in
+    /// MongoDB.
     private static let documentCountMin = 100
     private static let documentsPerSampleMin = 20
     /// Of one element of `seen`, while the set grows.

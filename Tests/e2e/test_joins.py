@@ -74,6 +74,8 @@ SHAPES = {
     "as of": (lookup("indexed", match(TENANT, {"$lt": ["$at", "$$a"]}), *LATEST), lambda n: [n - 3]),
     "repeated parameters": (lookup("plain", match({"$gt": ["$tenant", "$$t"]}), *LATEST, let={"t": "$tenant"}), lambda n: [COUNT - 1] * (n % 3 < 2)),
     "prefix": (lookup("plain", {"$group": {"_id": "$at"}}, match({"$eq": ["$_id", "$$a"]})), lambda n: [n]),
+    "prefix, rewritten": (lookup("plain", {"$group": {"_id": "$at"}}, {"$set": {"z": 1}}, match({"$eq": ["$_id", "$$a"]}), {"$match": {"z": 1}}), lambda n: [n]),
+    "prefix with a union": (lookup("plain", {"$unionWith": "indexed"}, match({"$eq": ["$at", "$$a"]})), lambda n: [n, n]),
     "nested": (lookup("indexed", match(TENANT, AT), lookup("plain", match({"$eq": ["$sku", {"$add": ["$$a", "$$b"]}]}), let={"b": "$tenant"}),
                       {"$unwind": "$found"}, {"$replaceWith": "$found"}), lambda n: [n + n % 3]),
 }

@@ -120,8 +120,8 @@ extension SargablePredicate.Comparison {
     private static let unreservedByteCountMax = 16 << 10
     private static let byteCountMax = 24 << 20
 
-    /// Nil if the outer value fails, which the filter reports if a document gets that far, or if there
-    /// is no memory to spare for its bounds.
+    /// Nil if the outer value fails, which the filter reports if a document gets that far, or if
+    /// there is no memory to spare for its bounds.
     fileprivate func evaluate(_ program: ExpressionProgram, _ byteCount: inout Int, _ memory: inout MemoryReservation)
         throws(DocumentError) -> ExpressionComparison?
     {

@@ -6,8 +6,8 @@ import NexaSystem
 import NexaWire
 
 /// The documents of a collection that match a filter with parameters, for one outer row after the
-/// other: by a point read if the row determines `_id`, or else by a planned search or a hash join, as
-/// `JoinCosts` chooses. Every method evaluates the whole filter, so all find the same documents.
+/// other: by a point read if the row determines `_id`, or else by a planned search or a hash join,
+/// as `JoinCosts` chooses. Every method evaluates the whole filter, so all find the same documents.
 final class AdaptiveJoin: RowSource {
     private enum Method {
         case undecided, building, search, probe, done

@@ -43,8 +43,8 @@ final class HashJoin: RowSource {
         builder.owner = self
     }
 
-    /// Call it until it returns true; false: the step's time is up. `isBuilt` stays false if the rows
-    /// do not fit in memory and may not spill.
+    /// Call it until it returns true; false: the step's time is up. `isBuilt` stays false if the
+    /// rows do not fit in memory and may not spill.
     func build(maySpill: Bool) throws(DocumentError) -> Bool {
         if table == nil, file == nil { table = LookupTable(byteCountMax: byteCountMax, work) }
         while !isInputOver {

@@ -2,8 +2,8 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaWire
 
-/// `foreignField` or `connectToField`: the condition `{field: {$in: local}}` of a filter, with values
-/// that change from row to row.
+/// `foreignField` or `connectToField`: the condition `{field: {$in: local}}` of a filter, with
+/// values that change from row to row.
 final class JoinField: JoinCondition {
     let field: FieldPath
     let local: LocalValues
@@ -35,8 +35,8 @@ extension FieldPath {
         var error: DocumentError?
     }
 
-    /// Passes the values that a filter compares at this path to `body`, until it returns false: an array stands for its elements
-    /// and for itself, a missing field for null.
+    /// Passes the values that a filter compares at this path to `body`, until it returns false: an
+    /// array stands for its elements and for itself, a missing field for null.
     func eachJoinValue(in document: ValueBytes, _ body: (ValueBytes) throws(DocumentError) -> Bool) throws(DocumentError) {
         let error: DocumentError? = withoutActuallyEscaping(body) { body in
             var visit = Visit(body: body)

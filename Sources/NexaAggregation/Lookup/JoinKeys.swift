@@ -77,7 +77,8 @@ final class JoinKeys {
         throws(DocumentError) -> Bool
     {
         program.begin(stage: program.stage)
-        // Times of different forms can be equal. Under a collation a time can also equal a string that is none.
+        // Times of different forms can be equal. Under a collation a time can also equal a string
+        // that is none.
         var (byInstant, byValue): (UInt64, UInt64) = (1, 1)
         for key in scalars {
             guard let value = try evaluate(isInner ? key.inner : key.outer, row) else { return false }

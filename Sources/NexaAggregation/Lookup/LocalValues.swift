@@ -22,7 +22,8 @@ final class LocalValues {
     private let path: [Segment]
     private let work: WorkClock
     private let seen: GroupTable
-    /// The foreign field holds server times, so a time in another form is converted, as in a filter.
+    /// The foreign field holds server times, so a time in another form is converted, as in a
+    /// filter.
     var asServerTimes = false
     /// They point into the row, or into `seen`.
     private(set) var values: ReservedList<ValueBytes>

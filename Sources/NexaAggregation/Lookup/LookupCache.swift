@@ -1,7 +1,8 @@
 import NexaDocumentModel
 import NexaWire
 
-/// The results of a `$lookup`'s pipeline by the values of its parameters, like PostgreSQL's Memoize.
+/// The results of a `$lookup`'s pipeline by the values of its parameters, like PostgreSQL's
+/// Memoize.
 ///
 /// It uses only spare work memory. When it is full it starts again if it has paid off, and
 /// otherwise turns itself off.

@@ -1,8 +1,8 @@
 import NexaDocumentModel
 import NexaWire
 
-/// `$lookup` with a pipeline, which runs for each row with the variables of `let`, unless its result
-/// is known from an earlier row.
+/// `$lookup` with a pipeline, which runs for each row with the variables of `let`, unless its
+/// result is known from an earlier row.
 final class PipelineLookupStage: JoinStage {
     struct Plan {
         let pipeline: Subpipeline

@@ -3,7 +3,8 @@ import NexaQuery
 import NexaStorage
 import NexaWire
 
-/// `$sort`. It is stable, and directly after a scan it orders ties by key, whatever the access path.
+/// `$sort`. It is stable, and directly after a scan it orders ties by key, whatever the access
+/// path.
 final class SortStage: Stage {
     let sort: SortSpec
     private let capacity: Int

@@ -21,6 +21,8 @@ class Stage {
     final let work: WorkClock
     /// For EXPLAIN: `StageChain` puts it between this stage and the next.
     final var counter: RowCounter?
+    /// The nodes of the program that were compiled for it, those of inner pipelines included.
+    final var nodes: Range<Int> = 0..<0
 
     init(_ work: WorkClock) { self.work = work }
 

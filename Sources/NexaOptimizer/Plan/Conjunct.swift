@@ -12,11 +12,12 @@ package struct Conjunct {
     package private(set) var timeNames: Set<String> = []
     private(set) var paths: [Path] = []
     private(set) var readsWholeRow: Bool = false
-    /// It cannot fail and is a function of `paths`, so it may be evaluated on other rows than written.
+    /// It cannot fail and is a function of `paths`, so it may be evaluated on other rows than
+    /// written.
     private(set) var isMovable: Bool = true
     /// It cannot tell equal values apart, such as 1 and 1.0, nor null from a missing field.
     private(set) var comparesByValue: Bool = true
-    private var hasExpression: Bool = false
+    private(set) var hasExpression: Bool = false
 
     private static let comparisons: Set<String> = ["$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin"]
 

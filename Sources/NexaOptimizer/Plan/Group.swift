@@ -23,8 +23,8 @@ package struct Group {
     private(set) var isCompound = true
     /// Nil if more than one row counts.
     private(set) var row: Row?
-    /// If the key is a constant and each accumulator counts the rows: the result as an expression on
-    /// the field `count`.
+    /// If the key is a constant and each accumulator counts the rows: the result as an expression
+    /// on the field `count`.
     private(set) var countRow: [UInt8]?
 
     /// One of which nothing is known.

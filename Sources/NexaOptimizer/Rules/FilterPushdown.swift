@@ -43,7 +43,8 @@ enum FilterPushdown {
         case .map, .unwind: conjunct.before(node.lineage)
         // All rows of a group or partition must have the same verdict.
         case .group, .window: conjunct.comparesByValue ? conjunct.before(node.lineage) : nil
-        case .union: conjunct.isMovable && !hasInnerPipelines(node.written) ? conjunct : nil
+        // An expression may be the condition of a join, which would then scan for each outer row.
+        case .union: conjunct.isMovable && !conjunct.hasExpression && !hasInnerPipelines(node.written) ? conjunct : nil
         case .match, .slice, .count, .opaque: nil
         }
     }

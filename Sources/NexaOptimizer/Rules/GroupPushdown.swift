@@ -19,7 +19,8 @@ enum GroupPushdown {
         case .any: break
         case .first: if order == nil { plan.requireKeyOrder() }
         case .last:
-            // A group has its place and its `_id` from its first row, which must not differ from the last.
+            // A group has its place and its `_id` from its first row, which must not differ from
+            // the last.
             guard let order, optimizer.collation.isBinary, begins(order, with: group.paths) else { return }
             plan.scan?.wantsLast = true
         case .top(let keys):
