@@ -161,3 +161,16 @@ def test_a_plan_that_finds_its_matches_late_is_replaced(events, sort):
         pages.append([each["_id"] for each in response["documents"]])
         page = response["next"]
     assert list(itertools.chain(*pages)) == [1, *range(5801, 5811, 2)]
+
+
+def test_pages_of_an_index_that_ends_in_id_follow_the_keys(db, name):
+    """A string that begins with U+0000 sorts above the integers in the index, and below them as a key."""
+    keys = ["\0a", 1, 2, 3, "z"]
+    db.batch(name, documents=[{"_id": key, "a": 1} for key in keys])
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": ["a", "_id"], "name": "a"})
+    for size in (1, 2, 4):
+        found, page = [], True
+        while page:
+            response = db.call(wire.QUERY, {"collection": name, "filters": {"a": 1}, "hint": "a", "limit": size, "page": page})
+            found, page = found + [each["_id"] for each in response["documents"]], response.get("next")
+        assert found == keys, size

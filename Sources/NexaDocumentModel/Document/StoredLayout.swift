@@ -10,7 +10,8 @@ import NexaWire
 package struct StoredLayout {
     static var timestampFieldByteCount: Int { 12 + 1 + TimestampFormatter.byteCount }
 
-    /// The smallest stored value: its flags, a map's header, an `_id` of one byte and the timestamps.
+    /// The smallest stored value: its flags, a map's header, an `_id` of one byte and the
+    /// timestamps.
     package static var valueByteCountMin: Int { 1 + 1 + 4 + 1 + 2 * timestampFieldByteCount }
 
     /// A walk that stands before the first of the user's entries.

@@ -101,8 +101,8 @@ extension DocumentError {
 }
 
 extension CompiledFilter {
-    /// Derives the `ExpressionBounds` for the next scan, which `bounds()` then includes. Returns the
-    /// filter with the key range that they imply.
+    /// Derives the `ExpressionBounds` for the next scan, which `bounds()` then includes. Returns
+    /// the filter with the key range that they imply.
     package func derivingBounds(ofConstants: Bool, ofParameters: Bool) throws(DocumentError) -> CompiledFilter {
         guard let expressions else { return self }
         var derivation = BoundsDerivation(usesConstants: ofConstants, usesParameters: ofParameters)

@@ -14,7 +14,8 @@ extension Exchange {
     /// POST /collections/{c}/query
     func query(_ target: Target) async throws(Problem) -> Answer { try await answer(try await description(), target) }
 
-    /// POST /collections/{c}/explain: the costs of the first page of a query, of a pipeline or of a search.
+    /// POST /collections/{c}/explain: the costs of the first page of a query, of a pipeline or of a
+    /// search.
     func explain(_ target: Target) async throws(Problem) -> Answer {
         let map = try await optionalMap() ?? RequestMap()
         if map.value("pipeline") != nil {

@@ -127,7 +127,7 @@ struct EntryStream {
     /// Gives a `TieScan` its turn; false if it is that of the index.
     private mutating func readTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) -> Bool {
         guard let lastEntry else { return false }
-        if mayScanTies, top.cutoff != nil, batchCountMax > min(4 * top.count, IndexBatch.countMax - 1) {
+        if mayScanTies, top.cutoff != nil, batchCountMax > min(2 * top.count, IndexBatch.countMax - 1) {
             mayScanTies = false
             ties = try lastEntry.values.span.withUnsafeBytes { values throws(DocumentError) in
                 try TieScan(runs[0], top, lastValues: values, data)

@@ -23,9 +23,15 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     private var neighbours = NeighbourDocuments()
     private var scattered = MultiGet()
     private var document: StoredValue?
+    /// The current entry was found to be a duplicate, which may have taken a whole step.
+    private var isRepeated = false
     /// The entries of batches that the scan has reached.
     private var reachedCount = 0
     private var workByteCount = 0
+
+    /// The matches of exact runs are only counted, in `certainCount`.
+    var countsExactRuns = false
+    var certainCount = 0
 
     var runs: [IndexRun] { entries.runs }
     /// Index entries that were examined.
@@ -57,7 +63,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     func stand() throws(DocumentError) -> IndexScan? {
         if isAtEnd { return nil }
         // After a pause the document has to be fetched again, and the prepared ones begin with it.
-        if document == nil {
+        if document == nil, !isRepeated {
             preparedCount = 0
             try load()
         }
@@ -77,7 +83,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// Fetches the document of the next entry. It may only move on without finding one, so that the
     /// budget of a step also holds where nothing is found.
     private func load() throws(DocumentError) {
-        document = nil
+        (document, isRepeated) = (nil, false)
         if batch.isEmpty { try fill() }
         if batch.isEmpty { return }
         reachedCount += 1
@@ -91,7 +97,9 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         else {
             return
         }
-        if try deduplicator.isRepeated(view.bytes, at: batch, entries.runs(through: batch)) { document = nil }
+        if try deduplicator.isRepeated(view.bytes, at: batch, entries.runs(through: batch)) {
+            (document, isRepeated) = (nil, true)
+        }
         workByteCount += exchange(&deduplicator.workByteCount, with: 0)
     }
 
@@ -136,6 +144,11 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         if isAtEnd { return batch.removeAll() }
         let before = entries.unreturnedCount
         try entries.fill(&batch)
+        if countsExactRuns, !batch.isEmpty, entries.runs(through: batch).last!.path.bounds.isExact {
+            let count = batch.count - entries.doubtfulCount
+            batch.pass(count)
+            (certainCount, reachedCount) = (certainCount + count, reachedCount + count)
+        }
         workByteCount += batch.isEmpty ? 32 << 10 : 1024 * max(0, entries.unreturnedCount - before)
     }
 
@@ -164,6 +177,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
                 try load()
                 if document.take() != nil { count += 1 }
                 batch.pass()
+                isRepeated = false
             } else if !entries.isAtEnd, let passedCount = try entries.pass(countMax: min(countMax - count, 512)) {
                 (count, reachedCount) = (count + passedCount, reachedCount + passedCount)
                 workByteCount += 32 << 10

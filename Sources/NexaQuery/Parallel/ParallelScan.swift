@@ -7,9 +7,10 @@ import NexaStorage
 ///     request's thread ─► │ scans │ replays │ scans │ replays │ open │ open │ claimed │ ◄─ helpers
 ///
 /// Helpers only do what needs no state: read, filter, evaluate expressions. The request's thread
-/// replays their records in scan order, so every sum, sort and limit gets the same input in the same
-/// order as on one thread. It also scans whatever a helper has left, for lack of time or memory or
-/// because of an error: errors are therefore those of one thread, and it never waits for a helper.
+/// replays their records in scan order, so every sum, sort and limit gets the same input in the
+/// same order as on one thread. It also scans whatever a helper has left, for lack of time or
+/// memory or because of an error: errors are therefore those of one thread, and it never waits for
+/// a helper.
 ///
 /// Confined to one thread at a time.
 package final class ParallelScan {

@@ -9,6 +9,9 @@ enum CostModel {
 
     /// The cost if the estimate of what the scan reads is right, wherever the matches lie in it.
     static func worstCost(_ candidate: PlanCandidate, matchCount: Int, _ requirements: PlanRequirements) -> Double {
+        if candidate.skipsGroups, !candidate.isExact {
+            return Double(candidate.estimate!.unskippedCount) * (entryCost + fetchCost)
+        }
         var share = 1.0
         if candidate.isDense, let count = requirements.count {
             share = Double(count) / Double(max(1, candidate.estimate!.documentCount))
@@ -19,6 +22,14 @@ enum CostModel {
     /// The cost if `matchCount` matches are spread evenly over the scan.
     static func expectedCost(_ candidate: PlanCandidate, matchCount: Int, _ requirements: PlanRequirements) -> Double {
         let worst = worstCost(candidate, matchCount: matchCount, requirements)
+        if candidate.skipsGroups, !candidate.isExact {
+            // Each group is read up to its first match.
+            let estimate = candidate.estimate!
+            let readCount =
+                Double(estimate.documentCount) * max(0, Double(estimate.unskippedCount) / Double(max(1, matchCount)) - 1)
+            return min(
+                worst, cost(candidate, share: 1, matchCount: matchCount, requirements) + readCount * (entryCost + fetchCost))
+        }
         // Values often grow with the keys or with each other, so without an order a bounded index
         // is the safer way to the first matches.
         guard candidate.isPipelined, !candidate.isDense, let count = requirements.count,
@@ -42,6 +53,9 @@ enum CostModel {
         if candidate.sortsEntries { documentCount = min(documentCount, Double(requirements.count!)) }
         if candidate.isExact, candidate.isOrdered || candidate.sortsEntries {
             documentCount = max(0, documentCount - Double(requirements.unreadCount))
+        }
+        if !candidate.isExact, requirements.unreadCount == .max {
+            documentCount -= Double(min(estimate.certainCount, estimate.documentCount))
         }
         // Documents that follow each other are fetched together.
         let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : fetchCost

@@ -10,6 +10,7 @@ import NexaDocuments
 struct IndexBounds: Equatable, Sendable {
     /// The most intervals that several fields are expanded to. Further fields are residual.
     static let intervalCountMax = 1_000
+    private static let intervalByteCountMax = 1 << 20
 
     /// Of encoded entries, in the order of the index; none touches another.
     private(set) var intervals = [ValueRange(value: [])]
@@ -103,8 +104,15 @@ struct IndexBounds: Equatable, Sendable {
 
     /// Adds the next field to the intervals; false if the fields before it have no single values.
     private mutating func extend(_ field: Int, by ranges: [ValueRange]) -> Bool {
-        guard pointCount == field, field == 0 || ranges.count == 1 || intervals.count * ranges.count <= Self.intervalCountMax
-        else { return false }
+        guard pointCount == field else { return false }
+        if field > 0, intervals.count > 1 || ranges.count > 1 {
+            func byteCount(_ ranges: [ValueRange]) -> Int {
+                ranges.reduce(0) { $0 + 48 + $1.lower.bytes.count + $1.upper.bytes.count }
+            }
+            guard ranges.count == 1 || intervals.count * ranges.count <= Self.intervalCountMax,
+                byteCount(intervals) * ranges.count + byteCount(ranges) * intervals.count <= Self.intervalByteCountMax
+            else { return false }
+        }
         intervals = field == 0 ? ranges : intervals.flatMap { interval in ranges.map { $0.behind(interval.lower.bytes) } }
         boundCount = field + 1
         if ranges.allSatisfy(\.isPoint) { pointCount = boundCount }

@@ -129,7 +129,7 @@ extension ScanBuilder {
             if facts.contains(.isThere) { indexes.append(PlannedIndex(index, facts)) } else { isDropped = true }
         }
         if hint == nil, PlannedIndex.primary.isBounded(by: filter) { indexes.append(.primary) }
-        var planner = Planner(statistics, requirements, keyRange)
+        var planner = Planner(statistics, requirements, keyRange, context)
         let isForced = hint != nil && !isDropped
         if let choice = try planner.choose(filter, among: indexes, isForced: isForced, weighsAll: weighsAll) { return choice }
         let hint = hint ?? ""

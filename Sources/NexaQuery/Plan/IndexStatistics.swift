@@ -3,6 +3,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import NexaWire
 
 /// Answers the planner's questions about the data at one snapshot. There are no stored statistics:
 /// sizes come from the engine's tables and memtables, and from reading a few entries (index dives).
@@ -34,11 +35,21 @@ struct IndexStatistics {
         for prefix in prefixes {
             let keys = KeyInterval(
                 (index.keys[field].isDescending ? arrays.inverted : arrays).behind(prefix.lower.bytes), in: stored)
-            let entries = reader.makeIterator(lowerBound: keys.lower, upperBound: keys.upper, at: snapshot.lsn)
-            do { try entries.seekToFirst() } catch { throw DocumentError(error) }
-            if entries.isValid { return true }
+            if try hasEntries(in: keys) { return true }
         }
         return false
+    }
+
+    /// Whether an id is a string whose key sorts below the integers, unlike its value.
+    func hasLowStringIDs() throws(DocumentError) -> Bool {
+        let keys = KeyInterval(prefix: collection.keySpace.lower, KeyRange(upper: DocumentKey.integerBounds.lower))
+        return try hasEntries(in: keys)
+    }
+
+    private func hasEntries(in keys: KeyInterval) throws(DocumentError) -> Bool {
+        let entries = reader.makeIterator(lowerBound: keys.lower, upperBound: keys.upper, at: snapshot.lsn)
+        do { try entries.seekToFirst() } catch { throw DocumentError(error) }
+        return entries.isValid
     }
 
     /// Reads up to about `diveCountMax` entries where that improves the estimate. Without dives,
@@ -49,7 +60,7 @@ struct IndexStatistics {
         if run.isLookup || total == 0 { return ScanEstimate(entryCount: total, documentCount: total, seekCount: total) }
         let sampleCount = min(total, Self.sampleCountMax)
         let isSparse = !run.isDense || path.groupFieldCount > 0
-        var sum = ScanEstimate()
+        var (sum, unskippedCount) = (ScanEstimate(), 0)
         do throws(StorageError) {
             // A dive is no part of the result, so it must not make a transaction conflict.
             let source =
@@ -62,16 +73,19 @@ struct IndexStatistics {
             for place in 0..<sampleCount {
                 let interval = run.intervals[place * total / sampleCount]
                 let count = try count(interval)
+                unskippedCount += count
                 if let source, isSparse || count <= Self.doubtfulCountMax {
-                    let countMax = max(16, diveCountMax / sampleCount)
+                    let countMax = max(16, diveCountMax / (path.groupFieldCount > 0 ? 4 : 1) / sampleCount)
                     sum = try sum + dive(run.restricted(to: interval), estimate: count, countMax: countMax, source)
                 } else {
                     sum = sum + ScanEstimate(entryCount: count, documentCount: count, seekCount: 1)
                 }
             }
         } catch { throw DocumentError(error) }
+        sum.unskippedCount = unskippedCount
         sum = sum.scaled(by: Double(total) / Double(sampleCount))
-        // If the arrays lie in fields that are not bounded, the scan meets all entries of its documents.
+        // If the arrays lie in fields that are not bounded, the scan meets all entries of its
+        // documents.
         if path.index.isMultikey, !path.index.isSparse, path.index.filter == nil, path.bounds.residual.isEmpty,
             path.bounds.boundCount == 1, path.index.keys.count > 1, path.index.keys[0].path.segmentCount == 1,
             sum.documentCount > 128,

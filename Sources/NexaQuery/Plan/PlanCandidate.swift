@@ -43,16 +43,20 @@ struct ScanEstimate: Equatable, Sendable {
     var entryCount = 0
     var documentCount = 0
     var seekCount = 0
+    /// The documents within exact bounds, which a count need not fetch.
+    var certainCount = 0
+    /// The entries of a skip scan if no document matches, so that it skips nothing.
+    var unskippedCount = 0
 
-    static func + (left: Self, right: Self) -> Self {
+    static func + (left: Self, right: Self) -> Self { left.combined(with: right, +) }
+
+    func scaled(by factor: Double) -> Self { combined(with: self) { count, _ in Int(min(Double(count) * factor, 1e15)) } }
+
+    private func combined(with other: Self, _ combine: (Int, Int) -> Int) -> Self {
         Self(
-            entryCount: left.entryCount + right.entryCount, documentCount: left.documentCount + right.documentCount,
-            seekCount: left.seekCount + right.seekCount)
-    }
-
-    func scaled(by factor: Double) -> Self {
-        func scale(_ count: Int) -> Int { Int(min(Double(count) * factor, 1e15)) }
-        return Self(entryCount: scale(entryCount), documentCount: scale(documentCount), seekCount: scale(seekCount))
+            entryCount: combine(entryCount, other.entryCount), documentCount: combine(documentCount, other.documentCount),
+            seekCount: combine(seekCount, other.seekCount), certainCount: combine(certainCount, other.certainCount),
+            unskippedCount: combine(unskippedCount, other.unskippedCount))
     }
 }
 
@@ -83,6 +87,11 @@ struct PlanCandidate: Sendable {
     var isPipelined: Bool { isOrdered || presortedCount > 0 }
     /// What EXPLAIN shows as the estimate.
     var readCount: Int? { isCollectionScan ? estimate?.documentCount : estimate?.entryCount }
+
+    /// Whether a count takes the entries of the exact scans of a union without their documents.
+    func countsSomeEntries(_ requirements: PlanRequirements) -> Bool {
+        requirements.unreadCount == .max && !isExact && !isMerged && paths.contains(where: \.bounds.isExact)
+    }
 
     /// The leading fields of `order` by which all entries sort as their documents do.
     func heldCount(of order: MatchOrder) -> Int {

@@ -14,6 +14,8 @@ struct PlannedIndex: Sendable {
     /// Long values were cut, so entries may be out of order and cannot be split into fields.
     var hasCutValues = false
     var collation: Collation = .binary
+    /// Its field `_id`, if it has one, is in the order of the documents' keys.
+    var ordersIDsByKey = true
 
     static let primary = PlannedIndex()
 
@@ -45,7 +47,6 @@ struct FieldSet: Equatable, Sendable {
     init(count: Int = 0) { bits = UInt8(truncatingIfNeeded: (1 << count) - 1) }
 
     func contains(_ field: Int) -> Bool { Int(bits) >> field & 1 != 0 }
-    func isSuperset(of other: FieldSet) -> Bool { other.bits & ~bits == 0 }
     func union(count: Int) -> FieldSet {
         var set = FieldSet(count: count)
         set.bits |= bits

@@ -11,12 +11,12 @@ struct Planner {
         var rejected: [PlanCandidate] = []
     }
 
-    /// Of the conditions on one array, this many are compared.
-    private static let alternativeCountMax = 8
     /// The entries that a dive reads for one candidate.
     private static let diveCountMax = 256
     /// A plan below this cost is not worth improving by a scan without a bound on the first field.
-    private static let cheapCost = 1_000.0
+    private static let cheapCost = 10_000.0
+    /// Beyond this many ranges of values for all indexes, planning is too long for an event loop.
+    private static let shortRangeCountMax = 2_000
     /// Bounds the ranges of values that are intersected with the branches of all unions.
     private static let unionRangeCountMax = 200_000
 
@@ -25,9 +25,14 @@ struct Planner {
     private let keyRange: KeyRange
     private var indexes: [PlannedIndex] = []
     private var unionRangeCount = 0
+    /// Planning is not divided into steps, so these bound it: the scans that may still be derived
+    /// for branches of unions, and the entries that dives may still read.
+    private var branchScanBudget = 4_096
+    private var diveBudget = 8_192
+    private let context: WorkContext?
 
-    init(_ statistics: IndexStatistics, _ requirements: PlanRequirements, _ keyRange: KeyRange) {
-        (self.statistics, self.requirements, self.keyRange) = (statistics, requirements, keyRange)
+    init(_ statistics: IndexStatistics, _ requirements: PlanRequirements, _ keyRange: KeyRange, _ context: WorkContext? = nil) {
+        (self.statistics, self.requirements, self.keyRange, self.context) = (statistics, requirements, keyRange, context)
     }
 
     /// Nil if `isForced` and the indexes lack documents that may match.
@@ -39,10 +44,13 @@ struct Planner {
         throws(DocumentError) -> Choice?
     {
         self.indexes = indexes
+        let isLarge = filter.rangeCount * indexes.count > Self.shortRangeCountMax
+        if isLarge, !statistics.reader.mayBlock { throw .wouldBlock }
         var candidates: [PlanCandidate] = []
         var ideal: PlanCandidate?
         // The collection scan covers bounds on `_id` that form one range.
         for index in indexes where index.index != nil || keyRange.isUnbounded {
+            if isLarge { try context?.check() }
             candidates += try scans(of: index, filter).map { PlanCandidate([$0], requirements) }.filter {
                 isForced || isUseful($0)
             }
@@ -53,8 +61,9 @@ struct Planner {
             let isShort =
                 ideal.paths[0].bounds.isSingle(ideal.paths[0].index) || requirements.count ?? .max <= IndexBatch.countMax
             if isForced || (isShort && !weighsAll) { return Choice(chosen: ideal) }
+            let scan = try collectionScan()
             if isShort { ideal.estimate = try estimate(ideal, diveCountMax: 0) }
-            var choice = isShort ? Choice(chosen: ideal, rejected: [try collectionScan()]) : try weigh([collectionScan(), ideal])
+            var choice = isShort ? Choice(chosen: ideal, rejected: [scan]) : try weigh([scan, ideal])
             guard weighsAll else { return choice }
             for var other in candidates where other.paths[0].index.index !== ideal.paths[0].index.index {
                 other.estimate = try estimate(other, diveCountMax: 0)
@@ -65,13 +74,18 @@ struct Planner {
         candidates += try unions(filter.unions, in: filter)
         if isForced, candidates.count < 2 { return candidates.first.map { Choice(chosen: $0) } }
         if candidates.isEmpty { return Choice(chosen: PlanCandidate(requirements)) }
-        return try weigh(isForced ? candidates : [collectionScan()] + candidates)
+        if !isForced { candidates.insert(try collectionScan(), at: 0) }
+        return try weigh(candidates)
     }
 
     /// The scans of one index: for each way to bound it, as a whole and as a merge of its intervals
     /// if that provides more of the order, and a skip scan. None if it lacks documents that may
     /// match.
     func scans(of index: PlannedIndex, _ filter: FilterBounds, keyRange: KeyRange? = nil) throws(DocumentError) -> [IndexPath] {
+        var index = index
+        if requirements.order != nil, index.index != nil, index.keys.contains(where: \.path.isID) {
+            index.ordersIDsByKey = try !statistics.hasLowStringIDs()
+        }
         var paths: [IndexPath] = []
         var (alternative, alternativeCount) = (0, 1)
         while alternative < alternativeCount {
@@ -80,7 +94,7 @@ struct Planner {
                 try statistics.hasArrays(index, field: field, after: prefixes)
             }
             guard let bounds else { return paths }
-            (alternative, alternativeCount) = (alternative + 1, min(bounds.alternativeCount, Self.alternativeCountMax))
+            (alternative, alternativeCount) = (alternative + 1, bounds.alternativeCount)
             let path = IndexPath(index: index, bounds: bounds, keyRange: keyRange ?? self.keyRange)
             paths.append(path.ordered(requirements, isSplit: false))
             if requirements.order != nil, !paths[paths.count - 1].order.isTotal, bounds.pointCount > 0,
@@ -107,8 +121,9 @@ struct Planner {
     /// the matches, in the requested order.
     private func isIdeal(_ candidate: PlanCandidate) -> Bool {
         let path = candidate.paths[0]
-        return path.bounds.isSingle(path.index)
-            || (candidate.isDense && !candidate.isMerged && !candidate.mayRepeat && requirements.firstOf.isEmpty)
+        if path.bounds.isSingle(path.index) { return true }
+        let isShort = max(requirements.count ?? .max, candidate.runCount) <= IndexBatch.countMax
+        return candidate.isDense && requirements.firstOf.isEmpty && (isShort || !(candidate.isMerged || candidate.mayRepeat))
     }
 
     // MARK: Unions
@@ -133,10 +148,17 @@ struct Planner {
         var (narrowest, ordered): ([PlanCandidate], [PlanCandidate]) = ([], [])
         var empty: PlanCandidate?
         for branch in branches {
+            guard branchScanBudget > 0 else { return [] }
+            if branches.count > 16 { try context?.check() }
             var options = try options(for: branch, and: rest)
             if let found = options.first(where: { $0.paths.allSatisfy(\.bounds.intervals.isEmpty) }) {
                 empty = found
                 continue
+            }
+            if let ideal = options.first(where: {
+                $0.paths.count == 1 && isIdeal($0) && ($0.isOrdered || requirements.count == nil)
+            }) {
+                options = [ideal]
             }
             if options.count > 1 { try estimate(&options) }
             options.sort { $0.estimate?.documentCount ?? .max < $1.estimate?.documentCount ?? .max }
@@ -162,6 +184,7 @@ struct Planner {
         var options: [PlanCandidate] = []
         for index in indexes where index.isBounded(by: branch) {
             for path in try scans(of: index, filter, keyRange: range) where path.groupFieldCount == 0 {
+                branchScanBudget -= 1 + path.bounds.intervals.count / 64
                 var option = PlanCandidate([path], requirements)
                 // Fields that are constant in a branch are presorted too, since branches differ in
                 // them.
@@ -182,7 +205,7 @@ struct Planner {
         return scan
     }
 
-    private func weigh(_ unweighed: [PlanCandidate]) throws(DocumentError) -> Choice {
+    private mutating func weigh(_ unweighed: [PlanCandidate]) throws(DocumentError) -> Choice {
         var candidates = unweighed
         try estimate(&candidates)
         var best = CostModel.cheapest(candidates, requirements)!.position
@@ -201,7 +224,7 @@ struct Planner {
 
     /// Estimates roughly, and then by dives unless the only index has won. Skip scans over an
     /// unbounded first field come last, and are left out if a cheap plan is known.
-    private func estimate(_ candidates: inout [PlanCandidate]) throws(DocumentError) {
+    private mutating func estimate(_ candidates: inout [PlanCandidate]) throws(DocumentError) {
         func isSpeculative(_ candidate: PlanCandidate) -> Bool {
             (requirements.order == nil || !candidate.isPipelined)
                 && candidate.paths.contains { $0.bounds.boundCount == 0 && !$0.bounds.residual.isEmpty && $0.index.filter == nil }
@@ -223,7 +246,9 @@ struct Planner {
             for place in indexed where candidates[place].estimate == nil && isSpeculative(candidates[place]) == speculates {
                 // It is enough to learn that a candidate has more entries than the best one so far.
                 let countMax = min(Self.diveCountMax / 2, CostModel.matchCount(candidates)) * 2 + 16
-                candidates[place].estimate = try estimate(candidates[place], diveCountMax: countMax)
+                candidates[place].estimate = try estimate(candidates[place], diveCountMax: diveBudget > 0 ? countMax : 0)
+                let sampleCount = min(64, candidates[place].paths[0].bounds.intervals.count)
+                diveBudget -= 8 + min(candidates[place].estimate!.entryCount, max(countMax, 16 * sampleCount))
             }
         }
     }
@@ -231,7 +256,11 @@ struct Planner {
     private func estimate(_ candidate: PlanCandidate, diveCountMax: Int) throws(DocumentError) -> ScanEstimate {
         var sum = ScanEstimate()
         let countMax = diveCountMax == 0 ? 0 : max(16, diveCountMax / candidate.paths.count)
-        for path in candidate.paths { sum = try sum + statistics.estimate(path, diveCountMax: countMax) }
+        for path in candidate.paths {
+            var part = try statistics.estimate(path, diveCountMax: countMax)
+            if path.bounds.isExact { part.certainCount = part.documentCount }
+            sum = sum + part
+        }
         return sum
     }
 }

@@ -30,7 +30,8 @@ final class Replanning {
         let matchCount = CostModel.matchCount([chosen] + choice.rejected)
         func cost(_ candidate: PlanCandidate) -> Double { CostModel.worstCost(candidate, matchCount: matchCount, requirements) }
         // The matches of an index-only scan are not remembered.
-        guard chosen.estimate != nil, !chosen.isDense, !chosen.isExact || requirements.unreadCount == 0,
+        guard chosen.estimate != nil, !chosen.isDense,
+            requirements.unreadCount == 0 || !(chosen.isExact || chosen.countsSomeEntries(requirements)),
             let best = choice.rejected.filter({ !$0.isCollectionScan || !scans.statistics.snapshot.isValidated })
                 .min(by: { cost($0) < cost($1) })
         else { return nil }

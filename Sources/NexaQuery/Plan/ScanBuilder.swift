@@ -72,7 +72,9 @@ struct ScanBuilder {
         data.reader = reader
         let count = candidate.isPipelined ? requirements.count : nil
         let deduplicator = candidate.mayRepeat && !candidate.sortsEntries ? Deduplicator(context) : nil
-        return IndexScan(EntryStream(runs, data, merge: merge, deduplicator, top, count: count), data, count: count)
+        let scan = IndexScan(EntryStream(runs, data, merge: merge, deduplicator, top, count: count), data, count: count)
+        scan.countsExactRuns = top == nil && candidate.countsSomeEntries(requirements)
+        return scan
     }
 }
 

@@ -80,7 +80,7 @@ struct ScanOrder: Equatable, Sendable {
         skipConstants()
         if next == index.keys.count {
             isTotal = index.isUnique || accepts(backward: order.isKeyDescending)
-        } else if index.keys[next].path.isID, index.collation.isBinary, !index.hasCutValues {
+        } else if index.keys[next].path.isID, index.ordersIDsByKey, index.collation.isBinary, !index.hasCutValues {
             isTotal = accepts(backward: order.isKeyDescending != index.keys[next].isDescending)
         }
     }

@@ -52,7 +52,8 @@ final class CollectionScan: DocumentSource {
     var isExhausted: Bool { isAtEnd || iterator?.isValid == false }
 
     /// Parks the scan, and returns the keys of the engine that it has yet to read. Nil: there are
-    /// none. `start` is the upper bound of a backward scan; either way only the lower one is included.
+    /// none. `start` is the upper bound of a backward scan; either way only the lower one is
+    /// included.
     func remainingRange() -> (start: [UInt8], end: [UInt8])? {
         park()
         guard !isAtEnd, lower.lexicographicallyPrecedes(upper) else { return nil }

@@ -129,6 +129,7 @@ package struct MatchScan {
             return try scan.countKeys(into: &matchedCount, &clock, context) ? .done : .paused
         }
         guard isCountable, case .index(let scan) = source else {
+            defer { if let scan = indexScan { matchedCount += exchange(&scan.certainCount, with: 0) } }
             return try each(&clock, context, replaying: { _ in nil }, { _ in nil })
         }
         return try scan.pass(&matchedCount, countMax: .max, &clock, context) ? .done : .paused

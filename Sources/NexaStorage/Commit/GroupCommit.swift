@@ -252,8 +252,8 @@ final class GroupCommit: Sendable {
         } else if confined.pointee.unsyncedSince == nil {
             confined.pointee.unsyncedSince = now
         }
-        // An acknowledged write must be visible to all readers. Only a large or preempted batch takes
-        // longer to apply than its group takes to sync.
+        // An acknowledged write must be visible to all readers. Only a large or preempted batch
+        // takes longer to apply than its group takes to sync.
         _ = pipeline.ring.wait(for: last, until: .max)
         positions.noteAcknowledged(last)
     }

@@ -40,8 +40,8 @@ extension Engine {
         }
     }
 
-    /// The same for a backward scan: the start of a piece that ends at `upper`. It is below `upper`,
-    /// and `lower` for the last piece.
+    /// The same for a backward scan: the start of a piece that ends at `upper`. It is below
+    /// `upper`, and `lower` for the last piece.
     package func splitKey(below upper: [UInt8], downTo lower: [UInt8], blockCount: Int) -> [UInt8] {
         let view = views.load().view
         defer { withExtendedLifetime(view) {} }

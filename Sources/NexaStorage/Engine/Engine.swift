@@ -147,8 +147,8 @@ package final class Engine: Sendable {
     /// 0 (idle) ... 1 (writers are about to stand still).
     package var pressure: Double { pressureGauge.value }
 
-    /// Waits until every batch up to `lsn` is in the memtable. Throws `overloaded` at `deadline`, in
-    /// `MonotonicClock`.
+    /// Waits until every batch up to `lsn` is in the memtable. Throws `overloaded` at `deadline`,
+    /// in `MonotonicClock`.
     package func waitUntilApplied(_ lsn: LSN, deadline: UInt64) throws(StorageError) {
         if pipeline.ring.wait(for: lsn, until: deadline) { return }
         throw .overloaded(reason: "the writes up to LSN \(lsn) were not applied in time (applied: \(appliedLSN))")

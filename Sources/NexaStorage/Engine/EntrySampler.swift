@@ -1,13 +1,13 @@
 // Uniform random access to a key range, by acceptance/rejection sampling (Olken and Rotem, "Random
 // Sampling from B+ Trees", 1989), applied to all runs of the LSM tree at once.
 //
-// Each memtable leaf and each table block has as many slots as it can have entries, and a draw picks
-// one of all slots. It is rejected unless the slot holds the version of a key that the snapshot sees.
-// Every visible key is in exactly one slot, so all are equally likely, whatever their distribution,
-// the sizes of their values and their numbers of versions.
+// Each memtable leaf and each table block has as many slots as it can have entries, and a draw
+// picks one of all slots. It is rejected unless the slot holds the version of a key that the
+// snapshot sees. Every visible key is in exactly one slot, so all are equally likely, whatever
+// their distribution, the sizes of their values and their numbers of versions.
 //
-// The exception: a leaf that a concurrent insert splits loses half of its entries to a new one, which
-// only the next sampler knows.
+// The exception: a leaf that a concurrent insert splits loses half of its entries to a new one,
+// which only the next sampler knows.
 
 import CSupport
 import NexaSystem
@@ -36,8 +36,8 @@ package final class EntrySampler {
     private var seed = UInt64.random(in: 0 ... .max)
     private var drawnKey = ByteBuffer()
 
-    /// Samples `lower..<upper` at `lsn`, which a snapshot must pin. No value in the range is shorter
-    /// than `valueByteCountMin`. Opens the tables of the range, but reads no data block.
+    /// Samples `lower..<upper` at `lsn`, which a snapshot must pin. No value in the range is
+    /// shorter than `valueByteCountMin`. Opens the tables of the range, but reads no data block.
     package init(_ engine: Engine, from lower: [UInt8], below upper: [UInt8], at lsn: LSN, valueByteCountMin: Int)
         throws(StorageError)
     {
@@ -66,8 +66,8 @@ package final class EntrySampler {
     }
 
     /// An upper bound of the puts of the range in one block. A block ends with the entry that fills
-    /// it to the configured size, or to the larger one of a node that is short of memory. A table does
-    /// not record which, but all its blocks except the last have reached that size.
+    /// it to the configured size, or to the larger one of a node that is short of memory. A table
+    /// does not record which, but all its blocks except the last have reached that size.
     private static func putCountMax(_ table: TableInfo, blockCount: Int, blockByteCount: Int, _ valueByteCountMin: Int) -> Int {
         let (entryCount, large) = (Int(table.entryCount), blockByteCount * TableOptions.scarceFactor)
         // An entry's header takes 4 to 20 bytes, with its share of the restarts; a block's tail 40.
@@ -79,8 +79,8 @@ package final class EntrySampler {
     /// Divided by the number of visible keys, this is the expected number of draws for one of them.
     package var slotCount: Int { parts.last?.slots.upperBound ?? 0 }
 
-    /// One trial, which reads one block at most before it looks the key up. Nil: rejected. The result
-    /// is valid until the next call.
+    /// One trial, which reads one block at most before it looks the key up. Nil: rejected. The
+    /// result is valid until the next call.
     package func draw() throws(StorageError) -> (key: UnsafeRawBufferPointer, value: StoredValue)? {
         guard slotCount > 0 else { return nil }
         seed &+= 1
@@ -91,7 +91,8 @@ package final class EntrySampler {
         case .leaves(let table, let leaves):
             guard let entry = table.entry(inLeaf: leaves[page], slot: slot), isCandidate(entry) else { return nil }
             let key = UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
-            // Compares addresses, because a batch that writes a key twice leaves two entries with one LSN.
+            // Compares addresses, because a batch that writes a key twice leaves two entries with
+            // one LSN.
             guard let value = try reader.get(key, at: lsn), value.bytes.baseAddress == UnsafeRawPointer(entry.value)
             else { return nil }
             return (key, value)

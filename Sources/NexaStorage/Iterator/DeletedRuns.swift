@@ -10,7 +10,8 @@ struct DeletedRuns: ~Copyable {
         /// In entries.
         var cost = 0
         var keyCount = 0
-        /// The `keyCount` at which the empty ranges are asked next, and the distance to the time after that.
+        /// The `keyCount` at which the empty ranges are asked next, and the distance to the time
+        /// after that.
         fileprivate var nextLookUp = 2
         fileprivate var lookUpDistance = 1
     }

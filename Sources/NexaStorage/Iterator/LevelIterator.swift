@@ -3,8 +3,9 @@ import NexaSystem
 import NexaTable
 import Synchronization
 
-/// Walks tables that do not overlap, given in key order, as one run; a single table is a run of one. Holds one block at a time,
-/// and in reverse also the one that it has just left, unless that is large.
+/// Walks tables that do not overlap, given in key order, as one run; a single table is a run of
+/// one. Holds one block at a time, and in reverse also the one that it has just left, unless that
+/// is large.
 ///
 /// Within a block a step is one C call that writes the entry in place; the cache is needed only at the end of a block.
 package final class LevelIterator: InternalIterator {

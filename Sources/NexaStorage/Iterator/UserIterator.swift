@@ -19,7 +19,8 @@ package final class UserIterator {
     private let tombstones: VisibleTombstones?
     private let lowerBound: [UInt8]?
     private let upperBound: [UInt8]?
-    /// Copies of the bounds that are read without reference counting; the lower one only in reverse.
+    /// Copies of the bounds that are read without reference counting; the lower one only in
+    /// reverse.
     private var lowerBytes = ByteBuffer()
     private var upperBytes = ByteBuffer()
     /// The iterator is at an entry.

@@ -4,7 +4,8 @@ import NexaTestKit
 import Testing
 
 @Suite struct EntrySamplerTests {
-    /// Keys are dense at one end and sparse at the other; the first ones have large values and many versions.
+    /// Keys are dense at one end and sparse at the other; the first ones have large values and many
+    /// versions.
     @Test func everyKeyOfTheSnapshotIsEquallyLikely() throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         var random = SeededGenerator(seed: 1)
@@ -45,7 +46,8 @@ import Testing
             remaining -= 1
         }
         #expect(remaining == 0 && counts.count > 150)
-        // Pearson's test. By Laurent and Massart's bound, chance exceeds this limit less than once in e^25 runs.
+        // Pearson's test. By Laurent and Massart's bound, chance exceeds this limit less than once
+        // in e^25 runs.
         let statistic = counts.values.reduce(0.0) { $0 + Double(($1 - countPerKey) * ($1 - countPerKey)) } / Double(countPerKey)
         let degrees = Double(counts.count - 1)
         #expect(statistic < degrees + 2 * (25 * degrees).squareRoot() + 2 * 25)

@@ -98,7 +98,8 @@ import Testing
         #expect(outcomes == [true, false])
     }
 
-    /// Some taken keys are put back, behind the head of the queue. An older view still sees its own state.
+    /// Some taken keys are put back, behind the head of the queue. An older view still sees its own
+    /// state.
     @Test(arguments: [false, true]) func drainingAQueueSkipsFewDeletesAndKeepsTheReadSetSmall(isReverse: Bool) throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         var random = SeededGenerator(seed: 5)

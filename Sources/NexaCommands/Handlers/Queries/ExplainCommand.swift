@@ -1,4 +1,5 @@
-/// EXPLAIN: runs a QUERY or an AGGREGATE to completion and returns its plan and cost instead of its documents.
+/// EXPLAIN: runs a QUERY or an AGGREGATE to completion and returns its plan and cost instead of its
+/// documents.
 
 import NexaAggregation
 import NexaDocumentModel

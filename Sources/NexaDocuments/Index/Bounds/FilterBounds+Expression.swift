@@ -23,7 +23,8 @@ extension FilterBounds {
 }
 
 extension ValueRange {
-    /// Clears `isExact` if a bound is too long for an index, so that the range has other values too.
+    /// Clears `isExact` if a bound is too long for an index, so that the range has other values
+    /// too.
     fileprivate init(_ interval: ValueInterval, _ collation: Collation, isExact: inout Bool) {
         let lower = interval.lower?.value.withUnsafeBytes { EncodedValue($0, collation) }
         if lower?.isCut == true { isExact = false }

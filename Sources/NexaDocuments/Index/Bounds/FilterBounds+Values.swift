@@ -7,17 +7,20 @@ package enum Multiplicity: Sendable {
 }
 
 extension FilterBounds {
+    /// The most sets that `values(at:_:)` returns.
+    private static let alternativeCountMax = 8
+
     /// Sets of which each contains a value that every match has at `path`, the narrowest first;
     /// none if the path is unbounded.
     ///
     /// Conditions on a single value are intersected. Those on an array are alternatives, since each
     /// may be met by another element. A disjunction contributes the union of its branches' sets.
     package func values(at path: [UInt8], _ multiplicity: Multiplicity) -> [ValueRanges] {
-        var common: ValueRanges?
+        var required: [ValueRanges] = []
         var alternatives: [(element: Int, values: ValueRanges)] = []
         func add(_ values: ValueRanges, isUniversal: Bool, element: Int) {
             if isUniversal || multiplicity == .one {
-                common = common?.intersection(values) ?? values
+                required.append(values)
             } else if multiplicity == .onePerElement, element != 0, alternatives.last?.element == element {
                 alternatives.append((element, alternatives.removeLast().values.intersection(values)))
             } else {
@@ -33,8 +36,10 @@ extension FilterBounds {
                 add(ValueRanges(union: branches.flatMap(\.ranges)), isUniversal: false, element: 0)
             }
         }
+        let common = ValueRanges(intersecting: required[...])
         if alternatives.isEmpty { return common.map { [$0] } ?? [] }
-        return alternatives.map { common?.intersection($0.values) ?? $0.values }.sorted { $0.width < $1.width }
+        return alternatives.map { ($0.values.width, $0.values) }.sorted { $0.0 < $1.0 }.prefix(Self.alternativeCountMax)
+            .map { common?.intersection($0.1) ?? $0.1 }
     }
 
     /// Whether the bounds at `path` depend on its multiplicity.
@@ -69,6 +74,13 @@ extension FilterBounds {
 }
 
 extension ValueRanges {
+    /// Nil for no sets. Halving takes O(n log n) for n ranges in all.
+    fileprivate init?(intersecting sets: ArraySlice<ValueRanges>) {
+        guard let first = sets.first else { return nil }
+        let middle = sets.startIndex + sets.count / 2
+        self = sets.count == 1 ? first : Self(intersecting: sets[..<middle])!.intersection(Self(intersecting: sets[middle...])!)
+    }
+
     /// How little the set restricts: 0 for single values, then by the number of open ends.
     fileprivate var width: Int {
         guard let first = ranges.first, let last = ranges.last, !ranges.allSatisfy(\.isPoint) else { return 0 }
