@@ -16,6 +16,10 @@
  * @property {string} [sort]
  * @property {number} [estimate]
  * @property {Plan[]} [rejected]
+ * @property {Plan} [replaced]
+ * @property {boolean} [merge]
+ * @property {number} [distinct_fields]
+ * @property {unknown} [skip_to]
  * @property {number} [terms]
  * @property {number} [postings]
  * @property {number} [clusters]
@@ -83,6 +87,15 @@ export function accessTitle(plan) {
   return ACCESS_TITLES[plan.access] ?? plan.access;
 }
 
+/** @param {Plan} plan */
+function accessNote(plan) {
+  if (plan.replaced) return `Replaced a slow plan: ${plan.replaced.index ?? accessTitle(plan.replaced).toLowerCase()}`;
+  if (plan.sort === "entries") return "Sorts the entries before fetching";
+  if (plan.merge) return "Merges its scans in the order of the sort";
+  if (plan.distinct_fields) return "Skips to the next value after each match";
+  return plan.sort === "index" || plan.sort === "key" ? "Already in the order of the sort" : ACCESS_NOTES[plan.access];
+}
+
 /**
  * The server writes the exclusive start "a" as the inclusive start "a\0", and the inclusive end
  * likewise.
@@ -112,8 +125,8 @@ function accessFlow(plan, counters) {
   const stage = {
     title: accessTitle(plan),
     index: plan.index,
-    note: ACCESS_NOTES[plan.access],
-    values: plan.access === "key range" ? [keyRange(plan)] : plan.bounds,
+    note: accessNote(plan),
+    values: plan.access === "key range" ? [keyRange(plan)] : plan.bounds?.concat(plan.skip_to ?? []),
     counts: [
       ["Estimate", plan.estimate], ["Keys", plan.keys], ["Terms", plan.terms], ["Postings", plan.postings],
       ["Postings scored", counters.postings_scored],
@@ -155,8 +168,6 @@ function searchFlow(explanation) {
     stages.push({ title: "Rank", note: "By score", output: returned });
   } else if (plan.sort === "memory") {
     stages.push({ title: "Sort", note: "In memory", output: returned, tone: "warn" });
-  } else if (plan.sort !== "none") {
-    stages[0].note = "Already in the order of the sort";
   }
   return { branches, stages };
 }
@@ -168,10 +179,7 @@ function searchFlow(explanation) {
  */
 function scanFlow(explanation) {
   const { plan } = explanation;
-  if (plan.access === "search") return { branches: [], stages: [] };
-  const flow = accessFlow(plan, explanation);
-  if (plan.sort === "index" || plan.sort === "key") flow.stages[0].note = "Already in the order of the sort";
-  return flow;
+  return plan.access === "search" ? { branches: [], stages: [] } : accessFlow(plan, explanation);
 }
 
 /**
