@@ -35,7 +35,7 @@ struct MessageTableTests {
         26 LIST_INDEXES read pool @reading collection
         27 COUNT read loop collection filters @reading hint
         28 AGGREGATE read pool @reading collection pipeline stream batch_size hint
-        29 EXPLAIN read pool @reading collection filters projection sort limit skip page hint vector field metric
+        29 EXPLAIN read pool @reading collection filters projection sort limit skip page hint vector field metric pipeline
         2A MULTI_READ read loop collection keys @reading rev include_vector
         2B CANCEL login connection stream request_id
         2C STATUS login loop

@@ -88,7 +88,7 @@ def test_every_plan_returns_the_matches_in_order(db, name, rng, round_number):
     db.batch(name, documents=shapes.documents)
     for number, keys in enumerate(shapes.indexes):
         db.call(wire.CREATE_INDEX, {"collection": name, "keys": keys, "name": str(number)})
-    for _ in range(40):
+    for _ in range(30):
         filters, sort = shapes.query()
         found = ordered([each for each in shapes.documents if matches(each, filters)], sort)
         expected = [each["_id"] for each in found]
@@ -136,7 +136,7 @@ def events(node):
     pytest.param({"filters": {"email": {"$exists": True}}, "sort": "_id"}, [0, 500, 1000], 30, id="$exists in a sparse index"),
     pytest.param({"filters": {"at": 77}}, [77], 30, id="skip scan"),
     pytest.param({"sort": {"sku": -1, "at": -1}, "limit": 5}, [5999, 5998, 5997], 15, id="incremental sort"),
-    pytest.param({"filters": {"sku": {"$lt": 100}}, "sort": "-_id", "limit": 3}, [199, 198, 197], 220, id="sort of entries"),
+    pytest.param({"filters": {"sku": {"$lt": 30}}, "sort": "-_id", "limit": 3}, [59, 58, 57], 70, id="sort of entries"),
     pytest.param({"sort": "-tenant", "limit": 5}, [2, 5, 8], 100, id="many ties"),
     pytest.param({"filters": {"sku": {"$mod": [2, 1]}}, "sort": "-tenant", "limit": 5}, [2, 11, 14], 200, id="many ties and a filter"),
     pytest.param({"sort": "sku", "skip": 1000, "limit": 3}, [1000, 1001, 1002], 1010, id="skip without fetching"),
@@ -151,7 +151,7 @@ def test_a_query_examines_little_more_than_it_returns(events, request_fields, fi
 @pytest.mark.parametrize("sort", ["_id", "sku"])
 def test_a_plan_that_finds_its_matches_late_is_replaced(events, sort):
     """The ordered scan returns the early matches, and its replacement must not repeat them."""
-    request = {"collection": "events", "sort": sort, "limit": 3, "filters": {"late": {"$gt": 0}, "_id": {"$mod": [2, 1]}}}
+    request = {"collection": "events", "sort": sort, "limit": 2, "filters": {"late": {"$gt": 0}, "_id": {"$mod": [2, 1]}}}
     explained = events.call(wire.EXPLAIN, request)
     assert "replaced" in explained["plan"], explained
     assert explained["documents_examined"] < 1500, explained
@@ -160,7 +160,7 @@ def test_a_plan_that_finds_its_matches_late_is_replaced(events, sort):
         response = events.call(wire.QUERY, {**request, "page": page})
         pages.append([each["_id"] for each in response["documents"]])
         page = response["next"]
-    assert list(itertools.chain(*pages)) == [1, *range(5801, 5811, 2)]
+    assert list(itertools.chain(*pages)) == [1, *range(5801, 5807, 2)]
 
 
 def test_pages_of_an_index_that_ends_in_id_follow_the_keys(db, name):

@@ -48,7 +48,7 @@ enum CostModel {
         // Sorting, and grouping the matches that a skip scan would leave out.
         let stepCount =
             (candidate.isOrdered ? 0 : candidate.sortsEntries ? entryCost : 1) + (requirements.firstOf.isEmpty ? 0 : 1)
-        let later = stepCount * Double(min(matchCount, estimate.documentCount))
+        let later = stepCount * Double(max(1, min(matchCount, estimate.documentCount)))
         if candidate.isCollectionScan { return documentCount + later }
         if candidate.sortsEntries { documentCount = min(documentCount, Double(requirements.count!)) }
         if candidate.isExact, candidate.isOrdered || candidate.sortsEntries {
