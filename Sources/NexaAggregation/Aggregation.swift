@@ -75,7 +75,8 @@ package final class Aggregation {
         chain = StageChain(compiler.stages + [output])
         self.source = source
         let isCopied: Bool =
-            worker.context.parallelism != nil && worker.store.optimizations.contains(.parallelScan) && spec.pipeline.count <= ParallelScan.requestByteCountMax
+            worker.context.parallelism != nil && worker.store.optimizations.contains(.parallelScan)
+            && spec.pipeline.count <= ParallelScan.requestByteCountMax
         pipeline = isCopied && !spec.isExplained ? (Array(spec.pipeline), compiler.indexes, compiler.isHinted) : nil
         input = spec.input
         if let collection, input == nil {

@@ -49,7 +49,7 @@ enum CostModel {
         let stepCount =
             (candidate.isOrdered ? 0 : candidate.sortsEntries ? entryCost : 1) + (requirements.firstOf.isEmpty ? 0 : 1)
         let later = stepCount * Double(max(1, min(matchCount, estimate.documentCount)))
-        if candidate.isCollectionScan { return documentCount + later }
+        if candidate.isCollectionScan { return seekCost + documentCount + later }
         if candidate.sortsEntries { documentCount = min(documentCount, Double(requirements.count!)) }
         if candidate.isExact, candidate.isOrdered || candidate.sortsEntries {
             documentCount = max(0, documentCount - Double(requirements.unreadCount))
