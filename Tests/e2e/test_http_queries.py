@@ -42,8 +42,10 @@ def test_a_misspelled_field_is_refused(api, action, body, typed, meant):
 
 
 def test_a_pipeline_is_not_explained_as_a_query_without_a_filter(api, name):
-    status, problem = api("POST", f"/collections/{name}/explain", {"pipeline": [{"$match": {"n": 1}}]})
-    assert (status, problem["field"]) == (400, "pipeline")
+    assert api("POST", f"/collections/{name}/bulk", [{"n": 1}, {"n": 2}])[0] == 201
+    status, explained = api("POST", f"/collections/{name}/explain", {"pipeline": [{"$match": {"n": 1}}]})
+    assert (status, explained["documents_matched"]) == (200, 1)
+    assert api("POST", f"/collections/{name}/explain", {"pipeline": [], "filters": {"n": 1}})[0] == 400
 
 
 def test_explain_tells_what_a_page_costs(api, name):
