@@ -95,7 +95,7 @@ PLANS = {
     "scan": ('{"filter": {"age": 3}, "sort": {"bio": 1}, "limit": 7}', ["Collection scan", "Filter", "Sort", "Result"], "12,000"),
     "index": ('{"filter": {"n": 9007199254740993}}', ["Index scan", "Fetch", "Result"], '{"n": 9007199254740993}'),
     "union": (f'{{"filter": {{"$or": [{{"city": "{MARKUP}"}}, {{"n": 1}}]}}}}',
-              ["Index scan", "Index scan", "Index union", "Fetch", "Filter", "Result"], MARKUP),
+              ["Index scan", "Index scan", "Index union", "Fetch", "Result"], MARKUP),
     "keys": ('{"filter": {"_id": "p00001"}}', ["Key lookup", "Filter", "Result"], "Keys1"),
     "range": ('{"filter": {"_id": {"$gt": "p1", "$lte": "p2"}}}', ["Key range scan", "Filter", "Result"], '{"$gt": "p1", "$lte": "p2"}'),
     "exact": ('{"vector": [1, 0, 0, 1], "metric": "l2"}', ["Collection scan", "Exact search", "Result"], "has another metric"),
