@@ -1,3 +1,4 @@
+import CSupport
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
@@ -75,7 +76,7 @@ extension MatchScan {
         let mayUseIndex =
             request.hint.map { $0 != IndexDefinition.noIndexName && text == nil }
             ?? (!isKeyRead && store.optimizations.contains(.indexScan)
-                && (collection.hasKeptIndexes || (keyRange.isUnbounded && !filter.matchesEverything)))
+                && (collection.hasKeptIndexes || (keyRange.isUnbounded && filter.mayNameID)))
         if request.behind == nil, mayUseIndex {
             let bounds = bounds ?? filter.bounds(coversRegions: collection.hasKeptIndexes)
             cached = text == nil ? CachedPlans(scans, bounds, request) : nil
@@ -146,6 +147,18 @@ extension ScanBuilder {
         throw DocumentError(
             .badRequest, "The index '\(printable(hint, characterCountMax: 100))' that 'hint' names \(why)",
             details: [.init("field", "hint")])
+    }
+}
+
+extension CompiledFilter {
+    /// False if no condition is on `_id`. It costs less than deriving the bounds.
+    fileprivate var mayNameID: Bool {
+        expressions != nil
+            || (0..<Int(program.segment_count)).contains { place in
+                let segment = program.segments[place]
+                return UnsafeBufferPointer(start: program.pool + Int(segment.offset), count: Int(segment.len)).elementsEqual(
+                    "_id".utf8)
+            }
     }
 }
 
