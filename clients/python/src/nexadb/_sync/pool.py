@@ -7,6 +7,7 @@ cluster also has one daemon thread that polls the member list.
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import threading
 import time
@@ -139,8 +140,19 @@ class Pool:
                     self._spawn(self._look, server)
             if not mine:
                 pause = min(limit - now, max(0.005, self.topology.next_attempt(now)))
-                self._changed.wait(min(pause, PREFERENCE_SECONDS) if waits_for_better else pause)
+                self._wait(min(pause, PREFERENCE_SECONDS) if waits_for_better else pause)
         return None
+
+    def _wait(self, seconds: float) -> None:
+        """Returns or raises with the lock held, which `Condition.wait` does not if a signal handler
+        raises just after it has released the lock."""
+        try:
+            self._changed.wait(seconds)
+        except BaseException:
+            with contextlib.suppress(RuntimeError):
+                self._lock.release()
+            self._lock.acquire()
+            raise
 
     def _spawn(self, work: Callable[[Server], None], server: Server) -> None:
         try:
