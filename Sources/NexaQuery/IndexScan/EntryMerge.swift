@@ -26,7 +26,7 @@ final class EntryMerge {
     private let isTotal: Bool
     private let streams: [Stream]
     /// A binary min-heap of the streams that have a current entry.
-    private var heap: [Stream] = []
+    private var heap: ContiguousArray<Stream> = []
     /// Streams that need a batch before the next entry is known.
     private var pending: [Stream]
     /// The entries that the streams have rejected.
@@ -57,12 +57,11 @@ final class EntryMerge {
             batch.append(document: first.batch.documentKey, values: first.batch.values, run: first.position)
             first.batch.pass()
             if first.batch.isEmpty {
-                heap.swapAt(0, heap.count - 1)
-                pending.append(heap.removeLast())
+                pending.append(heap.popTop(isAbove: precedes)!)
             } else {
                 loadSortKey(first)
+                heap.siftDown(isAbove: precedes)
             }
-            siftDown()
         }
     }
 
@@ -80,27 +79,12 @@ final class EntryMerge {
         guard !stream.batch.isEmpty else { return }
         loadSortKey(stream)
         heap.append(stream)
-        var place = heap.count - 1
-        while place > 0, precedes(heap[place], heap[(place - 1) / 2]) {
-            heap.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
-        }
+        heap.siftLastUp(isAbove: precedes)
     }
 
     private func loadSortKey(_ stream: Stream) {
         stream.sortKey.removeAll(keepingCapacity: true)
         stream.cursor.run.appendSortKey(stream.batch.values, order, fields: 0..<fieldCount, to: &stream.sortKey)
-    }
-
-    private func siftDown() {
-        var place = 0
-        while 2 * place + 1 < heap.count {
-            var child = 2 * place + 1
-            if child + 1 < heap.count, precedes(heap[child + 1], heap[child]) { child += 1 }
-            guard precedes(heap[child], heap[place]) else { return }
-            heap.swapAt(place, child)
-            place = child
-        }
     }
 
     /// Of a document's entries in several runs, that of the first run comes first.
