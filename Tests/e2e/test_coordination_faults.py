@@ -70,6 +70,10 @@ def test_a_record_from_an_earlier_epoch_elects_nobody_alone(cluster, witness):
     wait_record(c, c[0], "n1 and n2 have everything")
     back_up(witness)
     c.switchover()
+    # Once n1 has a record of the new epoch on disk, it knows that epoch after a restart.
+    c.wait(c[1].takes_writes, "writes")
+    with c[1].wire(timeout=40) as link:
+        create(link, "before", "a", options={"w": 2})
     c[0].kill()
     write(c[1], "a")
     c[1].kill()
