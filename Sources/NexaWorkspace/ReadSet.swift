@@ -24,7 +24,9 @@ package final class ReadSet: Sendable {
     package init(byteCountMax: Int) { self.byteCountMax = byteCountMax }
 
     package var byteCount: Int { lock.withLock { usedByteCount } }
-    package var all: [KeyInterval] { lock.withLock { recent + earlier + scans.values } }
+    package var all: [KeyInterval] {
+        lock.withLock { earlier.isEmpty && scans.isEmpty ? recent : recent + earlier + scans.values }
+    }
 
     package func add(_ key: UnsafeRawBufferPointer) {
         lock.withLock {

@@ -19,6 +19,8 @@ package final class Transaction: @unchecked Sendable {
     private let lock: NexaLock = NexaLock()
     // Guarded by `lock`.
     private var used: [ObjectIdentifier: Collection] = [:]
+    /// One of `used`. Most statements name the same collection as the one before.
+    private var lastUsed: ObjectIdentifier?
     private var missingNames: Set<CollectionName> = []
     private var droppedName: CollectionName?
     /// Indexes that were not ready at the snapshot, and so have no entries in the workspace.
@@ -49,7 +51,10 @@ package final class Transaction: @unchecked Sendable {
     /// A collection that it has used and cannot read as of its snapshot: the name means another
     /// one now, or queries see other documents.
     package var invalidated: CollectionName? {
-        lock.withLock { droppedName ?? used.values.first { $0.versions.semantics > catalogVersion }.map(CollectionName.init) }
+        guard isCatalogChanged else { return lock.withLock { droppedName } }
+        return lock.withLock {
+            droppedName ?? used.values.first { $0.versions.semantics > catalogVersion }.map(CollectionName.init)
+        }
     }
 
     /// The collection whose change since BEGIN may have caused a statement's error. Statements use
@@ -60,7 +65,9 @@ package final class Transaction: @unchecked Sendable {
     }
 
     /// Whether its validator or an index has changed since BEGIN.
-    func isAltered(_ collection: Collection) -> Bool { collection.versions.definition > catalogVersion }
+    func isAltered(_ collection: Collection) -> Bool { isCatalogChanged && collection.versions.definition > catalogVersion }
+
+    private var isCatalogChanged: Bool { Collection.latestVersion > catalogVersion }
 
     /// For one statement, which does not see the transaction's later writes.
     package func makeSnapshot() -> Snapshot { Snapshot(workspace.view) }
@@ -68,7 +75,11 @@ package final class Transaction: @unchecked Sendable {
     /// Records the result of looking up a collection by name.
     package func note(_ collection: Collection?, named name: @autoclosure () -> CollectionName) {
         if let current = collection?.currentName, current.since > lsn { lock.withLock { droppedName = current.name } }
-        if let collection, lock.withLock({ used.updateValue(collection, forKey: ObjectIdentifier(collection)) != nil }) { return }
+        if let collection, case let id = ObjectIdentifier(collection),
+            lock.withLock({ exchange(&lastUsed, with: id) == id || used.updateValue(collection, forKey: id) != nil })
+        {
+            return
+        }
         let name: CollectionName = name()
         if let earlier = catalog.collection(database: name.database, name: name.collection), earlier.id != collection?.id {
             lock.withLock { droppedName = name }
