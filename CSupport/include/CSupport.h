@@ -10,6 +10,7 @@
 #include "nexa_collation.h"
 #include "nexa_filter.h"
 #include "nexa_hash.h"
+#include "nexa_index_entry.h"
 #include "nexa_key.h"
 #include "nexa_lz4.h"
 #include "nexa_msgpack.h"

@@ -61,6 +61,15 @@ size_t nexa_order_collate(const void *value, size_t len, bool descending, nexa_c
 bool nexa_index_values(
     const void *doc, size_t len, const void *path, const nexa_segment *segments, size_t count, nexa_value_visit visit, void *context);
 
+/* For each value of nexa_index_values in turn: whether it is an array with an array as an element,
+ * which was passed before it and lies behind it. `*last_array` begins as NULL. */
+static inline bool nexa_index_is_nested(const uint8_t *value, const uint8_t **last_array) {
+    if (value == NULL || ((*value & 0xf0) != 0x90 && *value != 0xdc && *value != 0xdd)) return false;
+    const bool is_nested = *last_array != NULL && *last_array > value;
+    *last_array = value;
+    return is_nested;
+}
+
 /* A field of an index. */
 typedef struct nexa_index_field {
     const uint8_t *path;
@@ -77,12 +86,15 @@ typedef struct nexa_index_keys_result {
     bool has_arrays;
     /* At least one field has a value. */
     bool is_present;
+    /* nexa_index_types of the fields in `typed`. */
+    uint64_t types;
 } nexa_index_keys_result;
 
 /* Writes the distinct keys of a document in an index, in no particular order: for each a native u16
  * with its length, then the encodings of the fields. A document is unusual if a value is cut, a field
- * has more than 32 values, two fields have several, the encodings exceed 3 KiB or `out` is full. */
-nexa_index_keys_result nexa_index_keys(
-    const void *doc, size_t len, const nexa_index_field *fields, size_t field_count, uint8_t *out, size_t capacity);
+ * has nested arrays or more than 32 values, two fields have several, the encodings exceed 3 KiB or
+ * `out` is full. */
+nexa_index_keys_result nexa_index_keys(const void *doc, size_t len, const nexa_index_field *fields, size_t field_count,
+    unsigned typed, uint8_t *out, size_t capacity);
 
 #endif

@@ -1,6 +1,7 @@
 /* The index keys of a document of the usual kind, in one call (see nexa_order.h). */
 #include <string.h>
 
+#include "nexa_index_entry.h"
 #include "nexa_order.h"
 
 enum { VALUE_COUNT_MAX = 32 };
@@ -12,6 +13,9 @@ typedef struct {
     /* The bounds of the distinct values of the current field. */
     size_t *bounds;
     size_t count;
+    /* The last value of the current field: an array follows its elements. */
+    const uint8_t *last;
+    const uint8_t *last_array;
     bool descending;
     nexa_collation collation;
     bool is_present;
@@ -21,6 +25,8 @@ typedef struct {
 static bool add_value(void *context, const void *value, size_t len) {
     encodings *const e = context;
     e->is_present |= value != NULL;
+    e->last = value;
+    if (nexa_index_is_nested(value, &e->last_array)) e->is_unusual = true;
     if (e->count == VALUE_COUNT_MAX || sizeof e->bytes - e->len < NEXA_ORDER_BYTES_MAX) return e->is_unusual = true;
     uint8_t *const added = e->bytes + e->len;
     /* A value that is cut is unusual, too. */
@@ -34,13 +40,14 @@ static bool add_value(void *context, const void *value, size_t len) {
     return e->is_unusual;
 }
 
-nexa_index_keys_result nexa_index_keys(
-    const void *doc, size_t len, const nexa_index_field *fields, size_t field_count, uint8_t *out, size_t capacity) {
+nexa_index_keys_result nexa_index_keys(const void *doc, size_t len, const nexa_index_field *fields, size_t field_count,
+    unsigned typed, uint8_t *out, size_t capacity) {
     const nexa_index_keys_result unusual = {0};
     nexa_index_keys_result result = {0};
     size_t bounds[2][VALUE_COUNT_MAX + 1], count = 1;
     /* The values in which the keys differ: those of the field that has several, or else an empty one. */
     const size_t none[2] = {0, 0}, *varying = none;
+    const uint8_t *values[NEXA_INDEX_FIELDS_MAX];
     encodings e;
     e.len = 0;
     e.is_present = e.is_unusual = false;
@@ -49,10 +56,12 @@ nexa_index_keys_result nexa_index_keys(
         e.bounds = bounds[varying != none];
         e.bounds[0] = e.len;
         e.count = 0;
+        e.last_array = NULL;
         e.descending = field->descending;
         e.collation = field->collation;
         result.has_arrays |= nexa_index_values(doc, len, field->path, field->segments, field->segment_count, add_value, &e);
         if (e.is_unusual || e.count == 0 || (e.count > 1 && varying != none)) return unusual;
+        if (i < NEXA_INDEX_FIELDS_MAX) values[i] = e.last;
         if (e.count > 1) {
             varying = e.bounds;
             count = e.count;
@@ -71,5 +80,6 @@ nexa_index_keys_result nexa_index_keys(
         result.len += sizeof key_len + key_len;
     }
     result.is_present = e.is_present;
+    result.types = nexa_index_types(values, typed);
     return result;
 }

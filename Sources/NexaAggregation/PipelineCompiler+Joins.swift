@@ -112,7 +112,9 @@ extension PipelineCompiler {
         let computed: ComputedFields = fields.computed.union(filter.computedFields)
         completeUnions()
         (number, expressions.stage, fields, unions) = (own, own, outer, outerUnions)
-        return (InnerScan(collection, filter, computing: computed, for: stages.first, source, work), stages)
+        let scan = InnerScan(collection, filter, computing: computed, for: stages.first, source, work)
+        scan.fields = joinedFields.take()
+        return (scan, stages)
     }
 
     /// The documents of a `$unionWith` need the computed fields that later stages read.

@@ -58,7 +58,7 @@ extension PipelineCompiler {
             if isExplained { explained += ExplainedStage.all(of: node, compiled) }
         }
         if isExplained { explainedPipelines.append(explained) }
-        if place == .request { scan = plan.scan }
+        if place == .request { scan = plan.scan } else if place == .join { joinedFields = plan.scan?.fields }
         return (filter, stages)
     }
 

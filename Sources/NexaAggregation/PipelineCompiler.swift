@@ -24,6 +24,8 @@ struct PipelineCompiler {
     var firstSort: SortStage? { stages.first as? SortStage }
     /// The leaf of the request's plan; nil after a search or `$geoNear`.
     var scan: Scan?
+    /// `Scan.fields` of the join's pipeline that was compiled last.
+    var joinedFields: [[UInt8]]?
     /// The request has a `hint`, which decides the order of its documents.
     var isHinted: Bool = false
     /// False for the stages of an update.

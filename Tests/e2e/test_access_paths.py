@@ -126,6 +126,7 @@ def events(node):
     pytest.param({"filters": {"$or": [{"_id": 5}, {"sku": 7}]}, "sort": "_id"}, [5, 14, 15], 10, id="$or with _id"),
     pytest.param({"filters": {"$or": [{"_id": {"$lt": 2}}, {"_id": {"$gt": 5998}}]}, "sort": "-_id"}, [5999, 1, 0], 10, id="$or on _id"),
     pytest.param({"filters": {"$or": [{"tenant": n % 3, "at": n} for n in range(300)]}, "sort": "_id"}, [0, 1, 2], 700, id="300 branches"),
+    pytest.param({"filters": {"$or": [{"tenant": 1, "at": {"$lt": 5}}, {"tenant": 1, "at": {"$gt": 5996}}]}, "sort": "at"}, [1, 4, 5998], 6, id="a common conjunct"),
     pytest.param({"filters": {"tenant": {"$in": [0, 1]}}, "sort": "-at", "limit": 10}, [5998, 5997, 5995], 30, id="merge of $in"),
     pytest.param({"filters": {"tags": {"$all": [0, 105]}}}, [5], 4, id="the narrowest condition on an array"),
     pytest.param({"filters": {"tags": 0, "at": {"$gte": 50, "$lt": 90}}, "sort": "-at", "limit": 5}, [89, 88, 87], 12, id="order in a multikey index"),

@@ -201,6 +201,8 @@ type Plan struct {
 	Sort string `nexadb:"sort"`
 	// Several index scans are merged in that order.
 	Merge bool `nexadb:"merge,omitempty"`
+	// The index has all fields that the query reads, so documents are not fetched.
+	Covered bool `nexadb:"covered,omitempty"`
 	// The leading fields of the sort whose order an index provides.
 	Presorted int64 `nexadb:"presorted,omitempty"`
 	// The bounds on later fields of the index.

@@ -13,6 +13,8 @@ final class InnerScan: RowSource {
     var computed: ComputedFields
     /// The most matches that the stages behind it use; nil: all.
     let neededCount: Int?
+    /// The only top-level fields that those stages read; nil: all.
+    var fields: [[UInt8]]?
     /// Of the current run.
     private(set) var examined = JoinCosts.Run()
     /// Some run has come to its end.
@@ -38,7 +40,7 @@ final class InnerScan: RowSource {
     func feed(to sink: Stage) throws(DocumentError) -> Flow {
         guard let collection, !isOver else { return .more }
         if scan == nil {
-            scan = try source.matches(collection, filter, sort: sort, count: neededCount, context: work.context)
+            scan = try source.matches(collection, filter, sort: sort, count: neededCount, fields: fields, context: work.context)
             if case .collection = scan!.plan.access { examined.isFullScan = true }
         }
         if scan!.reconsider() { sort?.follow(scan!) }

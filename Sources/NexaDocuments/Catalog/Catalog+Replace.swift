@@ -32,7 +32,7 @@ extension Catalog {
             for index in replaced.indexes where index.isKept {
                 Self.removeEntries(of: index, from: batch)
                 // Writers do not write a note again that the index knows of.
-                for note in [IndexNote.hasArrays, .hasCutValues] where index.hasNoted(note, in: engine.epoch) {
+                for note in IndexNote.facts where index.hasNoted(note, in: engine.epoch) {
                     note.put([], of: index, to: batch)
                 }
             }

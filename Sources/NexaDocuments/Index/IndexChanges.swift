@@ -4,7 +4,7 @@ import NexaTable
 import NexaWire
 
 /// Updates the indexes of a collection for a change of a document: removes the entries that only the old version has, and adds
-/// those that only the new one has. Entries that both have are not written.
+/// those that only the new one has. Entries that both have are written only if their types differ.
 final class IndexChanges {
     /// What `put` and `delete` do. All but the first are the passes of a coalesced batch.
     enum Pass {
@@ -96,7 +96,7 @@ final class IndexChanges {
         to batch: WriteBatch
     ) throws(DocumentError) {
         // The bytes of the batch move as it grows, so the document is named by its offset.
-        let place = value.baseAddress! - batch.bytes.baseAddress!
+        let (place, flags) = (value.baseAddress! - batch.bytes.baseAddress!, DocumentFlags(rawValue: value[0]))
         if pass != .writeChecked {
             try vectors.check(UnsafeRawBufferPointer(rebasing: value[1...]), replacing: replaced?.bytes, in: collection)
         }
@@ -106,16 +106,15 @@ final class IndexChanges {
                 try new.check(document, index)
                 continue
             }
-            try new.load(document, index)
+            try new.load(document, flags: flags, index)
             if let replaced, !hasRemovedOldEntries, try index.hasEntries(of: replaced, unique.reader, in: engine.epoch) {
-                try old.load(replaced.bytes, index)
+                try old.load(replaced.bytes, flags: replaced.flags, index)
             } else {
                 old.removeAll()
             }
             try write(index, key, to: batch)
-            if pass == .check { continue }
-            if new.hasArrays { note(.hasArrays, of: index, to: batch) }
-            if new.hasCutValues { note(.hasCutValues, of: index, to: batch) }
+            if pass == .check || new.notes == 0 { continue }
+            for fact in IndexNote.facts where new.notes & fact.rawValue != 0 { note(fact, of: index, to: batch) }
         }
         for index in collection.vectorIndexes where index.hasPartitions && writesSearchEntries {
             try budget.spend(64)
@@ -176,6 +175,10 @@ final class IndexChanges {
         // Both are sorted.
         while oldPlace < old.count || newPlace < new.count {
             if oldPlace < old.count, newPlace < new.count, areEqual(old[oldPlace], new[newPlace]) {
+                if adds, old.types != new.types {
+                    try reserve(new[newPlace].count + documentKey.count, tracks: false, batch)
+                    IndexEntry.put(new[newPlace], new.types, of: documentKey, in: index, replaces: true, to: batch)
+                }
                 oldPlace += 1
                 newPlace += 1
             } else if newPlace == new.count || (oldPlace < old.count && isBelow(old[oldPlace], new[newPlace])) {
@@ -186,7 +189,7 @@ final class IndexChanges {
             } else {
                 try reserve(new[newPlace].count + documentKey.count, tracks: tracks, batch)
                 if tracks { try unique.add(new[newPlace], of: documentKey, in: index) }
-                if adds { IndexEntry.put(new[newPlace], of: documentKey, in: index, to: batch) }
+                if adds { IndexEntry.put(new[newPlace], new.types, of: documentKey, in: index, to: batch) }
                 newPlace += 1
             }
         }

@@ -17,12 +17,16 @@ package struct IndexDefinition: Sendable {
     package let expireAfter: Int64?
     /// Of the strings in the entries and in `filter`.
     package let collation: Collation
+    /// Format 2: the entries have `EntryTypes`. It is no part of the definition's identity.
+    package let hasTypes: Bool
+    /// As bits, the fields that have a type byte: those at the top level, except for `_id`.
+    let typedFields: UInt32
 
     /// A definition from a request: `keys` as in `sort`. BAD_REQUEST and BAD_FILTER name what is wrong.
     package init(
         keys: UnsafeRawBufferPointer, name: String? = nil, isUnique: Bool = false, isSparse: Bool = false,
         filter: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0), expireAfter: Int64? = nil,
-        collation: Collation = .binary
+        collation: Collation = .binary, mayHaveTypes: Bool = true
     ) throws(DocumentError) {
         let keys = try Self.keys(keys)
         let filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
@@ -32,12 +36,13 @@ package struct IndexDefinition: Sendable {
         if let expireAfter { try Self.check(expireAfter: expireAfter, keys, collation) }
         self.init(
             name: name ?? Self.name(of: keys), keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
-            expireAfter: expireAfter, collation: collation)
+            expireAfter: expireAfter, collation: collation,
+            hasTypes: mayHaveTypes && collation.isBinary && !keys.contains(where: \.isSpherical))
     }
 
     private init(
         name: String, keys: [SortSpec.Key], isUnique: Bool, isSparse: Bool, filter: [UInt8]?, expireAfter: Int64?,
-        collation: Collation
+        collation: Collation, hasTypes: Bool
     ) {
         self.name = name
         self.keys = keys
@@ -46,6 +51,11 @@ package struct IndexDefinition: Sendable {
         self.filter = filter
         self.expireAfter = expireAfter
         self.collation = collation
+        self.hasTypes = hasTypes
+        typedFields = keys.indices.reduce(0) { bits, field in
+            let path = keys[field].path
+            return hasTypes && path.segmentCount == 1 && !path.text.elementsEqual("_id".utf8) ? bits | 1 << field : bits
+        }
     }
 
     /// The filter of a partial index is stored and compares bytes, in every version that maintains the
@@ -78,7 +88,7 @@ package struct IndexDefinition: Sendable {
     func with(expireAfter: Int64?) -> IndexDefinition {
         IndexDefinition(
             name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter,
-            collation: collation)
+            collation: collation, hasTypes: hasTypes)
     }
 
     static func check(expireAfter: Int64, _ keys: [SortSpec.Key], _ collation: Collation) throws(DocumentError) {
@@ -156,20 +166,24 @@ package struct IndexDefinition: Sendable {
         return entries + collation.entries
     }
 
-    /// In the catalog, the keys of an index with a collation have another name. A release without
-    /// collations then refuses the store, instead of adding entries in another order.
-    var storedEntries: [MessagePackValue.Entry] {
-        entries.map { $0.key == "keys" && !collation.isBinary ? .init("collated_keys", $0.value) : $0 }
+    /// In the catalog, the keys of an index with a collation or with types have another name. An
+    /// older release then refuses the store, instead of maintaining the entries by its own rules.
+    package var storedEntries: [MessagePackValue.Entry] {
+        let name = hasTypes ? "typed_keys" : collation.isBinary ? "keys" : "collated_keys"
+        return entries.map { $0.key == "keys" ? .init(name, $0.value) : $0 }
     }
 
     /// The definition in a catalog entry; nil if it is none.
     package init?(stored map: MessagePackValue) {
-        guard let name = map["name"]?.stringValue, let keys = (map["keys"] ?? map["collated_keys"])?.encoded() else { return nil }
+        guard let name = map["name"]?.stringValue,
+            let keys = (map["typed_keys"] ?? map["keys"] ?? map["collated_keys"])?.encoded()
+        else { return nil }
         let spec = keys.withUnsafeBytes { try? SortSpec(indexFields: $0) }
         guard let spec, let collation = try? Collation(map["collation"] ?? ["locale": "simple"]) else { return nil }
         self.init(
             name: name, keys: spec.keys, isUnique: map["unique"]?.boolValue ?? false, isSparse: map["sparse"]?.boolValue ?? false,
-            filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue, collation: collation)
+            filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue, collation: collation,
+            hasTypes: map["typed_keys"] != nil)
     }
 }
 

@@ -5,12 +5,15 @@ import NexaSystem
 /// An entry of an index in the engine:
 ///
 ///     key    [ u32 BE index id ][ encoded values of all fields ][ key of the document ]
-///     value  [ 0 ][ u16 BE bytes of the document's key ]
+///     value  [ header ][ u16 BE bytes of the document's key ][ type bytes ]
 ///
 /// In a unique index the key consists of the values alone, so that one look-up tells whether they are taken:
 ///
 ///     key    [ u32 BE index id ][ encoded values of all fields ]
-///     value  [ 0 ][ 00 00 ][ key of the document ]
+///     value  [ header ][ 00 00 ][ key of the document ][ type bytes ]
+///
+/// The header has the number of type bytes (`EntryTypes`) in its upper half, and `DocumentFlags` in
+/// its lower half. It is 0 in format 1.
 ///
 /// Encoded values sort by their bytes (`nexa_order_encode`) and begin above 0: what begins with 0 are the index's `IndexNote`s.
 package enum IndexEntry {
@@ -20,9 +23,10 @@ package enum IndexEntry {
     /// The document's key in an entry; nil if it is damaged.
     @inline(__always)
     package static func documentKey(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard value.count >= valueByteCount else { return nil }
+        guard value.count >= valueByteCount, case let end = value.count - Int(value[0] >> 4), end >= valueByteCount
+        else { return nil }
         let count = Int(UInt16(bigEndian: value.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
-        if count == 0 { return UnsafeRawBufferPointer(rebasing: value[valueByteCount...]) }
+        if count == 0 { return UnsafeRawBufferPointer(rebasing: value[valueByteCount..<end]) }
         guard key.count > prefixByteCount + count else { return nil }
         return UnsafeRawBufferPointer(rebasing: key[(key.count - count)...])
     }
@@ -36,24 +40,30 @@ package enum IndexEntry {
         return UnsafeRawBufferPointer(rebasing: key[prefixByteCount..<(key.count - count)])
     }
 
-    /// Adds an entry to `batch`.
+    /// Adds an entry to `batch`. `replaces`: it exists, with other types.
     package static func put(
-        _ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, in index: Index, to batch: WriteBatch
+        _ values: UnsafeRawBufferPointer, _ types: EntryTypes, of documentKey: UnsafeRawBufferPointer, in index: Index,
+        replaces: Bool = false, to batch: WriteBatch
     ) {
-        put(values, of: documentKey, inIndex: index.id, isUnique: index.definition.isUnique, to: batch)
+        put(values, types, of: documentKey, inIndex: index.id, isUnique: index.definition.isUnique, replaces: replaces, to: batch)
     }
 
     @inline(__always)
     static func put(
-        _ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, inIndex id: UInt32, isUnique: Bool,
-        to batch: WriteBatch
+        _ values: UnsafeRawBufferPointer, _ types: EntryTypes, of documentKey: UnsafeRawBufferPointer, inIndex id: UInt32,
+        isUnique: Bool, replaces: Bool = false, to batch: WriteBatch
     ) {
         let inKey: Int = isUnique ? 0 : documentKey.count
+        let (typeOffset, typeCount) = (valueByteCount + documentKey.count - inKey, types.byteCount)
         let (key, value) = batch.appendPut(
-            keyByteCount: prefixByteCount + values.count + inKey, valueByteCount: valueByteCount + documentKey.count - inKey)
+            keyByteCount: prefixByteCount + values.count + inKey, valueByteCount: typeOffset + typeCount)
         key.storeBytes(of: id.bigEndian, as: UInt32.self)
         UnsafeMutableRawBufferPointer(start: key + prefixByteCount, count: values.count).copyMemory(from: values)
-        value.storeBytes(of: 0, as: UInt8.self)
+        value.storeBytes(of: UInt8(typeCount) << 4 | types.flags.union(replaces ? .replaced : []).rawValue, as: UInt8.self)
+        for field in 0..<typeCount {
+            value.storeBytes(
+                of: UInt8(truncatingIfNeeded: types.fields &>> (8 * field)), toByteOffset: typeOffset + field, as: UInt8.self)
+        }
         value.storeBytes(of: UInt16(inKey).bigEndian, toByteOffset: 1, as: UInt16.self)
         let owner: UnsafeMutableRawPointer = isUnique ? value + valueByteCount : key + prefixByteCount + values.count
         UnsafeMutableRawBufferPointer(start: owner, count: documentKey.count).copyMemory(from: documentKey)
@@ -93,6 +103,12 @@ package enum IndexNote: UInt8, CaseIterable {
     case hasCutValues = 2
     /// While the index is built: the key of the last document that has its entries.
     case position = 4
+    /// Only in format 2: an element of an array is, or was, an array. Without this note, the entries
+    /// of arrays repeat what those of their elements say.
+    case hasNestedArrays = 8
+
+    /// The notes that documents make true. Once written, they hold at all later positions.
+    package static let facts: [IndexNote] = [.hasArrays, .hasCutValues, .hasNestedArrays]
 
     func key(of id: UInt32) -> [UInt8] { withUnsafeBytes(of: id.bigEndian) { Array($0) } + [0, rawValue] }
 
@@ -104,7 +120,7 @@ package enum IndexNote: UInt8, CaseIterable {
     /// For the key of a note: whether the note decides which ranges a query scans. A transaction
     /// depends on it, since the first array can match a filter with no entry in the range scanned.
     static func affectsScans(_ key: UnsafeRawBufferPointer) -> Bool {
-        key.count == IndexEntry.prefixByteCount + 2 && (key.last == hasArrays.rawValue || key.last == hasCutValues.rawValue)
+        key.count == IndexEntry.prefixByteCount + 2 && facts.contains { $0.rawValue == key.last }
     }
 
     package func put(_ content: [UInt8], of index: Index, to batch: WriteBatch) {

@@ -5,7 +5,7 @@ import Synchronization
 
 /// What a query has to know of an index at the position that it reads, besides the definition.
 package struct IndexFacts: OptionSet, Sendable {
-    static let bitCount: UInt64 = 3
+    static let bitCount: UInt64 = 4
     package let rawValue: UInt64
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
@@ -16,6 +16,8 @@ package struct IndexFacts: OptionSet, Sendable {
     package static let isMultikey = IndexFacts(rawValue: 2)
     /// See `IndexNote.hasCutValues`.
     package static let hasCutValues = IndexFacts(rawValue: 4)
+    /// See `IndexNote.hasNestedArrays`.
+    package static let hasNestedArrays = IndexFacts(rawValue: 8)
 }
 
 extension Index {
@@ -36,6 +38,7 @@ extension Index {
         var facts: IndexFacts = []
         if try isThere(reader, at: lsn) { facts.insert(.isThere) }
         if try isMultikey(reader, at: lsn) { facts.insert(.isMultikey) }
+        if facts.contains(.isMultikey), try note(.hasNestedArrays, reader, at: lsn) != nil { facts.insert(.hasNestedArrays) }
         if try hasCutValues(reader, at: lsn) { facts.insert(.hasCutValues) }
         return facts
     }

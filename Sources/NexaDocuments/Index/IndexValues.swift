@@ -15,16 +15,19 @@ package final class IndexValues {
 
     private var arena = ByteArena()
     private(set) var entries: ContiguousArray<Range<Int>> = []
-    /// Some value was cut.
-    package private(set) var hasCutValues = false
-    /// There is an array on the way to a field, or in it.
-    package private(set) var hasArrays = false
+    /// The raw values of the `IndexNote.facts` that the document makes true.
+    package private(set) var notes: UInt8 = 0
+    package private(set) var types = EntryTypes()
 
     /// Of the field that is read now.
     private var parts: ContiguousArray<Range<Int>> = []
     private var isDescending = false
     private var collation: Collation = .binary
     private var isPresent = false
+    private var lastValue: UnsafePointer<UInt8>?
+    private var lastArray: UnsafePointer<UInt8>?
+    /// Where the value of each field begins in the document; nil: it is missing.
+    private let starts: UnsafeMutablePointer<UnsafePointer<UInt8>?> = .allocate(capacity: SortSpec.keyCountMax)
     private let encoding: UnsafeMutablePointer<UInt8> = .allocate(capacity: Int(NEXA_ORDER_BYTES_MAX))
 
     /// Where the memory is reserved, for the values of a write.
@@ -34,7 +37,10 @@ package final class IndexValues {
 
     package init(_ budget: (owner: WriteBudget, part: WriteBudget.Part)? = nil) { self.budget = budget }
 
-    deinit { encoding.deallocate() }
+    deinit {
+        encoding.deallocate()
+        starts.deallocate()
+    }
 
     @inline(__always)
     package subscript(_ place: Int) -> UnsafeRawBufferPointer {
@@ -46,8 +52,7 @@ package final class IndexValues {
     package func removeAll() {
         arena.removeAll()
         entries.removeAll(keepingCapacity: entries.capacity <= 4096)
-        hasCutValues = false
-        hasArrays = false
+        (notes, types) = (0, EntryTypes())
     }
 
     /// Frees the lists of a large array.
@@ -83,8 +88,8 @@ package final class IndexValues {
         try budget.owner.spend(64)
     }
 
-    /// Reads the values of a stored document.
-    package func load(_ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
+    /// Reads the values of a stored document. Its `flags` affect only `types`.
+    package func load(_ document: UnsafeRawBufferPointer, flags: DocumentFlags = [], _ index: Index) throws(DocumentError) {
         removeAll()
         if let filter = index.filter, !filter.matches(document) { return }
         var fields: ContiguousArray<ContiguousArray<Range<Int>>> = []
@@ -98,6 +103,7 @@ package final class IndexValues {
             }
             if let error: DocumentError = failure.take() { throw error }
             if parts.isEmpty { return removeAll() }
+            starts[place] = lastValue
             if parts.count == 1 && fields.isEmpty {
                 // Its encoding lies directly behind those of the fields before it.
                 let start = entries.first?.lowerBound ?? parts[0].lowerBound
@@ -109,18 +115,23 @@ package final class IndexValues {
             }
         }
         if index.definition.isSparse && !isPresent { return entries.removeAll(keepingCapacity: true) }
+        if index.definition.hasTypes {
+            types = EntryTypes(fields: nexa_index_types(starts, index.definition.typedFields), flags: flags)
+        } else {
+            notes &= ~IndexNote.hasNestedArrays.rawValue
+        }
         if !fields.isEmpty { try combine(fields, index) }
     }
 
     private func readField(_ key: SortSpec.Key, _ document: UnsafeRawBufferPointer) {
         parts.removeAll(keepingCapacity: true)
-        isDescending = key.isDescending
+        (isDescending, lastArray) = (key.isDescending, nil)
         let hasArrays = key.path.eachIndexValue(in: document, Unmanaged.passUnretained(self).toOpaque()) {
             context, value, byteCount in
             Unmanaged<IndexValues>.fromOpaque(context!).takeUnretainedValue().add(value, byteCount)
             return false
         }
-        if hasArrays { self.hasArrays = true }
+        if hasArrays { notes |= IndexNote.hasArrays.rawValue }
     }
 
     private func readPoints(_ path: FieldPath, _ document: UnsafeRawBufferPointer, _ index: Index) throws(DocumentError) {
@@ -134,11 +145,13 @@ package final class IndexValues {
             parts.append(start..<start + GeoKey.byteCount)
         }
         isPresent = true
-        if parts.count > 1 { hasArrays = true }
+        if parts.count > 1 { notes |= IndexNote.hasArrays.rawValue }
     }
 
     private func add(_ value: UnsafeRawPointer?, _ byteCount: Int) {
         if value != nil { isPresent = true }
+        lastValue = value?.assumingMemoryBound(to: UInt8.self)
+        if nexa_index_is_nested(lastValue, &lastArray) { notes |= IndexNote.hasNestedArrays.rawValue }
         // One value beyond the limit is enough for `combine` to refuse the document.
         guard parts.count <= Self.countMax, failure == nil else { return }
         if parts.count & 63 == 63 {
@@ -146,7 +159,7 @@ package final class IndexValues {
         }
         var isCut = false
         let count = nexa_order_collate(value, byteCount, isDescending, collation.code, encoding, &isCut)
-        if isCut { hasCutValues = true }
+        if isCut { notes |= IndexNote.hasCutValues.rawValue }
         let start = arena.append(UnsafeRawBufferPointer(start: encoding, count: count))
         parts.append(start..<start + count)
     }

@@ -12,6 +12,8 @@ struct NewEntries: ~Copyable {
         let isSparse: Bool
         let isPartial: Bool
         let fields: Range<Int>
+        /// Nil in format 1.
+        let typedFields: UInt32?
         var hasArrays: Bool = false
     }
 
@@ -32,7 +34,7 @@ struct NewEntries: ~Copyable {
             shapes.append(
                 Shape(
                     id: index.id, isSparse: index.definition.isSparse, isPartial: index.filter != nil,
-                    fields: start..<fields.count))
+                    fields: start..<fields.count, typedFields: index.definition.hasTypes ? index.definition.typedFields : nil))
         }
         self.indexes = indexes
         self.shapes = .allocate(capacity: shapes.count)
@@ -77,21 +79,23 @@ struct NewEntries: ~Copyable {
             let document: UnsafeRawBufferPointer = .init(rebasing: batch.bytes[place].dropFirst())
             if shape.isPartial, indexes[number].filter?.matches(document) == false { continue }
             let found: nexa_index_keys_result = nexa_index_keys(
-                document.baseAddress, document.count, fields.baseAddress! + shape.fields.lowerBound, shape.fields.count, keys,
-                Self.keysByteCountMax)
+                document.baseAddress, document.count, fields.baseAddress! + shape.fields.lowerBound, shape.fields.count,
+                shape.typedFields ?? 0, keys, Self.keysByteCountMax)
             guard found.len > 0 else {
                 batch.truncate(to: before)
                 return false
             }
             if found.has_arrays { shapes[number].hasArrays = true }
             if shape.isSparse && !found.is_present { continue }
+            let flags = shape.typedFields == nil ? [] : DocumentFlags(rawValue: batch.bytes[place.lowerBound])
+            let types = EntryTypes(fields: found.types, flags: flags)
             var offset: Int = 0
             while offset < found.len {
                 let byteCount: Int = Int(UnsafeRawPointer(keys).loadUnaligned(fromByteOffset: offset, as: UInt16.self))
                 try budget.reserveRecord(batch.byteCount + byteCount + documentKey.count)
                 try budget.spend()
                 let values: UnsafeRawBufferPointer = .init(start: keys + offset + 2, count: byteCount)
-                IndexEntry.put(values, of: documentKey, inIndex: shape.id, isUnique: false, to: batch)
+                IndexEntry.put(values, types, of: documentKey, inIndex: shape.id, isUnique: false, to: batch)
                 offset += 2 + byteCount
             }
         }

@@ -23,7 +23,15 @@ package struct IndexCheck {
 
         mutating func add(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
             count += 1
-            hash &+= nexa_xxh3(value.baseAddress, value.count, nexa_xxh3(key.baseAddress, key.count, 0))
+            hash &+= Self.hash(key, value)
+        }
+
+        /// Whether the entry has replaced another is not a fact about its document.
+        static func hash(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) -> UInt64 {
+            let (header, rest) = (
+                (value.first ?? 0) & ~DocumentFlags.replaced.rawValue, UnsafeRawBufferPointer(rebasing: value.dropFirst())
+            )
+            return nexa_xxh3(rest.baseAddress, rest.count, nexa_xxh3(key.baseAddress, key.count, UInt64(header)))
         }
     }
 
@@ -94,11 +102,11 @@ package struct IndexCheck {
                 return "the stored document '\(key.idText)' is empty"
             }
             documentCount += 1
-            do throws(DocumentError) { try values.load(document.bytes, index) } catch {
+            do throws(DocumentError) { try values.load(document.bytes, flags: document.flags, index) } catch {
                 return "document '\(key.idText)': \(error.message)"
             }
             batch.removeAll()
-            for place in 0..<values.count { IndexEntry.put(values[place], of: key, in: index, to: batch) }
+            for place in 0..<values.count { IndexEntry.put(values[place], values.types, of: key, in: index, to: batch) }
             var cursor = BatchCursor(batch.bytes)
             while let operation = try? cursor.next() { try body(operation.key, operation.value) }
             try documents.next()
@@ -114,7 +122,7 @@ package struct IndexCheck {
         _ = try forEachEntryOfDocuments(at: lsn, &count) { key, value throws(StorageError) in
             guard missing == nil else { return }
             let stored = try reader.get(key, hash: DocumentWorker.hash(key), at: lsn, mayBlock: true)
-            if stored.map({ !areEqual($0.bytes, value) }) ?? true {
+            if stored.map({ Sum.hash(key, $0.bytes) != Sum.hash(key, value) }) ?? true {
                 missing = "an entry of document '\(IndexEntry.documentKey(key, value)?.text ?? "")' is missing"
             }
         }

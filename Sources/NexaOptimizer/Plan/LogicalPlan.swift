@@ -29,6 +29,7 @@ package struct Scan {
     // These are as in `MatchRequest`. The nodes compute the same rows if the scan ignores them.
     package internal(set) var count: Int?
     package internal(set) var countsOnly: Bool = false
+    package internal(set) var fields: [[UInt8]]?
     package internal(set) var order: [SortSpec.Key]?
     package internal(set) var firstOf: [FieldPath] = []
     package internal(set) var wantsLast: Bool = false

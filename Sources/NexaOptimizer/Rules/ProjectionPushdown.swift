@@ -2,7 +2,8 @@ import NexaDocumentModel
 import NexaWire
 
 /// Follows the fields that are needed from the last node to the first. Removes the stages, and the
-/// parts of a `$set`, whose fields nothing reads, and tells a sort which fields to keep.
+/// parts of a `$set`, whose fields nothing reads, and tells the scan and each sort which fields
+/// are needed.
 ///
 ///     $lookup {as: "x"}, $sort {a: 1}, $group {_id: "$b"}   ─►   $sort {a: 1} of a and b, $group
 ///
@@ -45,6 +46,7 @@ enum ProjectionPushdown {
             case .map(nil), .group, .count, .opaque: needed = node.reads
             }
         }
+        plan.scan?.fields = needed.names?.sorted { $0.lexicographicallyPrecedes($1) }
         return isChanged
     }
 

@@ -31,6 +31,7 @@ package final class IndexBuild {
         var key: Range<Int>
         var hash: UInt64
         var lsn: LSN
+        var types: EntryTypes
         /// The place of its entries in `entries`.
         var entries: Range<Int>
     }
@@ -58,7 +59,8 @@ package final class IndexBuild {
     /// The position that the scan reads, or that of the build's last commit if no other writer has committed since.
     private var quietLSN: LSN = 0
     private var isMass = false
-    private var notes: Set<IndexNote> = []
+    /// As `IndexValues.notes`.
+    private var notes: UInt8 = 0
 
     /// Goes on where the notes of the index say that an earlier build ended.
     package init(_ store: DocumentStore, _ index: Index, parallelism: Parallelism? = nil) throws(DocumentError) {
@@ -70,9 +72,7 @@ package final class IndexBuild {
         reader = store.engine.makeReader()
         position = try index.note(.position, reader, at: .max)
         index.pass(through: position, in: store.engine.epoch)
-        for note in [IndexNote.hasArrays, .hasCutValues] where try index.note(note, reader, at: .max) != nil {
-            notes.insert(note)
-        }
+        for note in IndexNote.facts where try index.note(note, reader, at: .max) != nil { notes |= note.rawValue }
     }
 
     /// Processes the next documents. True when there are no more, or when the index no longer has to be built.
@@ -160,15 +160,15 @@ package final class IndexBuild {
     private func take(_ document: DocumentView, _ prefix: [UInt8]) throws(DocumentError) -> StepOutcome? {
         let first = entries.count
         if document.lsn <= index.start {
-            do throws(DocumentError) { try values.load(document.bytes, index) } catch {
+            do throws(DocumentError) { try values.load(document.bytes, flags: document.flags, index) } catch {
                 let key: DocumentKey = DocumentKey(bytes: document.key)
                 throw DocumentError(
                     error.code, "Document '\(key)': \(error.message)", details: [.init("id", key.value)] + error.details)
             }
             for place in 0..<values.count { addEntry(values[place], of: document.key) }
-            note(hasArrays: values.hasArrays, hasCutValues: values.hasCutValues)
+            notes |= values.notes
         }
-        return addDocument(prefix, document.key, lsn: document.lsn, firstEntry: first)
+        return addDocument(prefix, document.key, lsn: document.lsn, values.types, firstEntry: first)
     }
 
     /// As `take`, for a record of `IndexEncoder`.
@@ -176,13 +176,10 @@ package final class IndexBuild {
         var fields: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: record[IndexEncoder.headerByteCount...])
         let (key, first): (UnsafeRawBufferPointer, Int) = (fields.takeField(), entries.count)
         while !fields.isEmpty { addEntry(fields.takeField(), of: key) }
-        note(hasArrays: record[8] != 0, hasCutValues: record[9] != 0)
-        return addDocument(prefix, key, lsn: record.loadUnaligned(as: LSN.self), firstEntry: first)
-    }
-
-    private func note(hasArrays: Bool, hasCutValues: Bool) {
-        if hasArrays { notes.insert(.hasArrays) }
-        if hasCutValues { notes.insert(.hasCutValues) }
+        notes |= record[17]
+        let types = EntryTypes(
+            fields: record.loadUnaligned(fromByteOffset: 8, as: UInt64.self), flags: DocumentFlags(rawValue: record[16]))
+        return addDocument(prefix, key, lsn: record.loadUnaligned(as: LSN.self), types, firstEntry: first)
     }
 
     private func addEntry(_ values: UnsafeRawBufferPointer, of key: UnsafeRawBufferPointer) {
@@ -192,11 +189,15 @@ package final class IndexBuild {
     }
 
     /// Returns `full` if the step has enough for its record.
-    private func addDocument(_ prefix: [UInt8], _ key: UnsafeRawBufferPointer, lsn: LSN, firstEntry: Int) -> StepOutcome? {
+    private func addDocument(_ prefix: [UInt8], _ key: UnsafeRawBufferPointer, lsn: LSN, _ types: EntryTypes, firstEntry: Int)
+        -> StepOutcome?
+    {
         let start: Int = prefix.withUnsafeBytes { arena.append($0) }
         _ = arena.append(key)
         let range: Range<Int> = start..<arena.byteCount
-        found.append(Found(key: range, hash: DocumentWorker.hash(bytes(range)), lsn: lsn, entries: firstEntry..<entries.count))
+        found.append(
+            Found(
+                key: range, hash: DocumentWorker.hash(bytes(range)), lsn: lsn, types: types, entries: firstEntry..<entries.count))
         return found.count == Self.documentCountMax || entryByteCount > Self.entryByteCountMax ? .full : nil
     }
 
@@ -229,9 +230,10 @@ package final class IndexBuild {
                     for entry in found[place].entries {
                         let values = bytes(entries[entry])
                         if index.definition.isUnique { try checkIsFree(values, key, place, &owners) }
-                        IndexEntry.put(values, of: key, in: index, to: batch)
+                        IndexEntry.put(values, found[place].types, of: key, in: index, to: batch)
                     }
                 }
+                let notes = IndexNote.facts.filter { self.notes & $0.rawValue != 0 }
                 for note in notes where !index.hasNoted(note, in: store.engine.epoch) { note.put([], of: index, to: batch) }
                 IndexNote.position.put(passed, of: index, to: batch)
                 // These thousands of records are not synced one by one. A record that is lost takes its note of the position with

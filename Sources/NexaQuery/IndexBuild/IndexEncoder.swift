@@ -4,9 +4,10 @@ import NexaWire
 
 /// Computes the entries of documents for an `IndexBuild`.
 ///
-///     record = [u64 LSN][u8 has arrays][u8 has cut values][key as a field][values of an entry as a field]...
+///     record = [u64 LSN][u64 type bytes][u8 flags][u8 notes]
+///              [key as a field][values of an entry as a field]...
 final class IndexEncoder: MorselEncoder {
-    static let headerByteCount: Int = 10
+    static let headerByteCount: Int = 18
 
     private let index: Index
     private let values: IndexValues = IndexValues()
@@ -14,16 +15,21 @@ final class IndexEncoder: MorselEncoder {
     init(_ shared: Index) throws(DocumentError) {
         index = try Index(
             id: shared.id, collectionID: shared.collectionID,
-            definition: IndexDefinition(stored: .map(shared.definition.entries)) ?? shared.definition, state: .building,
+            definition: IndexDefinition(stored: .map(shared.definition.storedEntries)) ?? shared.definition, state: .building,
             createdAt: shared.createdAt, start: shared.start, at: shared.start)
     }
 
     func begin(_ morsel: Morsel) {}
 
     func encode(_ document: DocumentView, to morsel: Morsel) throws(DocumentError) {
-        if document.lsn <= index.start { try values.load(document.bytes, index) } else { values.removeAll() }
+        if document.lsn <= index.start {
+            try values.load(document.bytes, flags: document.flags, index)
+        } else {
+            values.removeAll()
+        }
         try morsel.beginRecord()
-        try withUnsafeBytes(of: (document.lsn, values.hasArrays, values.hasCutValues)) { bytes throws(DocumentError) in
+        let header = (document.lsn, values.types.fields, values.types.flags.rawValue, values.notes)
+        try withUnsafeBytes(of: header) { bytes throws(DocumentError) in
             try morsel.append(bytes)
         }
         try morsel.appendField(document.key)

@@ -23,8 +23,8 @@ final class Deduplicator {
     /// Removes the known duplicates. Returns how many entries at the end need `isRepeated`.
     func filter(_ batch: inout IndexBatch) -> Int {
         var doubtfulCount = 0
-        batch.filter { _, key, _ in
-            let insertion = seen.insert(key, countMax: isFull ? 0 : Self.countMax)
+        batch.filter { entry in
+            let insertion = seen.insert(entry.document, countMax: isFull ? 0 : Self.countMax)
             if insertion == .full { (isFull, doubtfulCount) = (true, doubtfulCount + 1) }
             return insertion != .present
         }
@@ -48,6 +48,11 @@ final class Deduplicator {
             loaded = index
             // Encoding and sorting an entry takes about as long as reading a few hundred bytes.
             workByteCount += document.count + 256 * values.count
+            // A skip scan may have left out the earlier entries, and a duplicate does its caller no harm.
+            if run.path.groupFieldCount > 0 {
+                if values.count >= Self.wideEntryCountMin { _ = seen.insert(batch.documentKey, countMax: 2 * Self.countMax) }
+                return false
+            }
             let entries = (0..<values.count).lazy.filter { run.contains(self.values[$0]) }
             guard let first = run.path.order.isBackward ? entries.last : entries.first else { continue }
             if isCurrent, areEqual(values[first], batch.values) { return false }

@@ -40,12 +40,18 @@ struct EntryCursor {
     /// same seek, and then expects the next few to pay too.
     private var eagerSeekCount = 0
     private var lastMiss: UInt64 = 0
+    /// Only the first entry of each group of a skip scan is returned.
+    private let skipsGroups: Bool
+    /// The beginning of the keys in the group of the last entry; empty: it is not skipped.
+    private var group: [UInt8] = []
+    /// After a step that has not left its group, this many groups are left by a seek at once.
+    private var groupSeekCount = 0
 
     private enum Place { case atFirstUnread, atLastRead }
 
     var isAtEnd: Bool { window == nil && ties == nil && begunCount == run.intervals.count }
 
-    init(_ run: IndexRun) { (self.run, ties) = (run, run.ties) }
+    init(_ run: IndexRun, skipsGroups: Bool = false) { (self.run, ties, self.skipsGroups) = (run, run.ties, skipsGroups) }
 
     /// Appends up to `countMax` entries in bounded time, so possibly none before the end.
     mutating func fill(_ batch: inout IndexBatch, countMax: Int, _ source: EntrySource) throws(StorageError) {
@@ -53,7 +59,7 @@ struct EntryCursor {
         for _ in 0..<32 where batch.count < end && rejectedCount < rejectedEnd && !isAtEnd {
             let (start, isTie) = (batch.count, ties != nil)
             try read(countMax: end - start, source) { [isPrimary = run.path.index.index == nil] key, value in
-                if isPrimary { batch.append(document: key) }
+                if isPrimary { batch.append(.init(document: key)) }
                 return isPrimary || batch.append(key, value, in: source.collection)
             }
             guard !isTie, let fieldCount = run.path.order.tieFieldCount, batch.count > start else { continue }
@@ -111,7 +117,7 @@ struct EntryCursor {
     private mutating func readWithoutIterator(
         countMax: Int, _ source: EntrySource, _ take: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StorageError) -> Bool {
-        guard isFresh, run.isDense, let (lower, upper) = window.map({ ($0.lower, $0.upper) }) else { return false }
+        guard isFresh, run.isDense, !skipsGroups, let (lower, upper) = window.map({ ($0.lower, $0.upper) }) else { return false }
         let isWhole: Bool
         if run.isLookup {
             isWhole = try lower.span.withUnsafeBytes { key throws(StorageError) in
@@ -150,11 +156,17 @@ struct EntryCursor {
         let (isDense, rejectedEnd) = (run.isDense, rejectedCount + IndexBatch.countMax)
         var count = 0
         while entries.isValid {
+            if !group.isEmpty, group.withUnsafeBytes({ areEqual(.init(rebasing: entries.key.prefix($0.count)), $0) }) {
+                (rejectedCount, groupSeekCount) = (rejectedCount + 1, 16)
+                try leaveGroup(entries, isBackward: isBackward)
+                continue
+            }
             let verdict = isDense ? .accept : try judge(entries, isBackward: isBackward)
             switch verdict {
             case .accept:
                 guard take(entries.key, entries.value) else { throw damage() }
                 count += 1
+                if skipsGroups { noteGroup(entries) }
             case .reject: break
             case .seek(let key):
                 let passed = KeyInterval(lower: key, upper: key)
@@ -170,9 +182,33 @@ struct EntryCursor {
                 let key = Array(entries.key)
                 return interval.remainder(after: KeyInterval(lower: key, upper: key + [0]), isBackward: isBackward)
             }
-            if isBackward { try entries.prev() } else { try entries.next() }
+            if groupSeekCount > 0, !group.isEmpty {
+                groupSeekCount -= 1
+                try leaveGroup(entries, isBackward: isBackward)
+            } else if isBackward {
+                try entries.prev()
+            } else {
+                try entries.next()
+            }
         }
         return nil
+    }
+
+    private mutating func noteGroup(_ entries: EngineIterator) {
+        group.removeAll(keepingCapacity: true)
+        guard let values = IndexEntry.values(entries.key, entries.value), run.skipsGroup(of: values) else { return }
+        let byteCount = IndexEntry.prefixByteCount + run.path.index.byteCount(of: run.path.groupFieldCount, in: values)
+        group.append(contentsOf: UnsafeRawBufferPointer(rebasing: entries.key[..<byteCount]))
+    }
+
+    /// Seeks past `group`, and forgets it.
+    private mutating func leaveGroup(_ entries: EngineIterator, isBackward: Bool) throws(StorageError) {
+        seekCount += 1
+        if !isBackward { group.removeLast(group.count - group.withUnsafeMutableBytes { KeySpace.makeUpperBound($0) }) }
+        try group.span.withUnsafeBytes { key throws(StorageError) in
+            if isBackward { try entries.seek(below: key) } else { try entries.seek(to: key) }
+        }
+        group.removeAll(keepingCapacity: true)
     }
 
     /// The iterator, at the first entry of `interval` in this direction.

@@ -21,7 +21,7 @@ final class EntryMerge {
     /// With more streams, none keeps its iterator between batches.
     private static let iteratorCountMax = 16
 
-    private let order: MatchOrder
+    private let isKeyDescending: Bool
     private let fieldCount: Int
     private let isTotal: Bool
     private let streams: [Stream]
@@ -38,7 +38,7 @@ final class EntryMerge {
 
     /// Merges by the first `fieldCount` fields of `order`, then by document key if `isTotal`.
     init(_ runs: [IndexRun], _ order: MatchOrder, fieldCount: Int, isTotal: Bool) {
-        (self.order, self.fieldCount, self.isTotal) = (order, fieldCount, isTotal)
+        (isKeyDescending, self.fieldCount, self.isTotal) = (order.isKeyDescending, fieldCount, isTotal)
         streams = runs.enumerated().map(Stream.init)
         pending = streams
     }
@@ -46,7 +46,8 @@ final class EntryMerge {
     /// As `EntryCursor.fill`.
     func fill(_ batch: inout IndexBatch, countMax: Int, _ source: EntrySource) throws(StorageError) {
         var fillCount = 0
-        while batch.count < countMax {
+        let end = batch.count + countMax
+        while batch.count < end {
             if let stream = pending.last {
                 if fillCount == 16 { return }
                 fillCount += 1
@@ -54,7 +55,9 @@ final class EntryMerge {
                 continue
             }
             guard let first = heap.first else { return }
-            batch.append(document: first.batch.documentKey, values: first.batch.values, run: first.position)
+            var entry = first.batch[0]
+            entry.run = first.position
+            batch.append(entry)
             first.batch.pass()
             if first.batch.isEmpty {
                 pending.append(heap.popTop(isAbove: precedes)!)
@@ -84,14 +87,14 @@ final class EntryMerge {
 
     private func loadSortKey(_ stream: Stream) {
         stream.sortKey.removeAll(keepingCapacity: true)
-        stream.cursor.run.appendSortKey(stream.batch.values, order, fields: 0..<fieldCount, to: &stream.sortKey)
+        stream.cursor.run.appendSortKey(stream.batch.values, fields: 0..<fieldCount, to: &stream.sortKey)
     }
 
     /// Of a document's entries in several runs, that of the first run comes first.
     private func precedes(_ left: Stream, _ right: Stream) -> Bool {
         var comparison = left.sortKey.withUnsafeBytes { key in right.sortKey.withUnsafeBytes { compareKeys(key, $0) } }
         if comparison == 0, isTotal {
-            comparison = compareKeys(left.batch.documentKey, right.batch.documentKey) * (order.isKeyDescending ? -1 : 1)
+            comparison = compareKeys(left.batch.documentKey, right.batch.documentKey) * (isKeyDescending ? -1 : 1)
         }
         return comparison == 0 ? left.position < right.position : comparison < 0
     }

@@ -5,7 +5,7 @@ import NexaSystem
 
 /// The index entries whose documents a scan has to fetch, a batch at a time.
 ///
-///     runs ──► concatenate or merge ──► remove duplicates ──► top-k ──► batch
+///     runs ──► concatenate or merge ──► remove duplicates ──► sort ties, or top-k ──► batch
 struct EntryStream {
     let runs: [IndexRun]
     let source: EntrySource
@@ -13,6 +13,12 @@ struct EntryStream {
     private let data: IndexStatistics
     private let merge: EntryMerge?
     private let top: TopEntries?
+    /// Until it meets too many ties, `top` is not needed.
+    private let sorter: TieSorter?
+    private var isSortingTies: Bool
+    /// The entries so far were in order, and the next are not. None comes until the caller, which
+    /// has to sort the remaining matches, resets this.
+    var needsSort = false
     private var run = 0
     private var cursor: EntryCursor
     private var batchCountMax: Int
@@ -34,17 +40,23 @@ struct EntryStream {
 
     private var areRunsAtEnd: Bool { merge?.isAtEnd ?? (cursor.isAtEnd && run == runs.count - 1) }
 
-    /// `runs` is not empty. `count`: how many documents are wanted; nil: all.
+    /// `runs` is not empty. `count`: how many documents are wanted; nil: all. `isCertain`: every
+    /// entry is a match.
     init(
         _ runs: [IndexRun], _ data: IndexStatistics, merge: EntryMerge?, _ deduplicator: Deduplicator?, _ top: TopEntries?,
-        count: Int?
+        count: Int?, sortsTies: Bool, isCertain: Bool
     ) {
         (self.runs, self.data, self.merge, self.deduplicator, self.top) = (runs, data, merge, deduplicator, top)
         source = EntrySource(reader: data.reader, lsn: data.snapshot.lsn, collection: data.collection)
-        cursor = EntryCursor(runs[0])
+        (sorter, isSortingTies) = (sortsTies ? TieSorter(top!.order, count: top!.count) : nil, sortsTies)
+        // Unless the first entry of a group is known to be its first match, each has to be tested.
         let skipsGroups = runs[0].path.groupFieldCount > 0
-        batchCountMax = skipsGroups ? 1 : max(1, min(count ?? .max, IndexBatch.countMax))
-        observesMatches = skipsGroups || top?.defersFetches == false
+        let awaitsMatches = skipsGroups && !(isCertain && runs[0].path.order.tieFieldCount == nil)
+        cursor = EntryCursor(runs[0], skipsGroups: skipsGroups && !awaitsMatches)
+        // Only the entry after the last one wanted shows that it has no more ties.
+        batchCountMax =
+            awaitsMatches ? 1 : max(1, min(count ?? .max, IndexBatch.countMax - (sortsTies ? 1 : 0)) + (sortsTies ? 1 : 0))
+        observesMatches = awaitsMatches || top?.defersFetches == false
         // A transaction would come to depend on the whole range of documents.
         mayScanTies =
             top.map { $0.presortedCount == $0.order.fields.count && $0.presortedCount > 0 } ?? false && runs.count == 1
@@ -52,16 +64,20 @@ struct EntryStream {
     }
 
     /// The runs up to that of the batch's current entry.
-    func runs(through batch: borrowing IndexBatch) -> ArraySlice<IndexRun> { runs[...(merge == nil ? run : batch.run)] }
+    func runs(through batch: borrowing IndexBatch) -> ArraySlice<IndexRun> { runs[...run(of: batch)] }
+
+    func run(of batch: borrowing IndexBatch) -> Int { merge == nil && top?.defersFetches != true ? run : batch.run }
 
     /// Replaces the batch by the next entries, of which there may be none before the end.
     mutating func fill(_ batch: inout IndexBatch) throws(DocumentError) {
         batch.removeAll()
         doubtfulCount = 0
         guard let top else { return try read(&batch) }
+        if isSortingTies { return try sortTies(&batch, top) }
+        if needsSort { return }
         if !top.isFinished {
             top.refresh()
-            if try !readTies(&batch, top) { try read(&batch) }
+            if sorter?.isEmpty == false { sorter!.release(to: &batch) } else if try !readTies(&batch, top) { try read(&batch) }
             try select(&batch, top)
         }
         guard top.isFinished, top.defersFetches else { return }
@@ -79,16 +95,17 @@ struct EntryStream {
     /// needless, and returns whether there were any.
     mutating func noteMatch(_ batch: inout IndexBatch) throws(DocumentError) -> Bool {
         let count = batch.count
-        if let top {
-            if top.judge(batch.values, batch.documentKey, runs(through: batch).last!) == .needed {
-                try top.add(batch.documentKey)
-            }
-            if count > 1, top.judge(batch.nextValues, batch.documentKey, runs[merge == nil ? run : batch.nextRun]) == .last {
+        if isSortingTies {
+            top!.reduceCount(by: 1)
+        } else if let top {
+            if top.judge(batch.values, batch.documentKey, runs[run(of: batch)]) == .needed { try top.add(batch[0]) }
+            if count > 1, top.judge(batch[1].values, batch.documentKey, runs[merge == nil ? run : batch[1].run]) == .last {
                 top.finish()
                 batch.removeNext(beginningWith: [])
             }
-        } else if let group = cursor.run.skippedGroup(of: batch.values) {
+        } else if cursor.run.skipsGroup(of: batch.values) {
             // The first match of its group in a skip scan.
+            let group = cursor.run.group(batch.values, fieldCount: cursor.run.path.groupFieldCount)
             cursor.skip(group)
             batch.removeNext(beginningWith: group.lower.dropFirst(IndexEntry.prefixByteCount))
             batchCountMax = 1
@@ -119,9 +136,23 @@ struct EntryStream {
         batchCountMax = min(2 * batchCountMax, IndexBatch.countMax)
         if mayScanTies || ties != nil, !batch.isEmpty { lastEntry = (Array(batch.lastValues), Array(batch.lastDocumentKey)) }
         droppedCount += batch.count
-        if let ties { batch.filter { _, document, _ in !ties.hasPassed(document) } }
+        if let ties { batch.filter { !ties.hasPassed($0.document) } }
         doubtfulCount = deduplicator?.filter(&batch) ?? 0
         droppedCount -= batch.count
+    }
+
+    private mutating func sortTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
+        sorter!.release(to: &batch)
+        try read(&batch)
+        if top.start != nil {
+            droppedCount += batch.count
+            batch.filter { [runs] in top.judge($0.values, $0.document, runs[$0.run]) == .needed }
+            droppedCount -= batch.count
+        }
+        isSortingTies = sorter!.sort(&batch, of: runs, isLast: areRunsAtEnd)
+        needsSort = !isSortingTies && !top.defersFetches
+        if top.defersFetches { top.reduceCount(by: batch.count) }
+        if areRunsAtEnd { top.finish() }
     }
 
     /// Gives a `TieScan` its turn; false if it is that of the index.
@@ -142,12 +173,14 @@ struct EntryStream {
     /// Removes the entries after the cutoff, and those whose fetch is deferred.
     private mutating func select(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
         var (isOver, position, dropped, doubtful) = (false, batch.count, 0, 0)
-        try batch.filter { [runs, run, isMerged = merge != nil, doubtfulCount] values, document, itsRun throws(DocumentError) in
+        try batch.filter { [runs, run, isMerged = merge != nil, doubtfulCount] entry throws(DocumentError) in
             defer { position -= 1 }
             if isOver { return false }
-            let verdict = top.judge(values, document, runs[isMerged ? itsRun : run])
+            var entry = entry
+            if !isMerged { entry.run = run }
+            let verdict = top.judge(entry.values, entry.document, runs[entry.run])
             isOver = verdict == .last
-            if verdict == .needed, top.defersFetches { try top.add(document) }
+            if verdict == .needed, top.defersFetches { try top.add(entry) }
             let isKept = verdict == .needed && !top.defersFetches
             if !isKept { dropped += 1 } else if position <= doubtfulCount { doubtful += 1 }
             return isKept

@@ -17,6 +17,17 @@ package struct IndexBatch: ~Copyable {
         var values: Range<Int>
         /// In a merge, the position of the run that it comes from.
         var run = 0
+        /// Nil unless it was read from an index.
+        var types: EntryTypes?
+    }
+
+    /// An entry, valid until the batch changes.
+    struct View {
+        var values = UnsafeRawBufferPointer.none
+        /// The engine's key.
+        let document: UnsafeRawBufferPointer
+        var run = 0
+        var types: EntryTypes?
     }
 
     private var arena = ByteArena(capacity: 1024)
@@ -34,9 +45,14 @@ package struct IndexBatch: ~Copyable {
     var values: UnsafeRawBufferPointer { bytes(entries[place].values) }
 
     var run: Int { entries[place].run }
+    var types: EntryTypes? { entries[place].types }
 
-    var nextValues: UnsafeRawBufferPointer { bytes(entries[place + 1].values) }
-    var nextRun: Int { entries[place + 1].run }
+    /// Counts from the current entry.
+    subscript(offset: Int) -> View {
+        let entry = entries[place + offset]
+        return View(values: bytes(entry.values), document: bytes(entry.document), run: entry.run, types: entry.types)
+    }
+
     var lastDocumentKey: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].document) }
     var lastValues: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].values) }
 
@@ -64,15 +80,23 @@ package struct IndexBatch: ~Copyable {
         _ = arena.append(documentKey)
         let end = arena.byteCount
         _ = arena.append(values)
-        entries.append(Entry(document: start..<end, values: end..<arena.byteCount))
+        entries.append(Entry(document: start..<end, values: end..<arena.byteCount, types: EntryTypes(entry: value)))
         return true
     }
 
-    /// Adds an entry by the engine's key of its document. Those of the primary index have no
-    /// values.
-    mutating func append(document key: UnsafeRawBufferPointer, values: UnsafeRawBufferPointer = .none, run: Int = 0) {
-        let (start, end) = (arena.append(key), arena.append(values))
-        entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: run))
+    /// Entries of the primary index have no values.
+    mutating func append(_ entry: View) {
+        let (start, end) = (arena.append(entry.document), arena.append(entry.values))
+        entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: entry.run, types: entry.types))
+    }
+
+    mutating func truncate(to count: Int) { entries.removeSubrange((place + count)...) }
+
+    mutating func sortByDocument(_ offsets: Range<Int>, isDescending: Bool) {
+        guard offsets.count > 1 else { return }
+        let (all, range) = (bytes(0..<arena.byteCount), place + offsets.lowerBound..<place + offsets.upperBound)
+        entries[range].sort { isBelow(.init(rebasing: all[$0.document]), .init(rebasing: all[$1.document])) }
+        if isDescending { entries[range].reverse() }
     }
 
     /// Removes the last entries, not before `start`, whose values begin with `prefix`.
@@ -89,11 +113,10 @@ package struct IndexBatch: ~Copyable {
 
     /// Keeps the entries for which `isKept` returns true, and calls it in their order.
     mutating func filter<Failure: Error>(
-        _ isKept: (_ values: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ run: Int) throws(Failure) -> Bool
+        _ isKept: (View) throws(Failure) -> Bool
     ) throws(Failure) {
         var end = place
-        for position in place..<entries.count
-        where try isKept(bytes(entries[position].values), bytes(entries[position].document), entries[position].run) {
+        for position in place..<entries.count where try isKept(self[position - place]) {
             entries[end] = entries[position]
             end += 1
         }

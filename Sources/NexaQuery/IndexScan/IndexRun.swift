@@ -5,7 +5,7 @@ import NexaStorage
 import NexaWire
 
 /// The entries of one index that a scan reads, and their order.
-struct IndexRun {
+final class IndexRun {
     let path: IndexPath
     /// Ascending.
     private(set) var intervals: [KeyInterval]
@@ -14,6 +14,8 @@ struct IndexRun {
     private(set) var ties: KeyInterval?
     /// All entries in the intervals are within the bounds and the key range.
     private(set) var isDense: Bool
+    /// Four bits for each field of a sort: its position in the index, and 8 if it is inverted there.
+    private var sortFields: UInt64 = 0
 
     /// Each interval holds at most one entry, whose key is its lower bound.
     var isLookup: Bool { path.index.isUnique && path.index.index != nil && path.bounds.pointCount == path.index.keys.count }
@@ -39,10 +41,8 @@ struct IndexRun {
     }
 
     /// The same scan of one of the intervals.
-    func restricted(to interval: KeyInterval) -> IndexRun {
-        var part = self
-        part.intervals = [interval]
-        return part
+    init(_ whole: IndexRun, restrictedTo interval: KeyInterval) {
+        (path, intervals, isDense) = (whole.path, [interval], whole.isDense)
     }
 
     /// The entries that are equal in the first `fieldCount` of these values.
@@ -50,14 +50,13 @@ struct IndexRun {
         group(values.prefix(path.index.byteCount(of: fieldCount, in: values)))
     }
 
-    /// In a skip scan, the entries that need not be read after a match with these values. A null
-    /// may stand for a missing field, so its group is read whole if the caller tells them apart.
-    func skippedGroup(of values: UnsafeRawBufferPointer) -> KeyInterval? {
-        for field in 0..<path.groupFieldCount
-        where path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue {
-            return nil
+    /// In a skip scan, whether the rest of the group need not be read after a match with these
+    /// values. A null may stand for a missing field, so its group is read whole if the caller tells
+    /// them apart.
+    func skipsGroup(of values: UnsafeRawBufferPointer) -> Bool {
+        !(0..<path.groupFieldCount).contains { field in
+            path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue
         }
-        return group(values, fieldCount: path.groupFieldCount)
     }
 
     private func group(_ values: some Sequence<UInt8>) -> KeyInterval {
@@ -79,14 +78,21 @@ struct IndexRun {
         return low < intervals.count && !intervals[low].lower.withUnsafeBytes { isBelow(key, $0) }
     }
 
-    /// Appends bytes that sort as the entry does by these fields of `order`.
-    func appendSortKey(_ values: UnsafeRawBufferPointer, _ order: MatchOrder, fields: Range<Int>, to key: inout [UInt8]) {
+    /// Prepares `appendSortKey` for the leading fields of `order` that the index has.
+    func findSortFields(of order: MatchOrder) {
+        for (place, key) in order.fields.enumerated() {
+            guard let field = path.index.field(key.path) else { return }
+            sortFields |= UInt64(field | (key.isDescending == path.index.descending.contains(field) ? 0 : 8)) << (4 * place)
+        }
+    }
+
+    /// Appends bytes that sort as the entry does by these fields of the order.
+    func appendSortKey(_ values: UnsafeRawBufferPointer, fields: Range<Int>, to key: inout [UInt8]) {
         for place in fields {
-            let field = path.index.field(order.fields[place].path)!
-            let start = key.count
-            key.append(contentsOf: path.index.value(of: field, in: values))
-            guard order.fields[place].isDescending != path.index.keys[field].isDescending else { continue }
-            for position in start..<key.count { key[position] = ~key[position] }
+            let (bits, start) = (Int(sortFields >> (4 * place) & 15), key.count)
+            key.append(contentsOf: path.index.value(of: bits & 7, in: values))
+            guard bits >= 8 else { continue }
+            key.withUnsafeMutableBufferPointer { key in for position in start..<key.count { key[position] = ~key[position] } }
         }
     }
 
@@ -94,9 +100,12 @@ struct IndexRun {
     @inline(__always)
     func firstMiss(in values: UnsafeRawBufferPointer) -> (residual: Int, offset: Int, range: Int)? {
         var (field, offset) = (0, 0)
-        for (place, bound) in path.bounds.residual.enumerated() {
-            while field < bound.field { (field, offset) = (field + 1, path.index.end(of: field, from: offset, in: values)) }
-            let (range, isContained) = bound.ranges.search(UnsafeRawBufferPointer(rebasing: values[offset...]))
+        for place in path.bounds.residual.indices {
+            while field < path.bounds.residual[place].field {
+                (field, offset) = (field + 1, path.index.end(of: field, from: offset, in: values))
+            }
+            let (range, isContained) = path.bounds.residual[place].ranges.search(
+                UnsafeRawBufferPointer(rebasing: values[offset...]))
             if !isContained { return (place, offset, range) }
         }
         return nil
@@ -106,7 +115,7 @@ struct IndexRun {
 
     /// Excludes the entries up to `start` in `order`. If the scan provides only a prefix of the
     /// order, those that equal `start` in that prefix are kept.
-    mutating func begin(after start: PagePosition, _ order: MatchOrder) {
+    func begin(after start: PagePosition, _ order: MatchOrder) {
         // The key range covers the order of keys.
         guard !order.fields.isEmpty, !intervals.isEmpty else { return }
         let (index, bounds, scan) = (path.index, path.bounds, path.order)

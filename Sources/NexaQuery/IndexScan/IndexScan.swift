@@ -32,12 +32,20 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// The matches of exact runs are only counted, in `certainCount`.
     var countsExactRuns = false
     var certainCount = 0
+    /// Stands in for the documents of a covered query.
+    var covered: CoveredFields?
+    private(set) var isFetched = false
 
     var runs: [IndexRun] { entries.runs }
     /// Index entries that were examined.
     var entryCount: Int { reachedCount + entries.unreturnedCount }
     /// Documents that were read beside those that the scan has returned.
     var scannedCount: Int { entries.scannedCount }
+    /// See `EntryStream.needsSort`.
+    var needsSort: Bool {
+        get { entries.needsSort }
+        set { entries.needsSort = newValue }
+    }
     /// A document may have several entries.
     package var mayRepeat: Bool { entries.deduplicator != nil }
 
@@ -65,7 +73,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         // After a pause the document has to be fetched again, and the prepared ones begin with it.
         if document == nil, !isRepeated {
             preparedCount = 0
-            try load()
+            // A filter that has paused within the document goes on with the same bytes.
+            try load(mayRestore: !isFetched)
         }
         return isAtEnd ? nil : self
     }
@@ -82,11 +91,19 @@ package final class IndexScan: DocumentSource, SourceDocuments {
 
     /// Fetches the document of the next entry. It may only move on without finding one, so that the
     /// budget of a step also holds where nothing is found.
-    private func load() throws(DocumentError) {
-        (document, isRepeated) = (nil, false)
+    private func load(mayRestore: Bool = true) throws(DocumentError) {
+        (document, isRepeated, isFetched) = (nil, false, false)
         if batch.isEmpty { try fill() }
         if batch.isEmpty { return }
         reachedCount += 1
+        // Documents that were read ahead for an entry that cannot be restored are used up first.
+        if mayRestore, preparedCount == 0, let covered, batch.count > entries.doubtfulCount,
+            let value = covered.restore(batch, run: entries.run(of: batch))
+        {
+            document = StoredValue(bytes: value, lsn: snapshot.lsn)
+            return
+        }
+        isFetched = true
         do throws(StorageError) {
             if preparedCount == 0 { try prepare() }
             preparedCount -= 1

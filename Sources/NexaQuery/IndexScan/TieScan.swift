@@ -61,7 +61,7 @@ final class TieScan {
             if let place = run.path.order.isBackward ? entries.last : entries.first, case let first = values[place], isTie(first),
                 !precedes(first, iterator.key, lastEntry)
             {
-                batch.append(document: iterator.key, values: first)
+                batch.append(.init(values: first, document: iterator.key))
             }
             position = position ?? []
             position!.replaceSubrange(0..., with: iterator.key)
@@ -74,8 +74,8 @@ final class TieScan {
 
     private func isTie(_ values: UnsafeRawBufferPointer) -> Bool {
         sortKey.removeAll(keepingCapacity: true)
-        run.appendSortKey(values, top.order, fields: 0..<top.fieldCount, to: &sortKey)
-        return top.cutoff!.sortKey.elementsEqual(sortKey)
+        run.appendSortKey(values, fields: 0..<top.fieldCount, to: &sortKey)
+        return sortKey.withUnsafeBytes { areEqual($0, top.cutoff!.sortKey) }
     }
 
     /// Whether the run reads this entry no later than `last`.

@@ -17,16 +17,23 @@ final class TopEntries {
         var sortKey: Range<Int>
         /// The engine's key.
         var document: Range<Int>
+        /// With `keepsValues`: the end of the values, which follow the key.
+        var end: Int
+        var run: Int32
+        var types: EntryTypes?
     }
 
     let order: MatchOrder
     /// The entries come sorted by this many fields of the order, and hold `fieldCount`.
     let presortedCount: Int
     let fieldCount: Int
-    let count: Int
+    private let isTotal: Bool
+    private(set) var count: Int
     /// Every entry is a match, so none is fetched until the first k are known (late
     /// materialization). The entries hold the whole order.
     let defersFetches: Bool
+    /// The entries are returned whole, for a covered query.
+    private let keepsValues: Bool
     /// Entries up to this one belong to earlier pages.
     let start: (sortKey: [UInt8], document: [UInt8])?
     private var arena = ByteArena()
@@ -47,21 +54,28 @@ final class TopEntries {
     }
 
     init(
-        _ order: MatchOrder, presortedCount: Int, fieldCount: Int, count: Int, defersFetches: Bool,
+        _ order: MatchOrder, presortedCount: Int, fieldCount: Int, count: Int, defersFetches: Bool, keepsValues: Bool,
         after start: (sortKey: [UInt8], document: [UInt8])?, _ context: WorkContext
     ) {
         (self.order, self.presortedCount, self.fieldCount, self.count) = (order, presortedCount, fieldCount, count)
-        (self.defersFetches, self.start) = (defersFetches, start)
+        (self.defersFetches, self.keepsValues, self.start) = (defersFetches, keepsValues, start)
+        isTotal = fieldCount == order.fields.count
         memory = MemoryReservation(context, for: "The sort")
     }
+
+    /// Before the first `add`: so many of the first matches were returned without it.
+    func reduceCount(by returnedCount: Int) { count = max(1, count - returnedCount) }
 
     /// `last`: neither this entry nor a later one is needed.
     func judge(_ values: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ run: IndexRun) -> Verdict {
         judgedCount += 1
         sortKey.removeAll(keepingCapacity: true)
-        run.appendSortKey(values, order, fields: 0..<presortedCount, to: &sortKey)
-        if cutoff?.sortKey.starts(with: sortKey) == false { return .last }
-        run.appendSortKey(values, order, fields: presortedCount..<fieldCount, to: &sortKey)
+        run.appendSortKey(values, fields: 0..<presortedCount, to: &sortKey)
+        let cutoff = cutoff
+        if let cutoff, !sortKey.withUnsafeBytes({ areEqual($0, .init(rebasing: cutoff.sortKey.prefix($0.count))) }) {
+            return .last
+        }
+        run.appendSortKey(values, fields: presortedCount..<fieldCount, to: &sortKey)
         if compareToStart(document) < (isTotal ? 1 : 0) { return .unneeded }
         guard let cutoff else { return .needed }
         return sortKey.withUnsafeBytes { compare($0, document, cutoff.sortKey, cutoff.document, byKey: isTotal) } > 0
@@ -69,13 +83,17 @@ final class TopEntries {
     }
 
     /// Adds the entry that was judged last, which is needed and a match.
-    func add(_ document: UnsafeRawBufferPointer) throws(DocumentError) {
+    func add(_ entry: IndexBatch.View) throws(DocumentError) {
         // A tie of the start may belong to an earlier page.
-        guard compareToStart(document) > 0 else { return }
+        guard compareToStart(entry.document) > 0 else { return }
         // A small sort needs no reservation. The arena exists twice while it is truncated.
         if arena.byteCount > 32 << 10 { try memory.grow(to: 2 * (arena.byteCount + entries.count * MemoryLayout<Entry>.stride)) }
-        let (first, second) = (sortKey.withUnsafeBytes { arena.append($0) }, arena.append(document))
-        entries.append(Entry(sortKey: first..<second, document: second..<arena.byteCount))
+        let (first, second) = (sortKey.withUnsafeBytes { arena.append($0) }, arena.append(entry.document))
+        if keepsValues { _ = arena.append(entry.values) }
+        entries.append(
+            Entry(
+                sortKey: first..<second, document: second..<second + entry.document.count, end: arena.byteCount,
+                run: Int32(entry.run), types: keepsValues ? entry.types : nil))
         if entries.count >= sortedCount + (sortedCount == 0 ? count : max(count, 32)) { truncate() }
     }
 
@@ -87,15 +105,15 @@ final class TopEntries {
         isFinished = true
     }
 
-    /// Once finished: appends the next entries, without their values.
+    /// Once finished: appends the next entries.
     func fill(_ batch: inout IndexBatch) {
         while batch.count < IndexBatch.countMax, returnedCount < entries.count {
-            batch.append(document: bytes(entries[returnedCount].document))
+            let entry = entries[returnedCount]
+            let values = bytes(entry.document.upperBound..<entry.end)
+            batch.append(.init(values: values, document: bytes(entry.document), run: Int(entry.run), types: entry.types))
             returnedCount += 1
         }
     }
-
-    private var isTotal: Bool { fieldCount == order.fields.count }
 
     private func compareToStart(_ document: UnsafeRawBufferPointer) -> Int {
         guard let start else { return 1 }
@@ -113,8 +131,12 @@ final class TopEntries {
         entries.reserveCapacity(2 * min(count, sorted.count))
         for place in sorted.indices where entries.count < count && (place == 0 || compare(sorted[place - 1], sorted[place]) != 0)
         {
-            let (first, second) = (kept.append(bytes(sorted[place].sortKey)), kept.append(bytes(sorted[place].document)))
-            entries.append(Entry(sortKey: first..<second, document: second..<kept.byteCount))
+            var entry = sorted[place]
+            let first = kept.append(bytes(entry.sortKey.lowerBound..<entry.end))
+            entry.sortKey = first..<first + entry.sortKey.count
+            entry.document = entry.sortKey.upperBound..<entry.sortKey.upperBound + entry.document.count
+            entry.end = kept.byteCount
+            entries.append(entry)
         }
         arena = kept
         (sortedCount, judgedCount) = (entries.count, 0)

@@ -86,6 +86,7 @@ extension QueryShape {
             mix(key.path.text)
             mix(key.isDescending ? 1 : 2)
         }
+        requirements.fields?.forEach(mix)
         self.init(hash: hash)
     }
 }

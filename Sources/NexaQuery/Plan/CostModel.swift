@@ -1,7 +1,8 @@
 /// The cost of access paths, in units of one document of a collection scan. All functions are pure.
 enum CostModel {
     static let entryCost = 0.5
-    static let fetchCost = 3.4
+    static let fetchCost = 2.5
+    private static let restoreCost = 0.4
     private static let seekCost = 4.0
     /// The estimate of the matches is an upper bound, so a scan that filters reaches a limit later
     /// than it suggests.
@@ -58,15 +59,19 @@ enum CostModel {
             documentCount -= Double(min(estimate.certainCount, estimate.documentCount))
         }
         // Documents that follow each other are fetched together.
-        let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : fetchCost
+        let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : candidate.isCovered ? restoreCost : fetchCost
         // A merge opens all its runs.
-        let seekCount = max(share * Double(estimate.seekCount), candidate.isMerged ? Double(candidate.runCount) : 1)
+        var seekCount = max(share * Double(estimate.seekCount), candidate.isMerged ? Double(candidate.runCount) : 1)
+        // The number of groups is extrapolated from the first, and the cursor steps over short ones.
+        if candidate.skipsGroups, candidate.isExact {
+            seekCount = min(seekCount, 1 + Double(max(0, estimate.unskippedCount - estimate.entryCount)) * entryCost / seekCost)
+        }
         return share * Double(estimate.entryCount) * entryCost + documentCount * unitCost + seekCount * seekCost + later
     }
 
     /// The matches are among the documents of every candidate, except those that skip some.
     static func matchCount(_ candidates: [PlanCandidate]) -> Int {
-        candidates.lazy.filter { !$0.skipsGroups }.compactMap(\.estimate?.documentCount).min() ?? .max
+        candidates.reduce(.max) { $1.skipsGroups ? $0 : min($0, $1.estimate?.documentCount ?? .max) }
     }
 
     /// The position of the first estimated candidate with the lowest expected cost.

@@ -52,7 +52,7 @@ extension MatchScan {
         let snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
         if collection.hasKeptIndexes { try engine.waitUntilApplied(snapshot.lsn, mayBlock: request.mayBlock) }
         let reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
-        let requirements = PlanRequirements(request, filter.collation, store.optimizations, hasTTL: presence != nil)
+        let requirements = PlanRequirements(request, filter, store.optimizations, hasTTL: presence != nil)
         var keyRange = keyRange
         if let start = request.start, let order = requirements.order, order.fields.isEmpty {
             keyRange = keyRange.intersection(
@@ -129,6 +129,11 @@ extension ScanBuilder {
             let facts = try index.facts(statistics.engine, statistics.reader, at: lsn)
             if facts.contains(.isThere) { indexes.append(PlannedIndex(index, facts)) } else { isDropped = true }
         }
+        // The planner takes the first of several ideal indexes.
+        if requirements.fields?.isEmpty == false {
+            func covers(_ index: PlannedIndex) -> Bool { index.covered(requirements, isFiltered: false) != nil }
+            indexes = indexes.filter(covers) + indexes.filter { !covers($0) }
+        }
         if hint == nil, PlannedIndex.primary.isBounded(by: filter) { indexes.append(.primary) }
         var planner = Planner(statistics, requirements, keyRange, context)
         let isForced = hint != nil && !isDropped
@@ -152,14 +157,7 @@ extension ScanBuilder {
 
 extension CompiledFilter {
     /// False if no condition is on `_id`. It costs less than deriving the bounds.
-    fileprivate var mayNameID: Bool {
-        expressions != nil
-            || (0..<Int(program.segment_count)).contains { place in
-                let segment = program.segments[place]
-                return UnsafeBufferPointer(start: program.pool + Int(segment.offset), count: Int(segment.len)).elementsEqual(
-                    "_id".utf8)
-            }
-    }
+    fileprivate var mayNameID: Bool { expressions != nil || containsSegment { $0.elementsEqual("_id".utf8) } }
 }
 
 extension Index {

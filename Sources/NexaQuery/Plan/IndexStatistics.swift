@@ -76,7 +76,7 @@ struct IndexStatistics {
                 unskippedCount += count
                 if let source, isSparse || count <= Self.doubtfulCountMax {
                     let countMax = max(16, diveCountMax / (path.groupFieldCount > 0 ? 4 : 1) / sampleCount)
-                    sum = try sum + dive(run.restricted(to: interval), estimate: count, countMax: countMax, source)
+                    sum = try sum + dive(IndexRun(run, restrictedTo: interval), estimate: count, countMax: countMax, source)
                 } else {
                     sum = sum + ScanEstimate(entryCount: count, documentCount: count, seekCount: 1)
                 }
@@ -100,22 +100,14 @@ struct IndexStatistics {
     /// Runs the beginning of the scan of one interval, and extrapolates from the part that it
     /// covers.
     private func dive(_ run: IndexRun, estimate: Int, countMax: Int, _ source: EntrySource) throws(StorageError) -> ScanEstimate {
-        var cursor = EntryCursor(run)
-        var documentCount = 0
-        var batch = IndexBatch()
         let skipsGroups = run.path.groupFieldCount > 0
+        var cursor = EntryCursor(run, skipsGroups: skipsGroups)
+        var documentCount = 0
         // A seek costs as much as several entries.
         while !cursor.isAtEnd, case let budget = countMax - documentCount - cursor.rejectedCount - 4 * cursor.seekCount,
             budget > 0
         {
-            guard skipsGroups else {
-                documentCount += try cursor.pass(countMax: budget, source)
-                continue
-            }
-            batch.removeAll()
-            try cursor.fill(&batch, countMax: 1, source)
-            documentCount += batch.count
-            if !batch.isEmpty, let group = run.skippedGroup(of: batch.values) { cursor.skip(group) }
+            documentCount += try cursor.pass(countMax: skipsGroups ? 1 + budget / 5 : budget, source)
         }
         let read = ScanEstimate(
             entryCount: documentCount + cursor.rejectedCount, documentCount: documentCount, seekCount: max(1, cursor.seekCount))

@@ -15,6 +15,9 @@ package struct MatchRequest {
     package var skipCount = 0
     /// The matches are counted (`MatchScan.count`), not read.
     package var countsOnly = false
+    /// The only top-level fields that the caller reads beside `_id`, those of `order` included; nil:
+    /// all, or the document's LSN.
+    package var fields: [[UInt8]]?
     /// Among matches with equal values at these paths, the scan may leave out all but the first in
     /// `order`, or all but any one if that is nil. Empty: it returns every match.
     package var firstOf: [FieldPath] = []
@@ -62,8 +65,12 @@ struct PlanRequirements: Sendable {
     var unreadCount = 0
     /// `count`, if `TopEntries` may be used.
     var topCount: Int?
+    var mayReplan = false
     /// An entry within exact bounds is a match.
     var mayUseEntries = false
+    /// `MatchRequest.fields`, if entries may stand in for documents, and the filter to test on them.
+    var fields: [[UInt8]]?
+    var filter: CompiledFilter?
     /// See `MatchRequest.firstOf`.
     var firstOf: [FieldPath] = []
     var wantsLast = false
@@ -75,14 +82,20 @@ struct PlanRequirements: Sendable {
     init() {}
 
     /// `hasTTL`: an entry may lead to an expired document, so an index-only scan is not valid.
-    init(_ request: MatchRequest, _ collation: Collation, _ optimizations: Optimizations, hasTTL: Bool) {
-        order = request.order.map { MatchOrder($0, collation) }
+    init(_ request: MatchRequest, _ filter: CompiledFilter, _ optimizations: Optimizations, hasTTL: Bool) {
+        order = request.order.map { MatchOrder($0, filter.collation) }
         (count, distinctPath, self.optimizations) = (request.count, request.distinctPath, optimizations)
+        mayReplan = request.mayReplan
         mayUseEntries = !hasTTL && optimizations.contains(.indexOnlyScan)
         if request.context != nil, (1...TopEntries.countMax).contains(count ?? .max), optimizations.contains(.incrementalSort) {
             topCount = count
         }
         if mayUseEntries { unreadCount = request.countsOnly ? .max : request.skipCount }
+        if mayUseEntries, let names = request.countsOnly ? [] : request.fields,
+            names.allSatisfy({ ComputedFields(path: $0).isEmpty })
+        {
+            (fields, self.filter) = (names, filter)
+        }
         guard count == nil, optimizations.contains(.skipScan) else { return }
         (firstOf, wantsLast) = (distinctPath.map { [$0] } ?? request.firstOf, request.wantsLast)
         separatesMissing = request.separatesMissing

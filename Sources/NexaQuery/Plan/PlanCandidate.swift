@@ -14,6 +14,8 @@ struct IndexPath: Sendable {
     var groupFieldCount = 0
     /// Those of these fields in which the request tells null from a missing field.
     var groupKeys = FieldSet()
+    /// The fields that are restored from an entry in place of its document; set by `PlanCandidate`.
+    var covered: FieldSet?
 
     var unordered: IndexPath {
         var path = self
@@ -72,6 +74,8 @@ struct PlanCandidate: Sendable {
     var isMerged = false
     /// The entries are not in order, but are sorted before their documents are fetched.
     var sortsEntries = false
+    /// The entries are in order but for their ties, which are sorted as long as they are few.
+    var sortsTies = false
     /// Nil until it is estimated.
     var estimate: ScanEstimate?
 
@@ -80,7 +84,9 @@ struct PlanCandidate: Sendable {
     var isExact: Bool { !paths.isEmpty && paths.allSatisfy(\.bounds.isExact) }
     /// Every entry is the next match in the requested order.
     var isDense: Bool { isExact && isOrdered && !skipsGroups && paths.allSatisfy(\.bounds.residual.isEmpty) }
-    var skipsGroups: Bool { paths.first?.groupFieldCount ?? 0 > 0 }
+    /// Entries stand in for their documents, unless they have a value that cannot be restored.
+    var isCovered: Bool { !paths.isEmpty && paths[0].covered != nil }
+    var skipsGroups: Bool { !paths.isEmpty && paths[0].groupFieldCount > 0 }
     var mayRepeat: Bool { paths.count > 1 || paths.contains { $0.bounds.mayRepeat($0.index) } }
     var runCount: Int { paths.reduce(0) { $0 + $1.runCount } }
     /// A limit ends the scan early.
@@ -107,6 +113,7 @@ struct PlanCandidate: Sendable {
     /// The union of `paths`, with the order that they have in common if `isOrderUsed`.
     init(_ paths: [IndexPath], _ requirements: PlanRequirements, isOrderUsed: Bool = true) {
         (self.paths, isOrdered) = (paths, requirements.order == nil)
+        defer { if requirements.fields != nil { cover(requirements) } }
         guard !isOrdered, !skipsGroups else { return }
         let isMergeable =
             runCount == 1 || (runCount <= IndexBounds.intervalCountMax && requirements.optimizations.contains(.orderedMerge))
@@ -122,7 +129,25 @@ struct PlanCandidate: Sendable {
         if !isOrdered, requirements.topCount != nil, requirements.mayUseEntries, isExact, let order = requirements.order {
             sortsEntries = heldCount(of: order) == order.fields.count
         }
+        if !isOrdered, presortedCount > 0, let order = requirements.order, presortedCount == order.fields.count {
+            // A filtered scan that meets many ties has to leave the sort to its caller.
+            sortsTies = !mayRepeat && (sortsEntries || requirements.mayReplan && heldCount(of: order) == presortedCount)
+        }
         if isPipelined { isMerged = runCount > 1 } else { self.paths = paths.map(\.unordered) }
+    }
+
+    private mutating func cover(_ requirements: PlanRequirements) {
+        let isFiltered = !isExact
+        for place in paths.indices {
+            let (index, scalar) = (paths[place].index, paths[place].bounds.scalar)
+            guard let fields = index.covered(requirements, isFiltered: isFiltered),
+                index.keys.indices.allSatisfy({ scalar.contains($0) || !fields.contains($0) })
+            else {
+                for place in paths.indices { paths[place].covered = nil }
+                return
+            }
+            paths[place].covered = fields
+        }
     }
 
     /// A collection scan.

@@ -13,7 +13,12 @@ struct PlannedIndex: Sendable {
     var isMultikey = false
     /// Long values were cut, so entries may be out of order and cannot be split into fields.
     var hasCutValues = false
+    /// It is known that no element of an array is an array.
+    var hasFlatArrays = false
     var collation: Collation = .binary
+    /// Copies from `keys` that an entry is split with, at no cost in reference counts.
+    private(set) var descending = FieldSet()
+    private(set) var lastField = 0
     /// Its field `_id`, if it has one, is in the order of the documents' keys.
     var ordersIDsByKey = true
 
@@ -28,6 +33,9 @@ struct PlannedIndex: Sendable {
         (keys, isUnique, collation) = (index.definition.keys, index.definition.isUnique, index.definition.collation)
         isSparse = index.definition.isSparse && !index.definition.isGeospatial
         (isMultikey, hasCutValues) = (facts.contains(.isMultikey), facts.contains(.hasCutValues))
+        hasFlatArrays = index.definition.hasTypes && !facts.contains(.hasNestedArrays)
+        lastField = keys.count - 1
+        for field in keys.indices where keys[field].isDescending { descending.insert(field) }
     }
 
     private init() {

@@ -107,7 +107,24 @@ struct Planner {
             }
             if let skipping = path.skippingGroups(requirements) { paths.append(skipping) }
         }
-        return paths
+        guard paths.last?.groupFieldCount == 0, let elements = try elementScan(of: index, filter) else { return paths }
+        return paths + [elements]
+    }
+
+    /// The skip scan for the distinct values of a field with arrays: one match for each element. It
+    /// needs all elements of the matches, so the filter must not bound the field.
+    private func elementScan(of index: PlannedIndex, _ filter: FilterBounds) throws(DocumentError) -> IndexPath? {
+        guard let key = requirements.distinctPath, !requirements.firstOf.isEmpty, index.hasFlatArrays, !index.hasCutValues,
+            let field = index.field(key), !filter.names(key.text),
+            // An array that a path selects by its position has no entries for its elements.
+            (0..<key.segmentCount).allSatisfy({ !key.name($0).allSatisfy((UInt8(ascii: "0")...UInt8(ascii: "9")).contains) })
+        else { return nil }
+        var filter = filter
+        filter.conditions.append(.init(path: key.text, values: .nonArrays, certainty: .always))
+        guard let bounds = try IndexBounds(index, filter, requirements), bounds.sharesCollation else { return nil }
+        var path = IndexPath(index: index, bounds: bounds, keyRange: keyRange, groupFieldCount: field + 1)
+        path.groupKeys.insert(field)
+        return path
     }
 
     private func isUseful(_ candidate: PlanCandidate) -> Bool {
@@ -222,7 +239,7 @@ struct Planner {
         return Choice(chosen: chosen, rejected: candidates.filter { $0.estimate != nil })
     }
 
-    /// Estimates roughly, and then by dives unless the only index has won. Skip scans over an
+    /// Estimates roughly, and then by dives if they can pay. Skip scans over an
     /// unbounded first field come last, and are left out if a cheap plan is known.
     private mutating func estimate(_ candidates: inout [PlanCandidate]) throws(DocumentError) {
         func isSpeculative(_ candidate: PlanCandidate) -> Bool {
@@ -230,12 +247,9 @@ struct Planner {
                 && candidate.paths.contains { $0.bounds.boundCount == 0 && !$0.bounds.residual.isEmpty && $0.index.filter == nil }
         }
         let indexed = candidates.indices.filter { !candidates[$0].isCollectionScan }
-        if indexed.count == 1, candidates[indexed[0]].estimate == nil, !isSpeculative(candidates[indexed[0]]),
-            !candidates[indexed[0]].skipsGroups
-        {
-            candidates[indexed[0]].estimate = try estimate(candidates[indexed[0]], diveCountMax: 0)
-            if CostModel.cheapest(candidates, requirements)?.position == indexed[0] { return }
-            candidates[indexed[0]].estimate = nil
+        if !candidates.contains(where: \.skipsGroups) {
+            try estimateWithoutDives(
+                &candidates, indexed.filter { candidates[$0].estimate == nil && !isSpeculative(candidates[$0]) })
         }
         for speculates in [false, true] {
             if speculates,
@@ -250,6 +264,25 @@ struct Planner {
                 let sampleCount = min(64, candidates[place].paths[0].bounds.intervals.count)
                 diveBudget -= 8 + min(candidates[place].estimate!.entryCount, max(countMax, 16 * sampleCount))
             }
+        }
+    }
+
+    /// A dive only lowers an estimate that is small or ignores residual bounds. So the candidates at
+    /// `places` keep their rough estimates if the best costs less than the dives of its rivals.
+    private func estimateWithoutDives(_ candidates: inout [PlanCandidate], _ places: [Int]) throws(DocumentError) {
+        for place in places { candidates[place].estimate = try estimate(candidates[place], diveCountMax: 0) }
+        guard let best = CostModel.cheapest(candidates, requirements) else { return }
+        var diveCost = 0.0
+        for place in places where place != best.position {
+            let estimate = candidates[place].estimate!
+            guard
+                estimate.entryCount <= IndexStatistics.doubtfulCountMax * estimate.seekCount
+                    || candidates[place].paths.contains(where: { !$0.bounds.residual.isEmpty || !$0.keyRange.isUnbounded })
+            else { continue }
+            diveCost += Double(1 + min(estimate.entryCount, Self.diveCountMax)) * CostModel.entryCost
+        }
+        if diveCost > 0, best.cost > min(diveCost, Double(Self.diveCountMax) * CostModel.entryCost) {
+            for place in places { candidates[place].estimate = nil }
         }
     }
 

@@ -75,6 +75,8 @@ package struct QueryPlan: Equatable, Sendable {
     package var rejected: [Rejected] = []
     /// The scans of several intervals or indexes are merged in the requested order.
     package var isMerged = false
+    /// Index entries have all fields that are read, and stand in for their documents.
+    package var isCovered = false
     /// An incremental sort: the index provides the order of this many leading fields of the sort.
     package var presortedCount = 0
     /// The plan that was abandoned for this one while it ran.

@@ -14,14 +14,21 @@ struct ScanBuilder {
 
     func plan(of candidate: PlanCandidate) -> QueryPlan {
         let order: QueryPlan.Order =
-            candidate.isOrdered ? (candidate.isCollectionScan ? .key : .index) : candidate.sortsEntries ? .entries : .memory
+            candidate.isOrdered
+            ? (candidate.isCollectionScan ? .key : .index) : candidate.sortsEntries || candidate.sortsTies ? .entries : .memory
         var plan = QueryPlan(
             access: access(of: candidate),
             order: requirements.order == nil ? .none : order,
             isFiltered: !candidate.isExact && !matchesEverything)
         (plan.estimate, plan.isMerged) = (candidate.readCount, candidate.isMerged)
+        plan.isCovered = restores(candidate)
         if !candidate.isOrdered { plan.presortedCount = candidate.presortedCount }
         return plan
+    }
+
+    /// An exact count reads no field.
+    private func restores(_ candidate: PlanCandidate) -> Bool {
+        candidate.isCovered && (!candidate.isExact || requirements.unreadCount < .max)
     }
 
     func access(of candidate: PlanCandidate) -> QueryPlan.Access {
@@ -47,12 +54,13 @@ struct ScanBuilder {
     }
 
     func indexScan(of candidate: PlanCandidate, _ reader: Reader) -> IndexScan {
-        var runs = runs(of: candidate)
+        let runs = runs(of: candidate)
         var merge: EntryMerge?
         var top: TopEntries?
         if let order = requirements.order {
             let fieldCount = candidate.presortedCount
-            if let start, candidate.isPipelined { for place in runs.indices { runs[place].begin(after: start, order) } }
+            for run in runs where !candidate.isOrdered || candidate.isMerged { run.findSortFields(of: order) }
+            if let start, candidate.isPipelined { for run in runs { run.begin(after: start, order) } }
             if candidate.isMerged { merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered) }
             if !candidate.isOrdered, let count = requirements.topCount, let context,
                 case let heldCount = candidate.heldCount(of: order), heldCount > 0 || order.fields.isEmpty
@@ -65,14 +73,18 @@ struct ScanBuilder {
                 }
                 top = TopEntries(
                     order, presortedCount: fieldCount, fieldCount: heldCount, count: count, defersFetches: candidate.sortsEntries,
-                    after: last, context)
+                    keepsValues: candidate.isCovered && candidate.sortsEntries, after: last, context)
             }
         }
         var data = statistics
         data.reader = reader
         let count = candidate.isPipelined ? requirements.count : nil
         let deduplicator = candidate.mayRepeat && !candidate.sortsEntries ? Deduplicator(context) : nil
-        let scan = IndexScan(EntryStream(runs, data, merge: merge, deduplicator, top, count: count), data, count: count)
+        let entries = EntryStream(
+            runs, data, merge: merge, deduplicator, top, count: count, sortsTies: candidate.sortsTies,
+            isCertain: candidate.isExact && requirements.mayUseEntries)
+        let scan = IndexScan(entries, data, count: count)
+        if restores(candidate) { scan.covered = CoveredFields(runs) }
         scan.countsExactRuns = top == nil && candidate.countsSomeEntries(requirements)
         return scan
     }

@@ -58,7 +58,7 @@ package final class DistinctQuery {
         var request = MatchRequest()
         request.hint = spec.hint
         (request.distinctPath, request.mayReplan) = (path, true)
-        request.context = context
+        (request.fields, request.context) = ([Array(path.name(0))], context)
         (request.atLeast, request.snapshot) = (spec.atLeast, snapshot)
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory

@@ -37,8 +37,17 @@ protocol SourceDocuments {
     /// There is no document at this place, and the caller has to `advance`. This occurs only in sources that look up documents
     /// one by one.
     var isPassed: Bool { get }
+    /// False if the value was restored from an index entry, and has only the fields that are read.
+    var isFetched: Bool { get }
+    /// It passes no further document until `MatchScan.reconsider` has told the caller to sort.
+    var needsSort: Bool { get }
     /// The work since the last call, beyond reading the document, as bytes for `StepClock`.
     func takeWork() -> Int
+}
+
+extension SourceDocuments {
+    @inline(__always) var isFetched: Bool { true }
+    @inline(__always) var needsSort: Bool { false }
 }
 
 extension EngineIterator: SourceDocuments {

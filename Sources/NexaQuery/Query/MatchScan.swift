@@ -64,12 +64,14 @@ package struct MatchScan {
         }
     }
 
-    /// Replaces a plan that does far more work than expected; to be called between two steps. The
-    /// matches so far were the first in order, but the rest may need a sort (`isOrdered`).
-    /// Returns whether it did.
+    /// Replaces a plan that does far more work than expected, or stops sorting ties that are too
+    /// many; to be called between two steps. The matches so far were the first in order, but the rest
+    /// may need a sort (`isOrdered`). Returns whether the plan has changed.
     @discardableResult
     package mutating func reconsider() -> Bool {
-        guard let replanning else { return false }
+        let needsSort = indexScan?.needsSort == true
+        if needsSort { (indexScan!.needsSort, plan.order) = (false, .memory) }
+        guard let replanning else { return needsSort }
         let candidate = replanning.takeAlternative()
         if let candidate {
             let (scans, old) = (replanning.scans, plan)
@@ -83,7 +85,7 @@ package struct MatchScan {
             candidate.noteUse()
         }
         if replanning.isOver { self.replanning = nil }
-        return candidate != nil
+        return needsSort || candidate != nil
     }
 
     /// Releases the engine's memory between two steps.
@@ -272,6 +274,7 @@ package struct MatchScan {
             let value = documents.value
             if try clock.isTimeUp(after: value.count + documents.takeWork(), context) { return .paused }
             if documents.isPassed {
+                if documents.needsSort { return .paused }
                 try source.advance(documents)
                 continue
             }
@@ -280,7 +283,7 @@ package struct MatchScan {
             guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {
                 return .paused
             }
-            readCount += 1
+            if documents.isFetched { readCount += 1 }
             var outcome: StepOutcome?
             if isMatch, presence?.includes(view.bytes) ?? true {
                 if replanning?.admits(key) ?? true {

@@ -27,6 +27,8 @@ package final class Projection {
     /// The memory of the conditions of `$elemMatch` and `$`.
     package var byteCount: Int { operators?.byteCount ?? 0 }
     var hasPositional: Bool { operators?.hasPositional == true }
+    /// The only top-level fields that it reads; nil: all.
+    var fields: [[UInt8]]? { isIncluding && operators == nil ? root.nodes.map(\.name) : nil }
     /// Whether its conditions may take too long for an event loop.
     package var isCostly: Bool { operators?.weight ?? 0 > 32 }
 
@@ -172,7 +174,8 @@ package final class Projection {
     private func appendFields(_ start: FieldWalk, _ level: ProjectionLevel, to output: OutputBytes) -> Int {
         var walk = start
         var count = 0
-        while walk.next() {
+        let countMax = isIncluding ? level.nodes.count : .max
+        while count < countMax, walk.next() {
             guard let node = level.find(walk.name) else {
                 if !isIncluding {
                     output.append(walk.entry)

@@ -24,6 +24,8 @@ struct ProjectionLevel: Sendable {
     private var slots: [UInt16] = []
     /// Random, so that clients cannot choose names that collide.
     private var seed: UInt64 = 0
+    /// A Bloom filter of the names with one probe, which spares most fields the look-up.
+    private var summary: UInt64 = 0
 
     // MARK: Building
 
@@ -54,7 +56,10 @@ struct ProjectionLevel: Sendable {
 
     /// Ends the building.
     mutating func seal() {
-        for index in nodes.indices { nodes[index].children.seal() }
+        for index in nodes.indices {
+            nodes[index].children.seal()
+            summary |= nodes[index].name.withUnsafeBytes(Self.bit)
+        }
         guard nodes.count > Self.linearCountMax else { return }
         precondition(nodes.count <= Projection.pathCountMax + 2)
         seed = UInt64.random(in: .min ... .max)
@@ -71,7 +76,15 @@ struct ProjectionLevel: Sendable {
     // MARK: Look-up
 
     /// The place of a name in `nodes`.
-    func find(_ name: UnsafeRawBufferPointer) -> Int? {
+    @inline(__always)
+    func find(_ name: UnsafeRawBufferPointer) -> Int? { summary & Self.bit(name) == 0 ? nil : search(name) }
+
+    @inline(__always)
+    private static func bit(_ name: UnsafeRawBufferPointer) -> UInt64 {
+        1 &<< UInt64(truncatingIfNeeded: 7 &* name.count &+ Int(name.last ?? 0))
+    }
+
+    private func search(_ name: UnsafeRawBufferPointer) -> Int? {
         if slots.isEmpty { return nodes.indices.first { isNamed($0, name) } }
         var slot = slot(name)
         while slots[slot] != 0 {

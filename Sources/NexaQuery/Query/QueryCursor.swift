@@ -99,6 +99,9 @@ package final class QueryCursor {
         let wantedCount = saturatingSum(saturatingSum(limit, spec.skip), isPage ? 1 : 0)
         request.count = limit == 0 || wantedCount == .max ? nil : wantedCount
         (request.countsOnly, request.skipCount, request.mayReplan) = (limit == 0, spec.skip, true)
+        if collection.hasKeptIndexes, near == nil, !shape.contains(.addsRevision), let fields = projection?.fields {
+            request.fields = fields + sortKeys.map { Array($0.path.name(0)) }
+        }
         request.hint = spec.hint
         request.mayBlock = spec.mayBlock
         request.weighsAll = spec.isExplained

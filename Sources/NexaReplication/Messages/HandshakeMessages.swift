@@ -25,9 +25,11 @@ package enum ReplicationFeature {
     package static let typedIDs = "typed-ids"
     /// The sender searches text indexes of analyzer version 2.
     package static let textAnalyzer2 = "text-analyzer-2"
+    /// The sender reads and maintains secondary indexes of format 2.
+    package static let indexFormat2 = "index-format-2"
     /// The features without which a follower would misread some records. A leader does not write those.
     /// New ones are appended: `NodeReport` counts them.
-    package static let formats: [String] = [collections, typedValues, typedIDs, textAnalyzer2]
+    package static let formats: [String] = [collections, typedValues, typedIDs, textAnalyzer2, indexFormat2]
     /// How many of `formats` a node needs for the leader to refuse no request. For the others the
     /// leader falls back to an older format.
     package static let requiredFormatCount = 3

@@ -105,7 +105,8 @@ extension Executor {
         return try IndexDefinition(
             keys: keys, name: try fields.text(.name).map { String(decoding: $0, as: UTF8.self) },
             isUnique: try fields.flag(.unique) ?? false, isSparse: try fields.flag(.sparse) ?? false,
-            filter: try fields.mapBytes(.filters) ?? Bytes(start: nil, count: 0), expireAfter: expireAfter, collation: collation)
+            filter: try fields.mapBytes(.filters) ?? Bytes(start: nil, count: 0), expireAfter: expireAfter, collation: collation,
+            mayHaveTypes: !replicationState.needsOlderFormats && node.store.engine.options.tableFormatVersion > 1)
     }
 
     static var missingKeys: DocumentError {

@@ -96,6 +96,7 @@ extension QueryPlan {
         var entries = Self.entries(access) + [.init("filter", .bool(isFiltered)), .init("sort", .string(order.rawValue))]
         if let estimate { entries.append(.init("estimate", .int(Int64(estimate)))) }
         if isMerged { entries.append(.init("merge", true)) }
+        if isCovered { entries.append(.init("covered", true)) }
         if presortedCount > 0 { entries.append(.init("presorted", .int(Int64(presortedCount)))) }
         if let replaced {
             entries.append(

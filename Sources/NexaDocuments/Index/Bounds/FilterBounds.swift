@@ -9,7 +9,7 @@ import NexaDocumentModel
 ///     unions       [vip true | since ...5]
 package struct FilterBounds: Sendable {
     /// A condition on the values at one path.
-    package struct Condition: Sendable {
+    package struct Condition: Equatable, Sendable {
         /// Whether a document that has one of `values` at the path meets the condition.
         package enum Certainty: Sendable {
             /// It meets the condition.
@@ -57,6 +57,9 @@ package struct FilterBounds: Sendable {
 }
 
 extension FilterBounds {
+    /// Bounds the conditions of a branch that are compared with those of the others.
+    private static let factorCountMax = 8
+
     /// Whether anything is said of the values at this path.
     package func names(_ path: [UInt8]) -> Bool {
         conditions.contains { $0.path == path } || regions.contains { $0.path == path }
@@ -88,12 +91,25 @@ extension FilterBounds {
     }
 
     /// Adds a disjunction in normal form: nested ones are flattened, unsatisfiable branches are
-    /// dropped, and conditions on one path are merged as by `$in`.
+    /// dropped, conditions that all branches have are factored out, and those on one path are merged
+    /// as by `$in`.
     mutating func require(oneOf written: [FilterBounds]) {
-        let branches = written.filter { !$0.isEmpty }.flatMap { branch in
+        var branches = written.filter { !$0.isEmpty }.flatMap { branch in
             branch.isKnown && branch.conditions.isEmpty && branch.unions.count == 1 ? branch.unions[0] : [branch]
         }
         if branches.count == 1 { return require(branches[0]) }
+        let common = branches.first?.conditions.prefix(Self.factorCountMax).filter { condition in
+            branches.allSatisfy { $0.conditions.prefix(Self.factorCountMax).contains(condition) }
+        }
+        // What a condition with uncertain values stands for may differ from branch to branch.
+        for condition in common ?? [] where condition.certainty == .always {
+            conditions.append(condition)
+            for place in branches.indices { branches[place].conditions.removeAll { $0 == condition } }
+        }
+        if let any = branches.first(where: { $0.conditions.isEmpty && $0.regions.isEmpty && $0.unions.isEmpty }) {
+            isKnown = isKnown && any.isKnown
+            return
+        }
         guard let path = branches.first?.conditions.first?.path,
             branches.allSatisfy({
                 $0.conditions.count == 1 && $0.conditions[0].path == path && !$0.conditions[0].isUniversal && $0.unions.isEmpty
@@ -138,6 +154,8 @@ extension FilterBounds.Condition {
 extension ValueRanges {
     static let present = ValueRanges(ValueRange(NEXA_ORDER_NULL, through: NEXA_ORDER_EXT))
     static let aboveNull = ValueRanges(ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_EXT))
+    package static let nonArrays = ValueRanges(
+        union: [ValueRange(NEXA_ORDER_NULL, through: NEXA_ORDER_MAP), ValueRange(NEXA_ORDER_BIN, through: NEXA_ORDER_EXT)])
     /// The values with which an index stores that a document has no value at the path.
     package static let missing = ValueRanges(ValueRange(NEXA_ORDER_NOWHERE, through: NEXA_ORDER_NULL))
 }
