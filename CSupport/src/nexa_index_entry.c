@@ -85,12 +85,21 @@ static bool skip_value(reader *r) {
     return true;
 }
 
-size_t nexa_index_skip(const void *values, size_t len, size_t start, bool descending) {
+/* The most common kinds need no call. */
+static inline size_t end_of(const uint8_t *values, size_t len, size_t start, bool descending) {
     if (start >= len) return len;
-    reader r = {values, len, start, descending ? 0xff : 0};
+    const uint8_t flip = descending ? 0xff : 0, kind = values[start] ^ flip;
+    if (kind == NEXA_ORDER_TIMESTAMP) return len - start < 13 ? len : start + 13;
+    if (kind == NEXA_ORDER_POSITIVE) {
+        while (++start < len && (values[start] ^ flip) & 1) {}
+        return start < len ? start + 1 : len;
+    }
+    reader r = {values, len, start, flip};
     skip_value(&r);
     return r.at;
 }
+
+size_t nexa_index_skip(const void *values, size_t len, size_t start, bool descending) { return end_of(values, len, start, descending); }
 
 /* Writes a format byte and the last `width` bytes of `bits`, big-endian. */
 static uint8_t *put_head(uint8_t *out, uint8_t format, uint64_t bits, int width) {
@@ -99,32 +108,41 @@ static uint8_t *put_head(uint8_t *out, uint8_t format, uint64_t bits, int width)
     return out;
 }
 
+/* The same for a number, without a loop: it may overwrite up to 9 bytes. */
+static inline uint8_t *put_number(uint8_t *out, uint8_t format, uint64_t bits, int width) {
+    const uint64_t bytes = __builtin_bswap64(bits << (64 - 8 * width));
+    *out = format;
+    memcpy(out + 1, &bytes, 8);
+    return out + 1 + width;
+}
+
 /* The inverse of put_scaled in nexa_order.c. `format` is 0 for the shortest form of an integer. */
 static uint8_t *restore_number(reader *r, uint8_t kind, uint8_t format, uint8_t *out) {
     const bool negative = kind == NEXA_ORDER_NEGATIVE;
     int exponent = 0;
     uint64_t mantissa = 0;
     if (kind != NEXA_ORDER_ZERO) {
-        unsigned __int128 bits = 0;
-        uint8_t byte = 1;
-        for (int shift = 121; byte & 1; shift -= 7) {
-            if (shift < 0) return NULL;
-            byte = next(r) ^ (negative ? 0xff : 0);
-            bits |= (unsigned __int128)(byte >> 1) << shift;
+        /* Up to 11 bytes: 12 bits of exponent, and 63 of the mantissa behind its leading 1. */
+        const uint8_t flip = negative ? 0xff : 0, first = next(r) ^ flip;
+        uint8_t byte = first & 1 ? next(r) ^ flip : 0;
+        exponent = ((first >> 1) << 5 | byte >> 3) - 1075;
+        mantissa = (uint64_t)(4 | (byte >> 1 & 3)) << 61;
+        for (int shift = 54; byte & 1; shift -= 7) {
+            if (shift < -2) return NULL;
+            byte = next(r) ^ flip;
+            mantissa |= shift < 0 ? (uint64_t)byte >> 3 : (uint64_t)(byte >> 1) << shift;
         }
-        exponent = (int)(bits >> 116) - 1075;
-        mantissa = (uint64_t)(bits >> 53) | (uint64_t)1 << 63;
     }
     if (format == 0xca || format == 0xcb) {
         const union { double value; uint64_t bits; } wide = {(negative ? -1 : 1) * ldexp((double)mantissa, exponent - 63)};
-        if (format == 0xcb) return put_head(out, format, wide.bits, 8);
+        if (format == 0xcb) return put_number(out, format, wide.bits, 8);
         const union { float value; uint32_t bits; } narrow = {(float)wide.value};
-        return put_head(out, format, narrow.bits, 4);
+        return put_number(out, format, narrow.bits, 4);
     }
     if (exponent < 0 || exponent > 63) return NULL;
     const uint64_t magnitude = mantissa >> (63 - exponent), bits = negative ? -magnitude : magnitude;
     if (format == 0) format = shortest_format(negative, magnitude);
-    return format == 0 ? put_head(out, (uint8_t)bits, 0, 0) : put_head(out, format, bits, 1 << (format & 3));
+    return format == 0 ? put_head(out, (uint8_t)bits, 0, 0) : put_number(out, format, bits, 1 << (format & 3));
 }
 
 /* A string, a binary or an extension. */
@@ -154,7 +172,7 @@ static uint8_t *restore_timestamp(reader *r, uint8_t *out) {
     if (seconds >> 34 == 0 && nanoseconds >> 30 == 0) {
         const uint64_t bits = nanoseconds << 34 | seconds;
         *out = bits >> 32 == 0 ? 0xd6 : 0xd7;
-        return put_head(out + 1, 0xff, bits, bits >> 32 == 0 ? 4 : 8);
+        return put_number(out + 1, 0xff, bits, bits >> 32 == 0 ? 4 : 8);
     }
     out = put_head(put_head(out, 0xc7, 12, 1), 0xff, nanoseconds, 4);
     return put_head(out, (uint8_t)(seconds >> 56), seconds, 7);
@@ -183,7 +201,7 @@ uint8_t *nexa_index_restore(const void *values, size_t len, uint64_t types, cons
     struct { size_t field, start, end; } ranked[NEXA_INDEX_FIELDS_MAX];
     unsigned ranks = 0;
     for (size_t field = 0, start = 0; field < field_count; field++) {
-        const size_t end = nexa_index_skip(values, len, start, fields[field].descending);
+        const size_t end = end_of(values, len, start, fields[field].descending);
         const uint8_t type = (uint8_t)(types >> 8 * field);
         if (fields[field].name_len != 0 && type >> 3 != FORM_MISSING) {
             const size_t rank = (type ^ field) & 7;

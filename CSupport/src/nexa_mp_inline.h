@@ -154,6 +154,7 @@ static inline const uint8_t *mp_next(const uint8_t *p, const uint8_t *end) {
     if (p >= end) return NULL;
     const size_t fixed = mp_short_size(*p);
     if (fixed != 0) return (size_t)(end - p) >= fixed ? p + fixed : NULL;
+    if (*p == 0xd9 && end - p >= 2) return end - p >= 2 + p[1] ? p + 2 + p[1] : NULL;
     const size_t size = nexa_mp_skip(p, (size_t)(end - p));
     return size != 0 ? p + size : NULL;
 }

@@ -57,7 +57,6 @@ package final class LongWork {
 
     /// How long an event loop tries the work before it goes to the pool: about as long as a batch of writes takes there.
     static let trialNanoseconds: UInt64 = 500_000
-    private static let trialByteCountMax = 64 << 10
 
     private var kind: Kind
     /// Documents that were found and not yet framed.
@@ -301,7 +300,7 @@ package final class LongWork {
                 nanoseconds: Self.sliceNanoseconds)
         if isTrial {
             budget.nanoseconds = Self.trialNanoseconds
-            budget.byteCountMax = min(budget.byteCountMax, Self.trialByteCountMax)
+            budget.byteCountMax = max(1, min(budget.byteCountMax, Self.chunkByteCount - page.byteCount))
         }
         let (count, outcome) = try cursor.next(into: page, budget: budget)
         pageCount += count

@@ -18,7 +18,8 @@ package struct EntryTypes: Equatable {
     /// From the value of an entry that `IndexEntry.documentKey` accepts.
     @inline(__always)
     package init(entry value: UnsafeRawBufferPointer) {
-        let bytes = value.suffix(Int(value[0] >> 4))
-        self.init(fields: bytes.reversed().reduce(0) { $0 << 8 | UInt64($1) }, flags: DocumentFlags(rawValue: value[0]))
+        var fields: UInt64 = 0
+        for place in 0..<Int(value[0] >> 4) { fields = fields << 8 | UInt64(value[value.count - 1 - place]) }
+        self.init(fields: fields, flags: DocumentFlags(rawValue: value[0]))
     }
 }

@@ -19,6 +19,8 @@ struct EntryStream {
     /// The entries so far were in order, and the next are not. None comes until the caller, which
     /// has to sort the remaining matches, resets this.
     var needsSort = false
+    /// A batch has entries of several runs, and otherwise those of `run`.
+    private let areRunsMixed: Bool
     private var run = 0
     private var cursor: EntryCursor
     private var batchCountMax: Int
@@ -48,6 +50,7 @@ struct EntryStream {
     ) {
         (self.runs, self.data, self.merge, self.deduplicator, self.top) = (runs, data, merge, deduplicator, top)
         source = EntrySource(reader: data.reader, lsn: data.snapshot.lsn, collection: data.collection)
+        areRunsMixed = merge != nil || top?.defersFetches == true
         (sorter, isSortingTies) = (sortsTies ? TieSorter(top!.order, count: top!.count) : nil, sortsTies)
         // Unless the first entry of a group is known to be its first match, each has to be tested.
         let skipsGroups = runs[0].path.groupFieldCount > 0
@@ -66,7 +69,7 @@ struct EntryStream {
     /// The runs up to that of the batch's current entry.
     func runs(through batch: borrowing IndexBatch) -> ArraySlice<IndexRun> { runs[...run(of: batch)] }
 
-    func run(of batch: borrowing IndexBatch) -> Int { merge == nil && top?.defersFetches != true ? run : batch.run }
+    func run(of batch: borrowing IndexBatch) -> Int { areRunsMixed ? batch.run : run }
 
     /// Replaces the batch by the next entries, of which there may be none before the end.
     mutating func fill(_ batch: inout IndexBatch) throws(DocumentError) {

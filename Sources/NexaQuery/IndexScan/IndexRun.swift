@@ -96,6 +96,14 @@ final class IndexRun {
         }
     }
 
+    /// Whether two of its entries are equal in the first fields of the order.
+    func isTie(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer, fieldCount: Int) -> Bool {
+        (0..<fieldCount).allSatisfy { place in
+            let field = Int(sortFields >> (4 * place) & 7)
+            return areEqual(path.index.value(of: field, in: left), path.index.value(of: field, in: right))
+        }
+    }
+
     /// The first residual bound that these values violate, and where that field's value begins.
     @inline(__always)
     func firstMiss(in values: UnsafeRawBufferPointer) -> (residual: Int, offset: Int, range: Int)? {

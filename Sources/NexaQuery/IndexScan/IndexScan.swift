@@ -97,8 +97,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         if batch.isEmpty { return }
         reachedCount += 1
         // Documents that were read ahead for an entry that cannot be restored are used up first.
-        if mayRestore, preparedCount == 0, let covered, batch.count > entries.doubtfulCount,
-            let value = covered.restore(batch, run: entries.run(of: batch))
+        if mayRestore, preparedCount == 0, batch.count > entries.doubtfulCount,
+            let value = covered?.restore(batch, run: entries.run(of: batch))
         {
             document = StoredValue(bytes: value, lsn: snapshot.lsn)
             return

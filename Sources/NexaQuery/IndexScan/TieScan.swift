@@ -1,3 +1,4 @@
+import CSupport
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
@@ -17,10 +18,11 @@ final class TieScan {
     private let documents: CollectionScan
     private let run: IndexRun
     private let top: TopEntries
+    private let firstKey: SortSpec.Key
     private let values = IndexValues()
     private var sortKey: [UInt8] = []
-    /// The engine's key of the last document that was read.
-    private var position: [UInt8]?
+    /// The engine's key of the last document that was read; empty: none.
+    private var position: [UInt8] = []
     private(set) var scannedCount = 0
     var hasTurn = true
 
@@ -39,12 +41,12 @@ final class TieScan {
         }
         documents = CollectionScan(
             data.snapshot, data.reader, data.collection, range: range, isBackward: top.order.isKeyDescending)
-        (self.run, self.top) = (run, top)
+        (self.run, self.top, firstKey) = (run, top, top.order.fields[0])
     }
 
     /// Whether the scan has passed the document with this key of the engine.
     func hasPassed(_ document: UnsafeRawBufferPointer) -> Bool {
-        position?.withUnsafeBytes { compareKeys(document, $0) * (top.order.isKeyDescending ? -1 : 1) <= 0 } ?? false
+        !position.isEmpty && position.withUnsafeBytes { compareKeys(document, $0) * (top.order.isKeyDescending ? -1 : 1) <= 0 }
     }
 
     /// Appends the entries of the next ties, except those that the run has read up to `lastEntry`
@@ -56,21 +58,33 @@ final class TieScan {
                 throw QueryCursor.damage(iterator.documentKey)
             }
             scannedCount += 1
-            try values.load(view.bytes, run.path.index.index!)
+            if mayBeTie(view.bytes) { try values.load(view.bytes, run.path.index.index!) } else { values.removeAll() }
             let entries = (0..<values.count).lazy.filter { self.run.contains(self.values[$0]) }
             if let place = run.path.order.isBackward ? entries.last : entries.first, case let first = values[place], isTie(first),
                 !precedes(first, iterator.key, lastEntry)
             {
                 batch.append(.init(values: first, document: iterator.key))
             }
-            position = position ?? []
-            position!.replaceSubrange(0..., with: iterator.key)
+            position.removeAll(keepingCapacity: true)
+            position.append(contentsOf: iterator.key)
             try documents.advance(iterator)
         }
         return true
     }
 
     func park() { documents.park() }
+
+    /// Compares the first field of the sort, which costs less than computing the entries.
+    private func mayBeTie(_ document: UnsafeRawBufferPointer) -> Bool {
+        let (value, cutoff) = (firstKey.path.find(in: document), top.cutoff!.sortKey)
+        return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Int(NEXA_ORDER_BYTES_MAX)) { room in
+            var isCut = false
+            let count = nexa_order_collate(
+                value?.baseAddress, value?.count ?? 0, firstKey.isDescending, run.path.index.collation.code, room.baseAddress,
+                &isCut)
+            return areEqual(UnsafeRawBufferPointer(start: room.baseAddress, count: count), .init(rebasing: cutoff.prefix(count)))
+        }
+    }
 
     private func isTie(_ values: UnsafeRawBufferPointer) -> Bool {
         sortKey.removeAll(keepingCapacity: true)

@@ -8,8 +8,7 @@ final class TieSorter {
     /// A larger group is left to `TopEntries`, which need not keep or even read all of it.
     private let groupCountMax: Int
     private var held = IndexBatch()
-    private var sortKey: [UInt8] = []
-    private var groupKey: [UInt8] = []
+    private var keys: (left: [UInt8], right: [UInt8]) = ([], [])
 
     var isEmpty: Bool { held.isEmpty }
 
@@ -24,16 +23,10 @@ final class TieSorter {
 
     /// Leaves only whole groups in the batch. False: it held back all entries, and they are too many.
     func sort(_ batch: inout IndexBatch, of runs: [IndexRun], isLast: Bool) -> Bool {
-        var (start, sortKey, groupKey) = (0, exchange(&sortKey, with: []), exchange(&groupKey, with: []))
-        defer { (self.sortKey, self.groupKey) = (sortKey, groupKey) }
+        var start = 0
         let (fields, isDescending) = (order.fields.indices, order.isKeyDescending)
-        for offset in 0..<batch.count {
-            sortKey.removeAll(keepingCapacity: true)
-            runs[batch[offset].run].appendSortKey(batch[offset].values, fields: fields, to: &sortKey)
-            guard offset == 0 || !sortKey.withUnsafeBytes({ key in groupKey.withUnsafeBytes { areEqual(key, $0) } })
-            else { continue }
+        for offset in 0..<batch.count where offset > 0 && !isTie(batch[offset - 1], batch[offset], fields, runs) {
             batch.sortByDocument(start..<offset, isDescending: isDescending)
-            swap(&sortKey, &groupKey)
             start = offset
         }
         if isLast {
@@ -43,5 +36,15 @@ final class TieSorter {
         for offset in start..<batch.count { held.append(batch[offset]) }
         batch.truncate(to: start)
         return start > 0 || held.count <= groupCountMax
+    }
+
+    @inline(__always)
+    private func isTie(_ left: IndexBatch.View, _ right: IndexBatch.View, _ fields: Range<Int>, _ runs: [IndexRun]) -> Bool {
+        if left.run == right.run { return runs[left.run].isTie(left.values, right.values, fieldCount: fields.count) }
+        keys.left.removeAll(keepingCapacity: true)
+        keys.right.removeAll(keepingCapacity: true)
+        runs[left.run].appendSortKey(left.values, fields: fields, to: &keys.left)
+        runs[right.run].appendSortKey(right.values, fields: fields, to: &keys.right)
+        return keys.left == keys.right
     }
 }

@@ -126,6 +126,12 @@ final class TopEntries {
 
     private func truncate() {
         var sorted = exchange(&entries, with: [])
+        let (all, direction) = (bytes(0..<arena.byteCount), order.isKeyDescending ? -1 : 1)
+        func compare(_ left: Entry, _ right: Entry) -> Int {
+            let comparison = compareKeys(.init(rebasing: all[left.sortKey]), .init(rebasing: all[right.sortKey]))
+            return comparison != 0
+                ? comparison : direction * compareKeys(.init(rebasing: all[left.document]), .init(rebasing: all[right.document]))
+        }
         sorted.sort { compare($0, $1) < 0 }
         var kept = ByteArena(capacity: arena.byteCount)
         entries.reserveCapacity(2 * min(count, sorted.count))
@@ -143,10 +149,6 @@ final class TopEntries {
     }
 
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
-
-    private func compare(_ left: Entry, _ right: Entry) -> Int {
-        compare(bytes(left.sortKey), bytes(left.document), bytes(right.sortKey), bytes(right.document), byKey: true)
-    }
 
     private func compare(
         _ key: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ otherKey: UnsafeRawBufferPointer,

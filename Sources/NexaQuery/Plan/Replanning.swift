@@ -1,5 +1,6 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaWire
 
 /// Watches a running scan whose cost is uncertain, and holds the plan that replaces it if it does
 /// far more work than expected (`CostModel.shouldReplan`).
@@ -8,6 +9,7 @@ import NexaDocuments
 /// A scan that has returned more of them than are remembered is not replaced.
 final class Replanning {
     private static let rememberedCountMax = 4_096
+    private static let rememberedByteCountMax = 128 << 10
 
     let scans: ScanBuilder
     /// Nil once the scan has been replaced, or can no longer be.
@@ -15,6 +17,10 @@ final class Replanning {
     private let alternativeCost: Double
     private let worstCost: Double
     private let isCollectionScan: Bool
+    /// The keys of the returned matches, each after its length. Few scans are replaced, so only then
+    /// do they become a set.
+    private var log = ByteArena(capacity: 256)
+    private var loggedCount = 0
     private var returned: KeySet
     private var isReplaced = false
     /// Documents until the next check.
@@ -64,15 +70,27 @@ final class Replanning {
     /// Whether a match is returned: false if the replaced scan has returned it.
     func admits(_ key: UnsafeRawBufferPointer) -> Bool {
         if isReplaced { return !returned.contains(key) }
-        if alternative != nil, returned.insert(key, countMax: Self.rememberedCountMax) == .full {
-            (alternative, isDue) = (nil, false)
+        if loggedCount == Self.rememberedCountMax { return true }
+        loggedCount += 1
+        _ = log.append(count: 2) { $0.storeBytes(of: UInt16(key.count), as: UInt16.self) }
+        _ = log.append(key)
+        if loggedCount == Self.rememberedCountMax || log.byteCount > Self.rememberedByteCountMax {
+            (alternative, isDue, loggedCount) = (nil, false, Self.rememberedCountMax)
         }
         return true
     }
 
     func takeAlternative() -> PlanCandidate? {
         guard isDue else { return nil }
-        (isReplaced, isDue) = (true, false)
-        return alternative.take()
+        isDue = false
+        let candidate = alternative.take()
+        var offset = 0
+        while offset < log.byteCount {
+            let count = Int(log.bytes(at: offset, count: 2).loadUnaligned(as: UInt16.self))
+            if returned.insert(log.bytes(at: offset + 2, count: count), countMax: .max) == .full { return nil }
+            offset += 2 + count
+        }
+        isReplaced = true
+        return candidate
     }
 }

@@ -26,6 +26,8 @@ struct ProjectionLevel: Sendable {
     private var seed: UInt64 = 0
     /// A Bloom filter of the names with one probe, which spares most fields the look-up.
     private var summary: UInt64 = 0
+    /// Without `slots`, the `word` of each name.
+    private var words: ContiguousArray<UInt64> = []
 
     // MARK: Building
 
@@ -60,7 +62,10 @@ struct ProjectionLevel: Sendable {
             nodes[index].children.seal()
             summary |= nodes[index].name.withUnsafeBytes(Self.bit)
         }
-        guard nodes.count > Self.linearCountMax else { return }
+        guard nodes.count > Self.linearCountMax else {
+            words = .init(nodes.lazy.map { $0.name.withUnsafeBytes(Self.word) })
+            return
+        }
         precondition(nodes.count <= Projection.pathCountMax + 2)
         seed = UInt64.random(in: .min ... .max)
         var capacity = 32
@@ -84,8 +89,19 @@ struct ProjectionLevel: Sendable {
         1 &<< UInt64(truncatingIfNeeded: 7 &* name.count &+ Int(name.last ?? 0))
     }
 
+    /// The length and the first seven bytes, which decide for most names.
+    @inline(__always)
+    private static func word(_ name: UnsafeRawBufferPointer) -> UInt64 {
+        var word = UInt64(min(name.count, 8))
+        for place in 0..<min(name.count, 7) { word |= UInt64(name[place]) &<< (8 &* place &+ 8) }
+        return word
+    }
+
     private func search(_ name: UnsafeRawBufferPointer) -> Int? {
-        if slots.isEmpty { return nodes.indices.first { isNamed($0, name) } }
+        if slots.isEmpty {
+            let (word, count) = (Self.word(name), name.count)
+            return words.indices.first { words[$0] == word && (count < 8 || isNamed($0, name)) }
+        }
         var slot = slot(name)
         while slots[slot] != 0 {
             let index = Int(slots[slot]) - 1

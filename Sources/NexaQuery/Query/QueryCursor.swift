@@ -137,6 +137,12 @@ package final class QueryCursor {
         return estimate <= IndexStatistics.doubtfulCountMax ? try matches.hasFewEntries() : false
     }
 
+    /// Whether the rest of an index scan is expected to take no longer than the part so far.
+    package var isHalfDone: Bool {
+        matches.replanning?.isDue != true
+            && (returnedCount > limit / 2 || matches.plan.estimate.map { entryCount > $0 / 2 } ?? false)
+    }
+
     private func beginSorting() {
         // Of a page, one more: it tells whether there is another page.
         let capacity = saturatingSum(saturatingSum(limit == .max ? limit : limit - returnedCount, skip), isPage ? 1 : 0)

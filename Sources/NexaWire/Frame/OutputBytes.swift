@@ -194,6 +194,7 @@ public final class OutputBytes {
     }
 
     /// Overwrites an integer in network byte order at `offset` from the front.
+    @inlinable
     public func storeBE<T: FixedWidthInteger & BitwiseCopyable>(_ value: T, at offset: Int) {
         precondition(offset >= 0 && offset + MemoryLayout<T>.size <= byteCount)
         base.storeBytes(of: value.bigEndian, toByteOffset: head + offset, as: T.self)

@@ -29,9 +29,11 @@ extension Executor {
         let cursor = try worker.makeQuery(collection, spec)
         let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection), cursor, spec, collection)
         if mayBlock { return .work(timed(work, mode)) }
-        guard try cursor.isShort(),
-            case .responded(let lsn, _) = try work.step(self, &call, session, streamID: 0, output, isTrial: true)
-        else { throw .wouldBlock }
+        guard try cursor.isShort() else { throw .wouldBlock }
+        var step = try work.step(self, &call, session, streamID: 0, output, isTrial: true)
+        // The pool would start from the beginning.
+        if step == .paused, cursor.isHalfDone { step = try work.step(self, &call, session, streamID: 0, output, isTrial: true) }
+        guard case .responded(let lsn, _) = step else { throw .wouldBlock }
         return .responded(hold: lsn, commitCount: 0)
     }
 
