@@ -153,6 +153,8 @@ package final class ReplicationState: Sendable {
     package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
     /// `ReplicaNode.needsOlderFormats`.
     package var needsOlderFormats: Bool { needsOlder.load(ordering: .relaxed) }
+    /// For `HostState.hasFormat2Indexes`. Set once, before replication starts.
+    nonisolated(unsafe) package var hasFormat2Indexes: @Sendable () -> Bool = { false }
     /// `ReplicaNode.olderNode`.
     var olderNode: OlderNode? { lock.withLock { older } }
 

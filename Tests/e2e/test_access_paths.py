@@ -175,3 +175,21 @@ def test_pages_of_an_index_that_ends_in_id_follow_the_keys(db, name):
             response = db.call(wire.QUERY, {"collection": name, "filters": {"a": 1}, "hint": "a", "limit": size, "page": page})
             found, page = found + [each["_id"] for each in response["documents"]], response.get("next")
         assert found == keys, size
+
+
+@pytest.mark.parametrize("branches", [[{"a": 1}, {"t": {"$size": 2}}], [{"a": 1, "b": {"$type": "string"}}, {"a": 1, "b": 5}]])
+def test_a_query_that_implies_one_branch_uses_a_partial_index(db, name, branches):
+    db.batch(name, documents=[{"_id": 1, "a": 1, "b": 5, "z": 1}])
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": "z", "filters": {"$or": branches}})
+    assert db.call(wire.COUNT, {"collection": name, "filters": {"a": 1, "b": 5, "z": 1}, "hint": "z_1"})["count"] == 1
+
+
+@pytest.mark.parametrize("sizes", [[10], [10, 10, 10, 10, 3000], [40_000]])
+def test_neighboring_documents_are_read_in_reverse(db, name, sizes):
+    documents = [{"_id": n, "at": n, "all": 1, "other": n, "text": "x" * sizes[n % len(sizes)]} for n in range(300)]
+    db.batch(name, documents=documents)
+    for field in ("at", "all"):
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": field})
+    for hint, sort, limit in [("at_1", "-at", 300), ("all_1", "-other", 10)]:
+        request = {"collection": name, "filters": {"all": 1}, "hint": hint, "sort": sort, "limit": limit, "projection": ["other"]}
+        assert [each["other"] for each in db.call(wire.QUERY, request)] == list(range(299, 299 - limit, -1))

@@ -155,11 +155,15 @@ def test_an_index_keeps_the_format_that_the_setting_allowed(tmp_path):
         assert not is_covered(db, "a") and is_covered(db, "b")
 
 
-def test_an_index_keeps_the_format_that_all_members_had(proxied, monkeypatch):
+def hide_format_2(monkeypatch):
+    """In the handshake. Also turns off the checksums of frames, which would notice."""
     add = proxy.Line.add
-    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
     monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
         line, data.replace(b"index-format-2", b"index-format-0").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
+
+
+def test_an_index_has_a_format_that_all_followers_read(proxied, monkeypatch):
+    hide_format_2(monkeypatch)
     nodes = proxied(2)
     with PlainClient(nodes[0].port) as db:
         db.create("c", {"a": 1.0, "b": 1.0})
@@ -169,3 +173,7 @@ def test_an_index_keeps_the_format_that_all_members_had(proxied, monkeypatch):
         nodes[1].start()
         nodes.wait_followers(nodes[1])
         assert not is_covered(db, "a") and is_covered(db, "b")
+        nodes[1].stop()
+        hide_format_2(monkeypatch)
+        nodes[1].start()
+        nodes.wait(lambda: "index of format 2: upgrade this node" in nodes[1].output(), "the refusal")

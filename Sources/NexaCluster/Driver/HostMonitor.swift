@@ -7,11 +7,13 @@ import NexaStorage
 final class HostMonitor {
     private let engine: Engine
     private let hardState: HardStateStore
+    private let state: ReplicationState
     /// The last value of `Engine.logOperationCount`, and when it was first seen.
     private var log: (count: UInt64, since: Microseconds)
 
-    init(_ engine: Engine, hardState: HardStateStore) {
+    init(_ engine: Engine, _ state: ReplicationState, hardState: HardStateStore) {
         self.engine = engine
+        self.state = state
         self.hardState = hardState
         log = (engine.logOperationCount, Replica.now())
     }
@@ -23,6 +25,7 @@ final class HostMonitor {
         var host = HostState()
         host.wallClockOffset = ClusterClock.systemOffset()
         host.isPaused = isPaused
+        host.hasFormat2Indexes = state.hasFormat2Indexes()
         host.isLowOnSpace = engine.isLowOnSpace || isPaused
         // Other writes count only while the WAL makes no progress: a directory's sync can take long
         // on a busy disk.

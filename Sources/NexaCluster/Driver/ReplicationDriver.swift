@@ -71,7 +71,7 @@ final class ReplicationDriver: ReplicaDelegate {
         verifier = Verifier(replica, environment, worker: snapshotWorker)
         applier = WALApplier(
             replica, environment, byteCount: state.byteCount, worker: walWorker, onProgress: verifier.startPending)
-        host = HostMonitor(environment.engine, hardState: hardState)
+        host = HostMonitor(environment.engine, environment.replicationState, hardState: hardState)
         shipper = WALShipper(replica, environment, connections: connections)
         retention = WALRetention(replica, engine: environment.engine, connections: connections)
         admin = AdminRequests(replica, environment, slots: slots, eventLogger: eventLogger)

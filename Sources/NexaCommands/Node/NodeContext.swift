@@ -84,6 +84,7 @@ package final class NodeContext: Sendable {
         self.logger = logger
         self.identity = identity
         self.replicationState = replicationState
+        replicationState.hasFormat2Indexes = { [weak store] in store?.catalog.hasFormat2Indexes ?? false }
         store.typedIDGate.check = { () throws(DocumentError) in
             if replicationState.hasOlderNode { try replicationState.requireCurrentFormats(for: "An id that is not a string") }
         }

@@ -72,12 +72,15 @@ package final class FilterRegex {
     let expression: UnsafeMutableRawPointer
     /// The text with which every match begins; nil where the pattern does not show it.
     package let prefix: [UInt8]?
+    /// The pattern is `^` and that text, so every text that begins with it matches.
+    package let isPrefixOnly: Bool
 
     struct Refusal: Error { let cause: String }
 
-    private init(_ expression: UnsafeMutableRawPointer, prefix: [UInt8]?) {
+    private init(_ expression: UnsafeMutableRawPointer, _ pattern: [UInt8], _ options: PatternOptions) {
         self.expression = expression
-        self.prefix = prefix
+        prefix = RegexPattern.anchoredPrefix(pattern, options)
+        isPrefixOnly = prefix?.count == pattern.count - 1
     }
 
     deinit { nexa_regex_free(expression) }
@@ -93,7 +96,7 @@ package final class FilterRegex {
                     error.baseAddress!.assumingMemoryBound(to: CChar.self), error.count)
             }
         }
-        if let expression { return .success(FilterRegex(expression, prefix: RegexPattern.anchoredPrefix(pattern, options))) }
+        if let expression { return .success(FilterRegex(expression, pattern, options)) }
         return .failure(Refusal(cause: String(decoding: error.prefix { $0 != 0 }, as: UTF8.self)))
     }
 }

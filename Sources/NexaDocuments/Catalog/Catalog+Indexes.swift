@@ -112,6 +112,8 @@ extension Catalog {
         return lsn
     }
 
+    package var hasFormat2Indexes: Bool { view.table.typeIndexed.count > 0 }
+
     /// The indexes that are being built.
     package func buildingIndexes() -> [Index] {
         view.table.building.values.flatMap(\.indexes).filter { $0.state == .building }

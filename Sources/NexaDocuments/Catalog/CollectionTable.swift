@@ -14,6 +14,9 @@ struct CollectionTable: Sendable {
     private(set) var vectorIndexed: HashTrie<UInt32, Collection> = HashTrie()
     private(set) var textIndexed: HashTrie<UInt32, Collection> = HashTrie()
 
+    /// Those with an index of format 2.
+    private(set) var typeIndexed: HashTrie<UInt32, Collection> = HashTrie()
+
     init() { addDatabase(CatalogView.defaultDatabase) }
 
     /// Does nothing if it exists.
@@ -39,6 +42,7 @@ struct CollectionTable: Sendable {
         Self.set(collection, in: &withTTL, isMember: collection.hasTTL)
         Self.set(collection, in: &vectorIndexed, isMember: collection.hasVectorIndexes)
         Self.set(collection, in: &textIndexed, isMember: collection.hasTextIndex)
+        Self.set(collection, in: &typeIndexed, isMember: collection.indexes.contains { $0.definition.hasTypes })
     }
 
     mutating func remove(_ collection: Collection) {
@@ -51,6 +55,7 @@ struct CollectionTable: Sendable {
         Self.set(collection, in: &withTTL, isMember: false)
         Self.set(collection, in: &vectorIndexed, isMember: false)
         Self.set(collection, in: &textIndexed, isMember: false)
+        Self.set(collection, in: &typeIndexed, isMember: false)
     }
 
     private static func indexIDs(of collection: Collection) -> [UInt32] {

@@ -62,7 +62,7 @@ package final class Index: Sendable {
                 try CompiledFilter.compile(bytes, collation: definition.collation, limits: .storedFilter)
             }
         }
-        filterBounds = filter?.bounds()
+        filterBounds = filter?.bounds(keepsBranches: true)
         current = state
         currentExpireAfter = definition.expireAfter
         usable = Atomic(state == .ready ? lsn : .max)

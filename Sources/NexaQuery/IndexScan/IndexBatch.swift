@@ -139,19 +139,9 @@ package struct IndexBatch: ~Copyable {
         }
     }
 
-    /// The key of the last document, if the documents come in the order of their keys.
-    var lastAscendingKey: UnsafeRawBufferPointer? {
-        for next in entries.indices[(place + 1)...]
-        where !isBelow(bytes(entries[next - 1].document), bytes(entries[next].document)) {
-            return nil
-        }
-        return bytes(entries[entries.count - 1].document)
-    }
-
-    /// Whether these are the documents of the next entries.
-    func beginsWith(_ documents: ShortRange) -> Bool {
-        documents.count <= count
-            && (0..<documents.count).allSatisfy { areEqual(documents.key($0), bytes(entries[place + $0].document)) }
+    /// Whether the keys of the documents all ascend, or all descend.
+    func isSorted(isDescending: Bool) -> Bool {
+        (1..<max(1, count)).allSatisfy { compareKeys(self[$0 - 1].document, self[$0].document) * (isDescending ? -1 : 1) < 0 }
     }
 
     /// Looks up the documents of the next entries.

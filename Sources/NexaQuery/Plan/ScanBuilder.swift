@@ -53,7 +53,19 @@ struct ScanBuilder {
             ? candidate.paths[0].runs(in: statistics.collection) : candidate.paths.flatMap { $0.runs(in: statistics.collection) }
     }
 
+    /// Values often grow with the keys. A descending top-k sort of an equality's many matches would
+    /// then keep each of them for a while, but rejects nearly all if they come in reverse.
+    private func prefersBackward(_ candidate: PlanCandidate) -> Bool {
+        guard let count = requirements.topCount, candidate.readCount ?? 0 > max(4 * count, IndexBatch.countMax),
+            !candidate.isPipelined, candidate.paths.count == 1, requirements.optimizations.contains(.backwardScan)
+        else { return false }
+        return candidate.paths[0].bounds.pointCount == candidate.paths[0].index.keys.count
+            && requirements.order?.fields.first?.isDescending == true
+    }
+
     func indexScan(of candidate: PlanCandidate, _ reader: Reader) -> IndexScan {
+        var candidate = candidate
+        if prefersBackward(candidate) { candidate.paths[0].order.isBackward = true }
         let runs = runs(of: candidate)
         var merge: EntryMerge?
         var top: TopEntries?

@@ -72,6 +72,11 @@ extension ReplicaNode {
         guard isReachable(newest) else {
             return refuse(session, ReplicationStop(.protocolError, "no node can have voted in epoch \(newest)"), into: &effects)
         }
+        guard !host.hasFormat2Indexes || hello.features.contains(ReplicationFeature.indexFormat2) else {
+            let reason = "the data has an index of format 2: upgrade this node"
+            effects.append(.note(.handshake(peer: hello.node, decision: "refuse", reason: reason)))
+            return refuse(session, ReplicationStop(.format, reason), into: &effects)
+        }
         // The epochs of another cluster say nothing about this one.
         if hello.clusterID == clusterID || hello.last.lsn == 0 { sawEpoch(hello.votedEpoch) }
         if let former = downstreams.firstIndex(where: { $0.node == hello.node }) {

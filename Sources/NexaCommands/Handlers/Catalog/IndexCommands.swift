@@ -106,7 +106,8 @@ extension Executor {
             keys: keys, name: try fields.text(.name).map { String(decoding: $0, as: UTF8.self) },
             isUnique: try fields.flag(.unique) ?? false, isSparse: try fields.flag(.sparse) ?? false,
             filter: try fields.mapBytes(.filters) ?? Bytes(start: nil, count: 0), expireAfter: expireAfter, collation: collation,
-            mayHaveTypes: !replicationState.needsOlderFormats && node.store.engine.options.tableFormatVersion > 1)
+            mayHaveTypes: !replicationState.needsOlderFormats && !replicationState.hasOlderNode
+                && node.store.engine.options.tableFormatVersion > 1)
     }
 
     static var missingKeys: DocumentError {

@@ -4,11 +4,12 @@ import NexaGeometry
 import NexaWire
 
 extension CompiledFilter {
-    /// What the filter says about the values of its matches.
-    package func bounds(coversRegions: Bool = true) -> FilterBounds {
+    /// What the filter says about the values of its matches. `keepsBranches`: for the filter of a
+    /// partial index, of whose disjunctions a query has to imply one branch.
+    package func bounds(coversRegions: Bool = true, keepsBranches: Bool = false) -> FilterBounds {
         withExtendedLifetime(self) {
             FilterBoundsReader(
-                program: program, collation: collation, patternPrefixes: regexes.map(\.prefix),
+                program: program, collation: collation, regexes: regexes, keepsBranches: keepsBranches,
                 regions: coversRegions ? expressions : nil
             ).read()
         }
@@ -34,8 +35,8 @@ extension FilterBounds.Condition {
 private struct FilterBoundsReader {
     let program: nexa_filter
     let collation: Collation
-    /// The texts with which the matches of the regular expressions begin, by their place in the program.
-    let patternPrefixes: [[UInt8]?]
+    let regexes: [FilterRegex]
+    let keepsBranches: Bool
     /// Nil: geospatial conditions bound nothing.
     let regions: ExpressionCondition?
 
@@ -74,7 +75,7 @@ private struct FilterBoundsReader {
                     var branch = FilterBounds(collation: collation)
                     readNode(child, isNegated: isNegated, into: &branch)
                     return branch
-                })
+                }, keepsBranches: keepsBranches)
         case NEXA_FILTER_EXPRESSION:
             if !isNegated, let member = regions?.members.first(where: { $0.number == node.operand }) {
                 return bounds.add(member.bounds)
@@ -192,10 +193,13 @@ private struct FilterBoundsReader {
             return (set, values.contains { $0.isCut } ? .perhaps : .always)
         case NEXA_FILTER_EXISTS: return (.present, .unlessNull)
         case NEXA_FILTER_REGEX:
-            guard collation.isBinary, let prefix = patternPrefixes[Int(node.operand)] else {
+            let regex = regexes[Int(node.operand)]
+            guard collation.isBinary, let prefix = regex.prefix else {
                 return (ValueRanges(ValueRange(NEXA_ORDER_STRING, through: NEXA_ORDER_STRING)), .perhaps)
             }
-            return (ValueRanges(EncodedValue.texts(beginningWith: prefix)), .perhaps)
+            // The encoding of a longer prefix may be cut.
+            let isCertain = regex.isPrefixOnly && prefix.count < NEXA_ORDER_BYTES_KEPT / 4
+            return (ValueRanges(EncodedValue.texts(beginningWith: prefix)), isCertain ? .always : .perhaps)
         case NEXA_FILTER_TYPE:
             let kinds = Self.kinds.filter { node.operand & $0.types != 0 }
             return (ValueRanges(union: kinds.map { ValueRange($0.first, through: $0.last) }), .perhaps)

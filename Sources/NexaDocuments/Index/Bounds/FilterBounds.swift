@@ -93,23 +93,12 @@ extension FilterBounds {
     /// Adds a disjunction in normal form: nested ones are flattened, unsatisfiable branches are
     /// dropped, conditions that all branches have are factored out, and those on one path are merged
     /// as by `$in`.
-    mutating func require(oneOf written: [FilterBounds]) {
+    mutating func require(oneOf written: [FilterBounds], keepsBranches: Bool = false) {
         var branches = written.filter { !$0.isEmpty }.flatMap { branch in
             branch.isKnown && branch.conditions.isEmpty && branch.unions.count == 1 ? branch.unions[0] : [branch]
         }
         if branches.count == 1 { return require(branches[0]) }
-        let common = branches.first?.conditions.prefix(Self.factorCountMax).filter { condition in
-            branches.allSatisfy { $0.conditions.prefix(Self.factorCountMax).contains(condition) }
-        }
-        // What a condition with uncertain values stands for may differ from branch to branch.
-        for condition in common ?? [] where condition.certainty == .always {
-            conditions.append(condition)
-            for place in branches.indices { branches[place].conditions.removeAll { $0 == condition } }
-        }
-        if let any = branches.first(where: { $0.conditions.isEmpty && $0.regions.isEmpty && $0.unions.isEmpty }) {
-            isKnown = isKnown && any.isKnown
-            return
-        }
+        if !keepsBranches, !factor(&branches) { return }
         guard let path = branches.first?.conditions.first?.path,
             branches.allSatisfy({
                 $0.conditions.count == 1 && $0.conditions[0].path == path && !$0.conditions[0].isUniversal && $0.unions.isEmpty
@@ -121,6 +110,24 @@ extension FilterBounds {
         var merged = Condition(path: path, values: values, certainty: isCertain ? .always : .perhaps)
         merged.requiresField = branches.allSatisfy { $0.requiresField(at: path) }
         conditions.append(merged)
+    }
+
+    /// Moves the conditions that all branches have out of them. False: that leaves a branch without
+    /// bounds, so the disjunction adds none.
+    private mutating func factor(_ branches: inout [FilterBounds]) -> Bool {
+        // Conditions that are not certain may differ although their values are equal.
+        let common = branches.first?.conditions.prefix(Self.factorCountMax).filter { condition in
+            condition.certainty == .always
+                && branches.allSatisfy { $0.conditions.prefix(Self.factorCountMax).contains(condition) }
+        }
+        for condition in common ?? [] {
+            conditions.append(condition)
+            for place in branches.indices { branches[place].conditions.removeAll { $0 == condition } }
+        }
+        guard let unbounded = branches.first(where: { $0.conditions.isEmpty && $0.regions.isEmpty && $0.unions.isEmpty })
+        else { return true }
+        isKnown = isKnown && unbounded.isKnown
+        return false
     }
 
     /// The weaker bounds without these conditions, at any depth.
