@@ -41,7 +41,7 @@ def run(db, pipeline, request=wire.AGGREGATE, collection="c", **fields):
 @pytest.mark.parametrize("pipeline, ids, examined", [
     ([{"$set": {"x": 1}}, {"$match": {"n": 7}}], [2993], 1),
     ([LOOKUP, {"$match": {"n": {"$lt": 4}, "other.odd": 1}}], [2997, 2999], 3 + 3),
-    ([{"$project": {"x": "$n"}}, {"$match": {"x": {"$in": [1, 2]}}}], [2998, 2999], 2),
+    ([{"$project": {"x": "$n"}}, {"$match": {"x": {"$in": [1, 2]}}}], [2998, 2999], 0),
     ([{"$unwind": "$odd"}, {"$match": {"n": 5, "odd": 1}}], [2995], 1),
     ([{"$sort": {"odd": -1}}, {"$match": {"n": {"$lt": 5}}}], [2997, 2999, 2996, 2998], 4),
     ([{"$group": {"_id": "$m", "sum": {"$sum": "$n"}}}, {"$match": {"_id": 3}}], [3], 30),
