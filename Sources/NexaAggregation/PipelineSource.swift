@@ -32,6 +32,7 @@ struct PipelineSource {
         var request = MatchRequest()
         request.order = sort?.sort.keys ?? needs?.order
         request.count = sort?.neededCount ?? count ?? needs?.count
+        request.sortsGroups = sort != nil
         request.fields = fields ?? needs?.fields
         (request.mayReplan, request.separatesMissing) = (true, needs?.separatesMissing ?? true)
         if let needs {

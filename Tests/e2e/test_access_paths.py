@@ -98,6 +98,7 @@ def test_every_plan_returns_the_matches_in_order(db, name, rng, round_number):
             assert db.call(wire.COUNT, request)["count"] == len(expected), where
             field = rng.choice("abc")
             assert set(db.call(wire.DISTINCT, {**request, "field": field})["values"]) == {each[field] for each in found if field in each}, (field, where)
+            assert set(db.call(wire.DISTINCT, {**request, "field": "tags"})["values"]) == {tag for each in found for tag in each["tags"]}, where
             request |= {"sort": sort, "projection": ["_id"]}
             size, skip = rng.choice([1, 4, 50, 200, 2000]), rng.choice([0, 0, 3, 300])
             keys, page = [], True
@@ -107,6 +108,13 @@ def test_every_plan_returns_the_matches_in_order(db, name, rng, round_number):
                 if not (page := response.get("next")):
                     break
             assert keys == expected[skip:skip + 4 * size], (size, skip, where)
+            assert [each["_id"] for each in db.call(wire.QUERY, {**request, "skip": skip})] == expected[skip:], (skip, where)
+            if (group := next(iter(sort))) != "_id":
+                accumulator = rng.choice(["$first", "$last"])
+                stages = [{"$match": filters}, {"$sort": sort}, {"$group": {"_id": f"${group}", "key": {accumulator: "$_id"}}}]
+                rows = db.call(wire.AGGREGATE, {"collection": name, "pipeline": stages, **hint})
+                kept = {each.get(group): each["_id"] for each in (reversed(found) if accumulator == "$first" else found)}
+                assert {row["_id"]: row["key"] for row in rows} == kept, (accumulator, where)
 
 
 @pytest.fixture(scope="module")
@@ -193,3 +201,34 @@ def test_neighboring_documents_are_read_in_reverse(db, name, sizes):
     for hint, sort, limit in [("at_1", "-at", 300), ("all_1", "-other", 10)]:
         request = {"collection": name, "filters": {"all": 1}, "hint": hint, "sort": sort, "limit": limit, "projection": ["other"]}
         assert [each["other"] for each in db.call(wire.QUERY, request)] == list(range(299, 299 - limit, -1))
+
+
+@pytest.fixture(scope="module")
+def readings(node):
+    """The index has one field more than the sorts. Times come in pairs, but the 3,000 oldest are equal."""
+    documents = [{"_id": n, "device": n // 2 % 2, "at": max(0, n - 3000) // 2, "value": -n} for n in range(9000)]
+    with PlainClient(node.port) as client:
+        client.batch("readings", documents=documents)
+        client.call(wire.CREATE_INDEX, {"collection": "readings", "keys": {"device": 1, "at": -1, "value": 1}, "name": "i"})
+        yield client, documents
+
+
+@pytest.mark.parametrize("filters", [{}, {"value": {"$mod": [3, 0]}}])
+@pytest.mark.parametrize("skip", [0, 2000, 4000])
+def test_a_sort_takes_over_from_an_index_at_many_ties(readings, filters, skip):
+    client, documents = readings
+    found = [each["_id"] for each in ordered(documents, {"at": -1}) if each["device"] == 0 and not (filters and each["value"] % 3)]
+    request = {"collection": "readings", "filters": {"device": 0, **filters}, "sort": "-at", "hint": "i", "projection": ["at"]}
+    assert [each["_id"] for each in client.call(wire.QUERY, {**request, "skip": skip})] == found[skip:]
+    token = client.call(wire.QUERY, {**request, "limit": skip // 4 + 1, "page": True})["next"]
+    assert [each["_id"] for each in client.call(wire.QUERY, {**request, "limit": 20_000, "page": token})["documents"]] == found[skip // 4 + 1:]
+
+
+@pytest.mark.parametrize(("stages", "keys"), [
+    ([{"$match": {"device": 1}}, {"$sort": {"at": -1}}, {"$unwind": "$value"}, {"$limit": 3}], [8998, 8999, 8994]),
+    ([{"$sort": {"device": 1, "at": -1}}, {"$group": {"_id": "$device", "key": {"$first": "$_id"}}}, {"$set": {"_id": "$key"}}], [8996, 8998]),
+], ids=["a limit that does not reach the sort", "the first of each group"])
+def test_a_prefix_of_an_index_spares_a_pipeline_its_sort(readings, stages, keys):
+    request = {"collection": "readings", "pipeline": stages, "hint": "i"}
+    assert [row["_id"] for row in readings[0].call(wire.AGGREGATE, request)] == keys
+    assert readings[0].call(wire.EXPLAIN, request)["keys_examined"] <= 10

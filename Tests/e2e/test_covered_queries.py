@@ -142,6 +142,12 @@ def test_distinct_elements_are_found_by_a_skip_scan(db, name):
     assert db.call(wire.DISTINCT, {"collection": name, "field": "tags"})["values"] == [*expected, [1, 2]]
 
 
+def test_distinct_elements_include_those_of_matches_that_were_read_ahead(db, name):
+    db.batch(name, documents=[{"_id": 1, "t": ["a", "c"], "x": 0}, {"_id": 2, "t": ["a", "c", "d"], "x": 1}, {"_id": 3, "t": ["a", "b", "c"], "x": 1}])
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": "t"})
+    assert db.call(wire.DISTINCT, {"collection": name, "field": "t", "filters": {"x": 1}, "hint": "t_1"})["values"] == ["a", "b", "c", "d"]
+
+
 def is_covered(db, index):
     db.call(wire.CREATE_INDEX, {"collection": "c", "keys": index, "name": index})
     return db.call(wire.EXPLAIN, {"collection": "c", "filters": {index: 1}, "projection": [index], "hint": index})["plan"].get("covered", False)

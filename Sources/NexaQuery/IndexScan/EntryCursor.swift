@@ -44,6 +44,8 @@ struct EntryCursor {
     private let skipsGroups: Bool
     /// The beginning of the keys in the group of the last entry; empty: it is not skipped.
     private var group: [UInt8] = []
+    /// Likewise for its ties, which are not skipped (`IndexPath.tiedFieldCount`); empty: none.
+    private var tie: [UInt8] = []
     /// After a step that has not left its group, this many groups are left by a seek at once.
     private var groupSeekCount = 0
 
@@ -156,7 +158,7 @@ struct EntryCursor {
         let (isDense, rejectedEnd) = (run.isDense, rejectedCount + IndexBatch.countMax)
         var count = 0
         while entries.isValid {
-            if !group.isEmpty, group.withUnsafeBytes({ areEqual(.init(rebasing: entries.key.prefix($0.count)), $0) }) {
+            if begins(entries, with: group), !begins(entries, with: tie) {
                 (rejectedCount, groupSeekCount) = (rejectedCount + 1, 16)
                 try leaveGroup(entries, isBackward: isBackward)
                 continue
@@ -182,7 +184,7 @@ struct EntryCursor {
                 let key = Array(entries.key)
                 return interval.remainder(after: KeyInterval(lower: key, upper: key + [0]), isBackward: isBackward)
             }
-            if groupSeekCount > 0, !group.isEmpty {
+            if groupSeekCount > 0, !group.isEmpty, tie.isEmpty {
                 groupSeekCount -= 1
                 try leaveGroup(entries, isBackward: isBackward)
             } else if isBackward {
@@ -199,6 +201,16 @@ struct EntryCursor {
         guard let values = IndexEntry.values(entries.key, entries.value), run.skipsGroup(of: values) else { return }
         let byteCount = IndexEntry.prefixByteCount + run.path.index.byteCount(of: run.path.groupFieldCount, in: values)
         group.append(contentsOf: UnsafeRawBufferPointer(rebasing: entries.key[..<byteCount]))
+        guard run.path.tiedFieldCount > 0 else { return }
+        tie.removeAll(keepingCapacity: true)
+        let tieByteCount = IndexEntry.prefixByteCount + run.path.index.byteCount(of: run.path.tiedFieldCount, in: values)
+        tie.append(contentsOf: UnsafeRawBufferPointer(rebasing: entries.key[..<tieByteCount]))
+    }
+
+    /// False for an empty prefix.
+    @inline(__always)
+    private func begins(_ entries: EngineIterator, with prefix: [UInt8]) -> Bool {
+        !prefix.isEmpty && prefix.withUnsafeBytes { areEqual(.init(rebasing: entries.key.prefix($0.count)), $0) }
     }
 
     /// Seeks past `group`, and forgets it.

@@ -12,7 +12,7 @@ struct EntryStream {
     let deduplicator: Deduplicator?
     private let data: IndexStatistics
     private let merge: EntryMerge?
-    private let top: TopEntries?
+    private var top: TopEntries?
     /// Until it meets too many ties, `top` is not needed.
     private let sorter: TieSorter?
     private var isSortingTies: Bool
@@ -38,7 +38,7 @@ struct EntryStream {
     var scannedCount: Int { ties?.scannedCount ?? 0 }
     var isAtEnd: Bool { top?.isAtEnd ?? areRunsAtEnd }
     /// `noteMatch` has to be called.
-    let observesMatches: Bool
+    private(set) var observesMatches: Bool
 
     private var areRunsAtEnd: Bool { merge?.isAtEnd ?? (cursor.isAtEnd && run == runs.count - 1) }
 
@@ -75,9 +75,9 @@ struct EntryStream {
     mutating func fill(_ batch: inout IndexBatch) throws(DocumentError) {
         batch.removeAll()
         doubtfulCount = 0
-        guard let top else { return try read(&batch) }
-        if isSortingTies { return try sortTies(&batch, top) }
         if needsSort { return }
+        guard let top else { return sorter?.isEmpty == false ? sorter!.release(to: &batch) : try read(&batch) }
+        if isSortingTies { return try sortTies(&batch, top) }
         if !top.isFinished {
             top.refresh()
             if sorter?.isEmpty == false { sorter!.release(to: &batch) } else if try !readTies(&batch, top) { try read(&batch) }
@@ -90,7 +90,9 @@ struct EntryStream {
 
     /// Passes up to `countMax` entries without a batch and returns their number; nil if it cannot.
     mutating func pass(countMax: Int) throws(DocumentError) -> Int? {
-        guard deduplicator == nil, merge == nil, top == nil, cursor.run.path.order.tieFieldCount == nil else { return nil }
+        guard deduplicator == nil, merge == nil, top == nil, sorter == nil, cursor.run.path.order.tieFieldCount == nil else {
+            return nil
+        }
         do { return try cursor.pass(countMax: countMax, source) } catch { throw DocumentError(error) }
     }
 
@@ -110,7 +112,9 @@ struct EntryStream {
             // The first match of its group in a skip scan.
             let group = cursor.run.group(batch.values, fieldCount: cursor.run.path.groupFieldCount)
             cursor.skip(group)
-            batch.removeNext(beginningWith: group.lower.dropFirst(IndexEntry.prefixByteCount))
+            // The deduplicator has seen the rest of the batch, and would drop those documents from
+            // their other groups too.
+            if deduplicator == nil { batch.removeNext(beginningWith: group.lower.dropFirst(IndexEntry.prefixByteCount)) }
             batchCountMax = 1
         }
         return batch.count < count
@@ -156,6 +160,7 @@ struct EntryStream {
         needsSort = !isSortingTies && !top.defersFetches
         if top.defersFetches { top.reduceCount(by: batch.count) }
         if areRunsAtEnd { top.finish() }
+        if needsSort, !top.isBounded { (self.top, observesMatches, mayScanTies) = (nil, false, false) }
     }
 
     /// Gives a `TieScan` its turn; false if it is that of the index.

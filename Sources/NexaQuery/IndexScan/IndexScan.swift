@@ -184,7 +184,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// the scan ends. False: time is up.
     func pass(_ count: inout Int, countMax: Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         while !isAtEnd, count < countMax {
-            if try clock.isTimeUp(after: takeWork(), context) { return false }
+            if try clock.isTimeUp(after: takeWork(), context) || entries.needsSort { return false }
             if batch.count > entries.doubtfulCount {
                 let passedCount = min(batch.count - entries.doubtfulCount, countMax - count)
                 batch.pass(passedCount)

@@ -5,7 +5,8 @@ import NexaWire
 /// group of ties by document key. A group that does not end within its batch is held back.
 final class TieSorter {
     private let order: MatchOrder
-    /// A larger group is left to `TopEntries`, which need not keep or even read all of it.
+    /// A larger group is left to `TopEntries`, which need not keep or even read all of it, or else to
+    /// the caller's sort.
     private let groupCountMax: Int
     private var held = IndexBatch()
     private var keys: (left: [UInt8], right: [UInt8]) = ([], [])
@@ -13,7 +14,9 @@ final class TieSorter {
     var isEmpty: Bool { held.isEmpty }
 
     /// `count`: how many documents are wanted.
-    init(_ order: MatchOrder, count: Int) { (self.order, groupCountMax) = (order, min(count, IndexBatch.countMax / 2)) }
+    init(_ order: MatchOrder, count: Int) {
+        (self.order, groupCountMax) = (order, count > TopEntries.countMax ? 1_024 : min(count, IndexBatch.countMax / 2))
+    }
 
     /// Appends the entries that were held back.
     func release(to batch: inout IndexBatch) {

@@ -47,6 +47,8 @@ final class TopEntries {
     private var returnedCount = 0
     private(set) var isFinished = false
 
+    /// Otherwise it has no k, and only tells which entries belong to earlier pages.
+    var isBounded: Bool { count <= Self.countMax }
     var isAtEnd: Bool { isFinished && (!defersFetches || returnedCount == entries.count) }
     /// The engine's key of the k-th match so far, and its sort key.
     var cutoff: (sortKey: UnsafeRawBufferPointer, document: UnsafeRawBufferPointer)? {

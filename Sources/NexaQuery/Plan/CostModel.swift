@@ -48,11 +48,12 @@ enum CostModel {
         var documentCount = share * Double(estimate.documentCount)
         // Sorting, and grouping the matches that a skip scan would leave out.
         let stepCount =
-            (candidate.isOrdered ? 0 : candidate.sortsEntries ? entryCost : 1) + (requirements.firstOf.isEmpty ? 0 : 1)
+            (candidate.isOrdered ? 0 : candidate.sortsEntries || candidate.sortsTies ? entryCost : 1)
+            + (requirements.firstOf.isEmpty ? 0 : 1)
         let later = stepCount * Double(max(1, min(matchCount, estimate.documentCount)))
         if candidate.isCollectionScan { return seekCost + documentCount + later }
         if candidate.sortsEntries { documentCount = min(documentCount, Double(requirements.count!)) }
-        if candidate.isExact, candidate.isOrdered || candidate.sortsEntries {
+        if candidate.isExact, candidate.isOrdered || candidate.sortsEntries || candidate.sortsTies {
             documentCount = max(0, documentCount - Double(requirements.unreadCount))
         }
         if !candidate.isExact, requirements.unreadCount == .max {

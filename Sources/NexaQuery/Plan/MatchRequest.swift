@@ -23,6 +23,8 @@ package struct MatchRequest {
     package var firstOf: [FieldPath] = []
     /// The match that `firstOf` keeps is the last in `order` instead.
     package var wantsLast: Bool = false
+    /// The caller sorts the matches that `firstOf` keeps by `order`, so ties may come in any order.
+    package var sortsGroups = false
     /// For `firstOf`, null and a missing field are different values.
     package var separatesMissing = true
     /// Only documents after this key, in any order. Forces a collection scan, because index entries
@@ -65,7 +67,9 @@ struct PlanRequirements: Sendable {
     var unreadCount = 0
     /// `count`, if `TopEntries` may be used.
     var topCount: Int?
-    var mayReplan = false
+    /// The caller can take over the sort from a running scan.
+    var mayStopSortingTies = false
+    var sortsGroups = false
     /// An entry within exact bounds is a match.
     var mayUseEntries = false
     /// `MatchRequest.fields`, if entries may stand in for documents, and the filter to test on them.
@@ -85,7 +89,8 @@ struct PlanRequirements: Sendable {
     init(_ request: MatchRequest, _ filter: CompiledFilter, _ optimizations: Optimizations, hasTTL: Bool) {
         order = request.order.map { MatchOrder($0, filter.collation) }
         (count, distinctPath, self.optimizations) = (request.count, request.distinctPath, optimizations)
-        mayReplan = request.mayReplan
+        mayStopSortingTies = request.mayReplan && request.context != nil && optimizations.contains(.incrementalSort)
+        sortsGroups = request.sortsGroups
         mayUseEntries = !hasTTL && optimizations.contains(.indexOnlyScan)
         if request.context != nil, (1...TopEntries.countMax).contains(count ?? .max), optimizations.contains(.incrementalSort) {
             topCount = count

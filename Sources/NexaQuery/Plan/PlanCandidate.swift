@@ -12,6 +12,9 @@ struct IndexPath: Sendable {
     var isSplit = false
     /// A skip scan: after a match, the entries that are equal in this many fields are skipped.
     var groupFieldCount = 0
+    /// The order of a skip scan lacks only that of ties, so it also returns the entries that equal
+    /// a group's first in this many fields; 0: it does not.
+    var tiedFieldCount = 0
     /// Those of these fields in which the request tells null from a missing field.
     var groupKeys = FieldSet()
     /// The fields that are restored from an entry in place of its document; set by `PlanCandidate`.
@@ -120,18 +123,17 @@ struct PlanCandidate: Sendable {
         if isOrderUsed, isMergeable {
             isOrdered = paths.allSatisfy(\.order.isTotal)
             presortedCount = paths.reduce(.max) { min($0, $1.order.presortedCount) }
-            // Without a limit all matches are sorted anyway.
-            let mayEndEarly =
-                requirements.topCount != nil
-                && (runCount > 1 || paths[0].order.hasDirection)
-            if !isOrdered, !mayEndEarly { presortedCount = 0 }
+            if !isOrdered, runCount == 1, !paths[0].order.hasDirection { presortedCount = 0 }
         }
-        if !isOrdered, requirements.topCount != nil, requirements.mayUseEntries, isExact, let order = requirements.order {
-            sortsEntries = heldCount(of: order) == order.fields.count
-        }
-        if !isOrdered, presortedCount > 0, let order = requirements.order, presortedCount == order.fields.count {
-            // A filtered scan that meets many ties has to leave the sort to its caller.
-            sortsTies = !mayRepeat && (sortsEntries || requirements.mayReplan && heldCount(of: order) == presortedCount)
+        if !isOrdered, let order = requirements.order {
+            let hasLimit = requirements.topCount != nil
+            sortsEntries = hasLimit && requirements.mayUseEntries && isExact && heldCount(of: order) == order.fields.count
+            // Other scans that meet many ties have to leave the sort to their caller.
+            sortsTies =
+                presortedCount > 0 && presortedCount == order.fields.count && !mayRepeat
+                && (sortsEntries || requirements.mayStopSortingTies && heldCount(of: order) == presortedCount)
+            // All matches are sorted anyway.
+            if !hasLimit, !sortsTies { presortedCount = 0 }
         }
         if isPipelined { isMerged = runCount > 1 } else { self.paths = paths.map(\.unordered) }
     }

@@ -324,7 +324,13 @@ extension IndexPath {
         guard let order = requirements.order else { return path }
         let constant = bounds.constant.union(count: path.groupFieldCount)
         path.order = ScanOrder(requirements.wantsLast ? order.reversed : order, index, bounds, constant: constant)
-        return path.order.isTotal && path.order.isAllowed(requirements.optimizations) ? path : nil
+        guard path.order.isAllowed(requirements.optimizations) else { return nil }
+        if path.order.isTotal { return path }
+        guard requirements.sortsGroups, requirements.mayUseEntries, bounds.isExact, path.order.tieFieldCount == nil,
+            path.order.presortedCount == order.fields.count
+        else { return nil }
+        path.tiedFieldCount = order.fields.reduce(0) { max($0, index.field($1.path)! + 1) }
+        return path.tiedFieldCount > path.groupFieldCount ? path : nil
     }
 }
 

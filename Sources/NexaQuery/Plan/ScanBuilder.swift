@@ -74,7 +74,7 @@ struct ScanBuilder {
             for run in runs where !candidate.isOrdered || candidate.isMerged { run.findSortFields(of: order) }
             if let start, candidate.isPipelined { for run in runs { run.begin(after: start, order) } }
             if candidate.isMerged { merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered) }
-            if !candidate.isOrdered, let count = requirements.topCount, let context,
+            if !candidate.isOrdered, let count = requirements.topCount ?? (candidate.sortsTies ? .max : nil), let context,
                 case let heldCount = candidate.heldCount(of: order), heldCount > 0 || order.fields.isEmpty
             {
                 let last = start.map { start in
