@@ -38,7 +38,7 @@ MEBIBYTES = 4096
 DOCUMENTS, QUICK_DOCUMENTS = 200_000, 2000
 #: Each shape has this many requests, of which the first few have their results compared.
 VARIETY, COMPARED = 50, 3
-ROUNDS, ROUND_SECONDS, LIMIT_SECONDS = 7, 0.15, 10
+ROUNDS, ROUND_SECONDS, WARM_UP_SECONDS, LIMIT_SECONDS = 7, 0.15, 2, 10
 
 
 class TimedOut(Exception):
@@ -168,12 +168,13 @@ def measure(shape: Shape, size: int, sides: list[Nexa | Mongo], program: pathlib
     timed = [side for side in sides if side.name in seconds]
     row = Row(shape, row_count, {side.name: [] for side in sides}, {side.name: side.examined(shape.collection, operations[0]) for side in timed})
     count = max(1, min(int(ROUND_SECONDS / max(seconds.values(), default=1)), 4 * VARIETY)) if rounds > 1 else 1
-    # Turn -1 warms up, unless the check has taken as long.
-    for turn in range(-1 if count > 1 else 0, rounds):
+    # Turn -1 sends each request once if time allows, so that no round is the first to read its data.
+    for turn in range(-1 if rounds > 1 else 0, rounds):
         source.shuffle(operations)
         for side in grid.in_turn(timed, turn) if timed else []:
-            path = replay.write(program.with_name("requests"), (side.encode(shape.collection, each) for each in operations[:count]))
-            result = replay.run(program, side.server.port, side.server.protocol, path, 1, shop_servers.TIMEOUT, count=count)
+            sent = count if turn >= 0 else max(1, min(int(WARM_UP_SECONDS / seconds[side.name]), VARIETY))
+            path = replay.write(program.with_name("requests"), (side.encode(shape.collection, each) for each in operations[:sent]))
+            result = replay.run(program, side.server.port, side.server.protocol, path, 1, shop_servers.TIMEOUT, count=sent)
             path.unlink()
             if turn >= 0:
                 row.milliseconds[side.name].append(result["p50"] / 1000)
