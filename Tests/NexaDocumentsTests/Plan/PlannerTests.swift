@@ -99,17 +99,17 @@ struct PlannerTests {
     }
 
     @Test func anIndexHasTheOrderOfItsOpenFields() throws {
-        let cases: [(sort: [MessagePackValue], filter: MessagePackValue, index: String, isOrdered: Bool)] = [
-            (["a"], [:], "a", true), (["-a"], [:], "a", true), (["-a"], [:], "-a", true), (["b"], [:], "a", false),
-            (["a"], [:], "a,b", false), (["a", "b"], [:], "a,b", true), (["a", "-b"], [:], "a,b", false),
-            (["-a", "-b"], [:], "a,b", true), (["b"], ["a": 1], "a,b", true), (["a", "b"], ["a": 1], "a,b", true),
-            (["b"], ["a": ["$gt": 1]], "a,b", false), (["b"], ["a": ["$in": [1, 2]]], "a,b", true),
-            (["-a", "-_id"], [:], "a", true),
-            (["a", "_id"], [:], "a", true), (["a"], [:], "a arrays", false),
+        let cases: [(sort: [MessagePackValue], filter: MessagePackValue, index: String, order: QueryPlan.Order)] = [
+            (["a"], [:], "a", .index), (["-a"], [:], "a", .index), (["-a"], [:], "-a", .index), (["b"], [:], "a", .memory),
+            (["a"], [:], "a,b", .entries), (["a", "b"], [:], "a,b", .index), (["a", "-b"], [:], "a,b", .entries),
+            (["-a", "-b"], [:], "a,b", .index), (["b"], ["a": 1], "a,b", .index), (["a", "b"], ["a": 1], "a,b", .index),
+            (["b"], ["a": ["$gt": 1]], "a,b", .memory), (["b"], ["a": ["$in": [1, 2]]], "a,b", .index),
+            (["-a", "-_id"], [:], "a", .index),
+            (["a", "_id"], [:], "a", .index), (["a"], [:], "a arrays", .memory),
         ]
-        for (sort, filter, index, isOrdered) in cases {
+        for (sort, filter, index, order) in cases {
             let plan = try Self.plan(filter, index, sort: .array(sort))
-            #expect(plan?.order == (isOrdered ? .index : .memory), "\(sort) of \(filter) in \(index)")
+            #expect(plan?.order == order, "\(sort) of \(filter) in \(index)")
         }
     }
 
