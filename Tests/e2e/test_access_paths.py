@@ -232,3 +232,10 @@ def test_a_prefix_of_an_index_spares_a_pipeline_its_sort(readings, stages, keys)
     request = {"collection": "readings", "pipeline": stages, "hint": "i"}
     assert [row["_id"] for row in readings[0].call(wire.AGGREGATE, request)] == keys
     assert readings[0].call(wire.EXPLAIN, request)["keys_examined"] <= 10
+
+
+def test_the_first_of_a_group_ignores_index_fields_before_a_constant_of_the_sort(db, name):
+    db.batch(name, documents=[{"_id": n, "c": n % 2, "b": -n, "a": 0} for n in range(400)])
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": ["c", "b", "a"], "name": "i"})
+    stages = [{"$match": {"a": 0}}, {"$sort": {"c": 1, "a": 1}}, {"$group": {"_id": "$c", "key": {"$first": "$_id"}}}]
+    assert db.call(wire.AGGREGATE, {"collection": name, "pipeline": stages, "hint": "i"}) == [{"_id": 0, "key": 0}, {"_id": 1, "key": 1}]

@@ -329,7 +329,9 @@ extension IndexPath {
         guard requirements.sortsGroups, requirements.mayUseEntries, bounds.isExact, path.order.tieFieldCount == nil,
             path.order.presortedCount == order.fields.count
         else { return nil }
-        path.tiedFieldCount = order.fields.reduce(0) { max($0, index.field($1.path)! + 1) }
+        // A constant field of the sort may lie behind others, in which ties differ.
+        let fields = order.fields.map { index.field($0.path)! }.filter { !constant.contains($0) }
+        path.tiedFieldCount = (fields.max() ?? 0) + 1
         return path.tiedFieldCount > path.groupFieldCount ? path : nil
     }
 }
