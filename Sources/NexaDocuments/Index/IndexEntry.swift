@@ -103,8 +103,8 @@ package enum IndexNote: UInt8, CaseIterable {
     case hasCutValues = 2
     /// While the index is built: the key of the last document that has its entries.
     case position = 4
-    /// Only in format 2: an element of an array is, or was, an array. Without this note, the entries
-    /// of arrays repeat what those of their elements say.
+    /// Only in format 2: an element of an array is, or was, an array. Without this note, the
+    /// entries of arrays repeat what those of their elements say.
     case hasNestedArrays = 8
 
     /// The notes that documents make true. Once written, they hold at all later positions.

@@ -48,7 +48,8 @@ final class Deduplicator {
             loaded = index
             // Encoding and sorting an entry takes about as long as reading a few hundred bytes.
             workByteCount += document.count + 256 * values.count
-            // A skip scan may have left out the earlier entries, and a duplicate does its caller no harm.
+            // A skip scan may have left out the earlier entries, and a duplicate does its caller no
+            // harm.
             if run.path.groupFieldCount > 0 {
                 if values.count >= Self.wideEntryCountMin { _ = seen.insert(batch.documentKey, countMax: 2 * Self.countMax) }
                 return false

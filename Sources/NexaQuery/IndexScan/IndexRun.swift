@@ -14,7 +14,8 @@ final class IndexRun {
     private(set) var ties: KeyInterval?
     /// All entries in the intervals are within the bounds and the key range.
     private(set) var isDense: Bool
-    /// Four bits for each field of a sort: its position in the index, and 8 if it is inverted there.
+    /// Four bits for each field of a sort: its position in the index, and 8 if it is inverted
+    /// there.
     private var sortFields: UInt64 = 0
 
     /// Each interval holds at most one entry, whose key is its lower bound.

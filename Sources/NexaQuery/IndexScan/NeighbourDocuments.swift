@@ -28,7 +28,8 @@ struct NeighbourDocuments: ~Copyable {
         // A few are read first: they show whether other documents lie between them, before many are read in vain.
         try read(4, of: batch, reader, at: lsn, willWait)
         guard !areScattered else { return 0 }
-        // A range is read upward and may end early, which would leave out the first of a descending batch.
+        // A range is read upward and may end early, which would leave out the first of a descending
+        // batch.
         let fittingCount = Self.descendingByteCountMax / (64 + documents.value(0).count)
         try read(isDescending ? max(1, min(batch.count, fittingCount)) : batch.count, of: batch, reader, at: lsn, willWait)
         return documents.count

@@ -5,8 +5,8 @@ import NexaWire
 /// group of ties by document key. A group that does not end within its batch is held back.
 final class TieSorter {
     private let order: MatchOrder
-    /// A larger group is left to `TopEntries`, which need not keep or even read all of it, or else to
-    /// the caller's sort.
+    /// A larger group is left to `TopEntries`, which need not keep or even read all of it, or else
+    /// to the caller's sort.
     private let groupCountMax: Int
     private var held = IndexBatch()
     private var keys: (left: [UInt8], right: [UInt8]) = ([], [])
@@ -24,7 +24,8 @@ final class TieSorter {
         held.removeAll()
     }
 
-    /// Leaves only whole groups in the batch. False: it held back all entries, and they are too many.
+    /// Leaves only whole groups in the batch. False: it held back all entries, and they are too
+    /// many.
     func sort(_ batch: inout IndexBatch, of runs: [IndexRun], isLast: Bool) -> Bool {
         var start = 0
         let (fields, isDescending) = (order.fields.indices, order.isKeyDescending)

@@ -63,7 +63,8 @@ enum CostModel {
         let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : candidate.isCovered ? restoreCost : fetchCost
         // A merge opens all its runs.
         var seekCount = max(share * Double(estimate.seekCount), candidate.isMerged ? Double(candidate.runCount) : 1)
-        // The number of groups is extrapolated from the first, and the cursor steps over short ones.
+        // The number of groups is extrapolated from the first, and the cursor steps over short
+        // ones.
         if candidate.skipsGroups, candidate.isExact {
             seekCount = min(seekCount, 1 + Double(max(0, estimate.unskippedCount - estimate.entryCount)) * entryCost / seekCost)
         }

@@ -15,8 +15,8 @@ package struct MatchRequest {
     package var skipCount = 0
     /// The matches are counted (`MatchScan.count`), not read.
     package var countsOnly = false
-    /// The only top-level fields that the caller reads beside `_id`, those of `order` included; nil:
-    /// all, or the document's LSN.
+    /// The only top-level fields that the caller reads beside `_id`, those of `order` included;
+    /// nil: all, or the document's LSN.
     package var fields: [[UInt8]]?
     /// Among matches with equal values at these paths, the scan may leave out all but the first in
     /// `order`, or all but any one if that is nil. Empty: it returns every match.
@@ -72,7 +72,8 @@ struct PlanRequirements: Sendable {
     var sortsGroups = false
     /// An entry within exact bounds is a match.
     var mayUseEntries = false
-    /// `MatchRequest.fields`, if entries may stand in for documents, and the filter to test on them.
+    /// `MatchRequest.fields`, if entries may stand in for documents, and the filter to test on
+    /// them.
     var fields: [[UInt8]]?
     var filter: CompiledFilter?
     /// See `MatchRequest.firstOf`.

@@ -267,8 +267,8 @@ struct Planner {
         }
     }
 
-    /// A dive only lowers an estimate that is small or ignores residual bounds. So the candidates at
-    /// `places` keep their rough estimates if the best costs less than the dives of its rivals.
+    /// A dive only lowers an estimate that is small or ignores residual bounds. So the candidates
+    /// at `places` keep their rough estimates if the best costs less than the dives of its rivals.
     private func estimateWithoutDives(_ candidates: inout [PlanCandidate], _ places: [Int]) throws(DocumentError) {
         for place in places { candidates[place].estimate = try estimate(candidates[place], diveCountMax: 0) }
         guard let best = CostModel.cheapest(candidates, requirements) else { return }

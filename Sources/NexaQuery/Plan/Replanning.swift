@@ -17,8 +17,8 @@ final class Replanning {
     private let alternativeCost: Double
     private let worstCost: Double
     private let isCollectionScan: Bool
-    /// The keys of the returned matches, each after its length. Few scans are replaced, so only then
-    /// do they become a set.
+    /// The keys of the returned matches, each after its length. Few scans are replaced, so only
+    /// then do they become a set.
     private var log = ByteArena(capacity: 256)
     private var loggedCount = 0
     private var returned: KeySet

@@ -65,8 +65,8 @@ package struct MatchScan {
     }
 
     /// Replaces a plan that does far more work than expected, or stops sorting ties that are too
-    /// many; to be called between two steps. The matches so far were the first in order, but the rest
-    /// may need a sort (`isOrdered`). Returns whether the plan has changed.
+    /// many; to be called between two steps. The matches so far were the first in order, but the
+    /// rest may need a sort (`isOrdered`). Returns whether the plan has changed.
     @discardableResult
     package mutating func reconsider() -> Bool {
         let needsSort = indexScan?.needsSort == true

@@ -91,8 +91,8 @@ extension FilterBounds {
     }
 
     /// Adds a disjunction in normal form: nested ones are flattened, unsatisfiable branches are
-    /// dropped, conditions that all branches have are factored out, and those on one path are merged
-    /// as by `$in`.
+    /// dropped, conditions that all branches have are factored out, and those on one path are
+    /// merged as by `$in`.
     mutating func require(oneOf written: [FilterBounds], keepsBranches: Bool = false) {
         var branches = written.filter { !$0.isEmpty }.flatMap { branch in
             branch.isKnown && branch.conditions.isEmpty && branch.unions.count == 1 ? branch.unions[0] : [branch]
