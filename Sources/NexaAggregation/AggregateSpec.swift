@@ -25,6 +25,8 @@ package struct AggregateSpec {
     package private(set) var snapshot: StatementSnapshot?
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
+    /// As in `QuerySpec`. If false, the pipeline must not be one that `needsPool`.
+    package var mayBlock = true
     /// The size at which a stage spills even if work memory is plentiful. For tests.
     package var stageByteCountMax: Int = .max
 
@@ -38,6 +40,14 @@ package struct AggregateSpec {
         let taken = StatementSnapshot(worker.store, atLeast: atLeast)
         try worker.store.engine.waitUntilApplied(taken.data.lsn, mayBlock: true)
         snapshot = taken
+    }
+
+    /// Whether the pipeline is long, or reads more than the scan of its own collection.
+    package var needsPool: Bool {
+        get throws(DocumentError) {
+            if pipeline.count > 4 << 10 || Self.namesCollections(pipeline) { return true }
+            return try SearchStage.first(in: pipeline) != nil
+        }
     }
 
     private static func namesCollections(_ pipeline: ValueBytes) -> Bool {

@@ -12,7 +12,7 @@ import NexaWire
 ///
 /// Documents are read only while no stage has rows left to hand on. Stages that need all rows first spill when work memory is
 /// short. One thread at a time runs a step.
-package final class Aggregation {
+package final class Aggregation: TriedRead {
     private var matches: MatchScan?
     /// Replaces `matches` if the pipeline begins with a search.
     private let input: (any PipelineInput)?
@@ -34,6 +34,8 @@ package final class Aggregation {
     private var ordered: Stage?
     /// The scan counts its matches, and the first stage takes their number.
     private let countsOnly: Bool
+    /// The stage for which the scan may skip matches without reading them.
+    private let skip: SkipStage?
     private let explained: [ExplainedStage]
     /// The pipeline as in the request, which each helper compiles, and all else that decides its
     /// rewriting; nil: it uses no helpers.
@@ -58,11 +60,13 @@ package final class Aggregation {
     package var entryCount: Int { (matches?.entryCount ?? 0) + work.joinedEntryCount }
     /// With `AggregateSpec.isExplained`: the rewritten stages, and their rows so far.
     package var explainedStages: [MessagePackValue] { explained.map { $0.encoded(inputCount: matches?.matchedCount) } }
+    package var triedScan: MatchScan? { matches }
     package var collation: Collation { work.collation }
 
     /// Without a collection there are no documents.
     init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec) throws(DocumentError) {
         work = WorkClock(worker.context, deadline: spec.deadline, spec.collation)
+        work.mayBlock = spec.mayBlock
         let source = try PipelineSource(worker, collection, spec)
         var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
         compiler.indexes = collection?.indexes
@@ -73,6 +77,7 @@ package final class Aggregation {
         origins = destination == nil ? [] : ([collection] + compiler.unions.map(\.collection)).compactMap { $0 }
         output = OutputStage(nesting: compiler.nesting, work)
         chain = StageChain(compiler.stages + [output])
+        skip = compiler.scan?.skipCount ?? 0 > 0 ? chain.stages[chain.first is SortStage ? 1 : 0] as? SkipStage : nil
         self.source = source
         let isCopied: Bool =
             worker.context.parallelism != nil && worker.store.optimizations.contains(.parallelScan)
@@ -126,6 +131,7 @@ package final class Aggregation {
         if matches!.reconsider() { (chain.first as? SortStage)?.follow(matches!) }
         considerHelpers()
         if countsOnly { return try count(&clock) }
+        if let skip, try !pass(skip, &clock) { return .paused }
         let (first, ordered, work) = (chain.first, ordered ?? chain.first, work)
         let outcome = try matches!.each(
             &clock, work.context,
@@ -139,6 +145,13 @@ package final class Aggregation {
             matches!.park()
         }
         return outcome
+    }
+
+    /// False: time is up.
+    private func pass(_ skip: SkipStage, _ clock: inout StepClock) throws(DocumentError) -> Bool {
+        let before = skip.remaining
+        defer { (chain.first as? SortStage)?.counter?.count += before - skip.remaining }
+        return try matches!.skip(&skip.remaining, &clock, context)
     }
 
     private func count(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome {

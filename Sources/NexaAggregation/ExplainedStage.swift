@@ -38,7 +38,7 @@ struct ExplainedStage {
 
 /// Counts the rows between two stages, over all runs of their pipeline.
 final class RowCounter: Stage {
-    private(set) var count = 0
+    var count = 0
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         count += 1

@@ -27,6 +27,8 @@ final class ExpressionFilter: FilterExpressions {
     }
 
     func compile(_ expression: ValueBytes) throws(DocumentError) -> (number: Int32, fields: ComputedFields) {
+        // A filter may ignore the error of an expression, and so would miss `wouldBlock`.
+        try program.work.requirePool()
         var fields: PipelineFields = PipelineFields(.addsID)
         fields.readReferences(in: expression)
         let parameterCount = program.variables.count

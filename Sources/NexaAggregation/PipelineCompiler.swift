@@ -79,7 +79,7 @@ struct PipelineCompiler {
         first.stage = 1
         return try CompiledFilter.compile(
             filter, shape: source.shape, text: text, expressions: ExpressionFilter(first, now: source.now),
-            collation: work.collation)
+            collation: work.collation, limits: FilterLimits(mayBlock: work.mayBlock))
     }
 
     /// Except in `$facet`, the conditions that reach the scan are returned as `filter` and are not
@@ -258,7 +258,8 @@ struct PipelineCompiler {
             subject.collation = work.collation
             subject.geo = geo
             subject.expressions = ExpressionFilter(expressions, now: source.now)
-            let compiled: CompiledFilter = try CompiledFilter.compile(value, on: subject)
+            let compiled: CompiledFilter = try CompiledFilter.compile(
+                value, on: subject, limits: FilterLimits(mayBlock: work.mayBlock))
             try program.charge(compiled.byteCount)
             return compiled
         } catch {

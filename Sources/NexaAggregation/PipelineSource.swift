@@ -19,6 +19,7 @@ struct PipelineSource {
     let snapshot: Snapshot?
     /// When the pipeline began, in microseconds since 1970.
     let now: Int64
+    var mayBlock = true
 
     var engine: Engine { store.engine }
 
@@ -37,12 +38,13 @@ struct PipelineSource {
         (request.mayReplan, request.separatesMissing) = (true, needs?.separatesMissing ?? true)
         if let needs {
             (request.countsOnly, request.firstOf, request.wantsLast) = (needs.countsOnly, needs.firstOf, needs.wantsLast)
+            request.skipCount = needs.skipCount
         }
         // Only `$geoNear` makes such a filter, and its stage comes before any sort.
         request.isNearestFirst = filter.near != nil
         request.hint = hint
         request.context = context
-        request.snapshot = snapshot
+        (request.snapshot, request.mayBlock) = (snapshot, mayBlock)
         let scan = try MatchScan(store, collection, filter, request)
         sort?.follow(scan)
         return scan
@@ -65,6 +67,7 @@ extension PipelineSource {
         self.init(
             store: store, database: spec.snapshot == nil ? collection?.database ?? spec.database : spec.database,
             catalog: spec.snapshot?.catalog ?? store.catalog.view, shape: spec.shape, transaction: worker.transaction,
-            snapshot: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), now: store.clock.microseconds())
+            snapshot: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), now: store.clock.microseconds(),
+            mayBlock: spec.mayBlock)
     }
 }

@@ -18,6 +18,8 @@ final class WorkClock {
     /// The documents that joins and unions have examined.
     var joinedDocumentCount: Int = 0
     var joinedEntryCount = 0
+    /// False on an event loop.
+    var mayBlock = true
     /// How often `look` has been called.
     private(set) var lookCount: Int = 0
 
@@ -57,7 +59,12 @@ final class WorkClock {
         credit = Self.creditMax
         lookCount &+= 1
         if try clock.look(context) { isStepOver = true }
+        // An event loop cannot wait for the end of the row.
+        if isStepOver { try requirePool() }
     }
+
+    /// Throws `wouldBlock` on an event loop.
+    func requirePool() throws(DocumentError) { if !mayBlock { throw .wouldBlock } }
 
     /// Whether `row` matches. A large row is judged in pieces, and the request can end between two of them.
     func matches(_ row: ValueBytes, _ filter: CompiledFilter, _ progress: inout FilterProgress) throws(DocumentError) -> Bool {

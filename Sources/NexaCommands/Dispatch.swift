@@ -45,7 +45,7 @@ extension Executor {
         case .count: return try count(&call, session, output)
         case .distinct: return try distinct(&call, session, output)
         case .splitPoints: return try splitPoints(&call, payload, session, output)
-        case .aggregate: return try aggregate(&call, session)
+        case .aggregate: return try aggregate(&call, session, output)
         case .materialize: return try materialize(&call, session)
         case .explain: return try explain(&call, payload, session)
         case .vectorSearch: return try vectorSearch(&call, payload, session, output)

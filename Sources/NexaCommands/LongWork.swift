@@ -55,9 +55,6 @@ package final class LongWork {
     /// One slice on a pool thread.
     package static let sliceNanoseconds: UInt64 = 5_000_000
 
-    /// How long an event loop tries the work before it goes to the pool: about as long as a batch of writes takes there.
-    static let trialNanoseconds: UInt64 = 500_000
-
     private var kind: Kind
     /// Documents that were found and not yet framed.
     private let page = OutputBytes(capacity: 4 << 10)
@@ -178,20 +175,20 @@ package final class LongWork {
         }
     }
 
-    /// With `isTrial` the slice is short enough for an event loop.
+    /// `trial`: the length of the slice on an event loop, in nanoseconds.
     func step(
         _ executor: Executor, _ call: inout Call, _ session: Session, streamID: UInt64, _ output: OutputBytes,
-        isTrial: Bool = false
+        trial: UInt64? = nil
     ) throws(DocumentError) -> Step {
         if buffers == nil {
             buffers = MemoryReservation(executor.worker.context, for: "The result")
             try buffers!.grow(to: Self.baseByteCount)
         }
-        let budget = StepBudget(nanoseconds: Self.sliceNanoseconds)
+        let budget = StepBudget(nanoseconds: trial ?? Self.sliceNanoseconds)
         switch kind {
         case .query(let cursor, let mode, let batchSize, let collection):
             let context = ResponseContext(executor: executor, call: call, session: session, output: output)
-            return try stepQuery(cursor, mode, batchSize, collection, streamID, context, isTrial: isTrial)
+            return try stepQuery(cursor, mode, batchSize, collection, streamID, context, trial: trial)
         case .count(let cursor, let collection):
             guard try cursor.next(into: page, budget: budget).outcome == .done else { return .paused }
             advise(executor, found: cursor.matchedCount)
@@ -284,7 +281,7 @@ package final class LongWork {
 
     private func stepQuery(
         _ cursor: any RowCursor, _ mode: StreamMode, _ batchSize: Int, _ collection: Collection, _ streamID: UInt64,
-        _ context: ResponseContext, isTrial: Bool
+        _ context: ResponseContext, trial: UInt64?
     ) throws(DocumentError) -> Step {
         let limit = context.executor.node.limits.frameByteCountMax
         var budget =
@@ -298,8 +295,8 @@ package final class LongWork {
                 documentCountMax: batchSize - pageCount + (mode == .whenLarge && !isStreaming ? 1 : 0),
                 byteCountMax: max(1, Self.chunkByteCount - page.byteCount),
                 nanoseconds: Self.sliceNanoseconds)
-        if isTrial {
-            budget.nanoseconds = Self.trialNanoseconds
+        if let trial {
+            budget.nanoseconds = trial
             budget.byteCountMax = max(1, min(budget.byteCountMax, Self.chunkByteCount - page.byteCount))
         }
         let (count, outcome) = try cursor.next(into: page, budget: budget)

@@ -168,7 +168,9 @@ package final class TextSearch {
         guard rejectedCount == TextPrefilter.planningCount else { return }
         var request = MatchRequest()
         (request.snapshot, request.mayBlock, request.mayUseCachedPlan) = (snapshot, plan.source.reader.mayBlock, false)
-        prefilter = TextPrefilter(try MatchScan(store, collection, filter, request), filter, context)
+        let scan = try MatchScan(store, collection, filter, request)
+        if !request.mayBlock { scan.noteUse() }
+        prefilter = TextPrefilter(scan, filter, context)
     }
 
     private func keep(_ document: DocumentView, _ score: Double) throws(DocumentError) {

@@ -109,6 +109,9 @@ def test_every_plan_returns_the_matches_in_order(db, name, rng, round_number):
                     break
             assert keys == expected[skip:skip + 4 * size], (size, skip, where)
             assert [each["_id"] for each in db.call(wire.QUERY, {**request, "skip": skip})] == expected[skip:], (skip, where)
+            stages = [{"$match": filters}, {"$sort": sort}, {"$skip": skip}, *[{"$limit": size}] * (size < 2000)]
+            rows = db.call(wire.AGGREGATE, {"collection": name, "pipeline": stages, **hint})
+            assert [row["_id"] for row in rows] == expected[skip:skip + size], (size, skip, where)
             if (group := next(iter(sort))) != "_id":
                 accumulator = rng.choice(["$first", "$last"])
                 stages = [{"$match": filters}, {"$sort": sort}, {"$group": {"_id": f"${group}", "key": {accumulator: "$_id"}}}]
@@ -232,6 +235,54 @@ def test_a_prefix_of_an_index_spares_a_pipeline_its_sort(readings, stages, keys)
     request = {"collection": "readings", "pipeline": stages, "hint": "i"}
     assert [row["_id"] for row in readings[0].call(wire.AGGREGATE, request)] == keys
     assert readings[0].call(wire.EXPLAIN, request)["keys_examined"] <= 10
+
+
+def test_a_pipeline_skips_entries_without_their_documents(events):
+    request = {"collection": "events", "pipeline": [{"$sort": {"sku": 1}}, {"$project": {"at": 1}}, {"$skip": 1000}, {"$limit": 2}]}
+    assert [row["_id"] for row in events.call(wire.AGGREGATE, request)] == [1000, 1001]
+    assert events.call(wire.EXPLAIN, request)["documents_examined"] <= 3
+
+
+@pytest.mark.parametrize("filters", [{}, {"n": {"$mod": [2, 0]}}])
+@pytest.mark.parametrize("direction", [1, -1])
+def test_ties_are_in_order_wherever_they_lie_among_the_keys(db, name, filters, direction):
+    """A scan in key order finds three of the ties, and gives up before the others. A smaller group precedes them."""
+    def kind(n):
+        return 0 if n % 90 == 7 else 1 if n in (10, 20, 30) or n >= 6000 else 2
+    documents = [{"_id": direction * n, "kind": kind(n), "n": n, "tags": [-n, n % 7]} for n in range(9000)]
+    db.batch(name, documents=documents)
+    expected = [each["_id"] for each in sorted(documents, key=lambda each: each["kind"]) if not (filters and each["n"] % 2)]
+    for last in ("n", "tags"):
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": {"kind": 1, last: -1}, "name": last})
+        request = {"collection": name, "filters": filters, "sort": {"kind": 1, "_id": direction}, "hint": last}
+        for skip, limit in [(0, 150), (98, 20), (101, 5)]:
+            first = db.call(wire.QUERY, {**request, "skip": skip, "limit": limit, "page": True})
+            second = db.call(wire.QUERY, {**request, "limit": limit, "page": first["next"]})
+            assert [each["_id"] for each in first["documents"] + second["documents"]] == expected[skip:skip + 2 * limit], (last, skip)
+
+
+@pytest.mark.parametrize(("stride", "index"), [(1, "at_1"), (7919, "status_1")], ids=["clustered", "scattered"])
+def test_the_clustering_of_an_index_decides_a_close_call(db, name, stride, index):
+    for first in range(0, 40_000, 10_000):
+        db.batch(name, documents=[{"_id": n, "at": n * stride % 40_000, "status": int(n % 10 == 0)} for n in range(first, first + 10_000)])
+    for keys in ("at", "status"):
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": keys})
+    request = {"collection": name, "filters": {"status": 1}, "sort": "-at", "limit": 430}
+    assert db.call(wire.EXPLAIN, request)["plan"]["index"] == index
+
+
+@pytest.mark.parametrize(("kind", "fields"), [
+    (wire.QUERY, {}), (wire.COUNT, {}), (wire.DISTINCT, {"field": "at"}), (wire.AGGREGATE, {})], ids=["query", "count", "distinct", "aggregate"])
+@pytest.mark.parametrize("count", [2, 1000], ids=["on the event loop", "in the work pool"])
+def test_a_read_is_counted_once_wherever_it_runs(events, kind, fields, count):
+    def counters():
+        (load,) = (each for each in events.wire.ask(wire.COLLECTION_LOAD, {}).value["collections"] if each["collection"] == "events")
+        (index,) = (each for each in events.wire.ask(wire.LIST_INDEXES, {"collection": "events"}).value["indexes"] if each["name"] == "sku_1")
+        return load["keys_examined"], index["uses"]
+    filters, (keys, uses) = {"sku": {"$lt": count // 2}}, counters()
+    fields = {"pipeline": [{"$match": filters}]} if kind == wire.AGGREGATE else {"filters": filters, **fields}
+    events.call(kind, {"collection": "events", "hint": "sku_1", **fields})
+    assert counters() == (keys + count, uses + 1)
 
 
 def test_the_first_of_a_group_ignores_index_fields_before_a_constant_of_the_sort(db, name):

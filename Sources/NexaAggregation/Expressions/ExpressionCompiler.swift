@@ -207,6 +207,8 @@ struct ExpressionCompiler {
         _ op: ExpressionOperator, _ names: [StaticString], _ required: Int, _ map: ValueBytes
     ) throws(DocumentError) -> Int32 {
         let values = try named(op.rawValue, names, required: required, map)
+        // A match cannot be interrupted.
+        if op == .regexMatch || op == .regexFind || op == .regexFindAll { try program.work.requirePool() }
         switch op {
         case .bind: return try bind(values[0]!, in: values[1]!)
         case .filter, .map, .reduce: return try loop(op, values)

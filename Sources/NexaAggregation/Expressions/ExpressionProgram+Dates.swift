@@ -73,6 +73,7 @@ extension ExpressionProgram {
 
     private func findZone(_ name: String, _ op: ExpressionOperator) throws(DocumentError) -> TimeZone {
         if let zone = TimeZone(distance: name) { return zone }
+        try work.requirePool()
         do throws(TimeZone.Failure) { return try .named(name) } catch {
             switch error {
             case .unknown:

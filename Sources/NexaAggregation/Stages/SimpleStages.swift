@@ -22,7 +22,8 @@ final class MatchStage: Stage {
 /// `$skip`
 final class SkipStage: Stage {
     private let count: Int
-    private var remaining: Int
+    /// A scan that skips index entries lowers it too.
+    var remaining: Int
 
     init(_ count: Int, _ work: WorkClock) {
         (self.count, remaining) = (count, count)

@@ -28,6 +28,8 @@ package struct Scan {
 
     // These are as in `MatchRequest`. The nodes compute the same rows if the scan ignores them.
     package internal(set) var count: Int?
+    /// The rows that a `$skip` drops, which is the first node or follows the first sort.
+    package internal(set) var skipCount = 0
     package internal(set) var countsOnly: Bool = false
     package internal(set) var fields: [[UInt8]]?
     package internal(set) var order: [SortSpec.Key]?

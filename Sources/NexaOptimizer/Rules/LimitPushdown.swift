@@ -20,10 +20,12 @@ enum LimitPushdown {
         return true
     }
 
-    /// Tells the scan how many documents are needed.
+    /// Tells the scan how many documents are needed, and how many of them are skipped.
     static func applyToScan(_ plan: inout LogicalPlan) {
         let count = plan.rowsNeeded(from: 0)
         plan.scan?.count = count
+        let next = if case .sort = plan.kind(at: 0) { 1 } else { 0 }
+        if case .slice(let skip, _) = plan.kind(at: next) { plan.scan?.skipCount = skip }
     }
 }
 

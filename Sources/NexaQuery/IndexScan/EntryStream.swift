@@ -24,18 +24,18 @@ struct EntryStream {
     private var run = 0
     private var cursor: EntryCursor
     private var batchCountMax: Int
+    /// Takes over from `sorter` at a group that is too large.
     private var ties: TieScan?
-    /// The last entry that the run has read, while a `TieScan` runs or may start.
-    private var lastEntry: (values: [UInt8], document: [UInt8])?
-    private var mayScanTies: Bool
     /// How many entries at the end of the batch may be duplicates.
     private(set) var doubtfulCount = 0
     private var droppedCount = 0
 
     /// The entries that were examined and are in no batch.
     var unreturnedCount: Int { droppedCount + (merge.map { $0.rejectedCount + $0.headCount } ?? cursor.rejectedCount) }
-    /// The documents that were read beside those of the batches.
-    var scannedCount: Int { ties?.scannedCount ?? 0 }
+    /// The documents that a `TieScan` has read.
+    private(set) var scannedCount = 0
+    /// That of the batch's only entry, if it has been read already.
+    var scannedDocument: StoredValue? { ties?.document }
     var isAtEnd: Bool { top?.isAtEnd ?? areRunsAtEnd }
     /// `noteMatch` has to be called.
     private(set) var observesMatches: Bool
@@ -46,24 +46,20 @@ struct EntryStream {
     /// entry is a match.
     init(
         _ runs: [IndexRun], _ data: IndexStatistics, merge: EntryMerge?, _ deduplicator: Deduplicator?, _ top: TopEntries?,
-        count: Int?, sortsTies: Bool, isCertain: Bool
+        _ sorter: TieSorter?, count: Int?, isCertain: Bool
     ) {
         (self.runs, self.data, self.merge, self.deduplicator, self.top) = (runs, data, merge, deduplicator, top)
         source = EntrySource(reader: data.reader, lsn: data.snapshot.lsn, collection: data.collection)
         areRunsMixed = merge != nil || top?.defersFetches == true
-        (sorter, isSortingTies) = (sortsTies ? TieSorter(top!.order, count: top!.count) : nil, sortsTies)
+        (self.sorter, isSortingTies) = (sorter, sorter != nil)
         // Unless the first entry of a group is known to be its first match, each has to be tested.
         let skipsGroups = runs[0].path.groupFieldCount > 0
         let awaitsMatches = skipsGroups && !(isCertain && runs[0].path.order.tieFieldCount == nil)
         cursor = EntryCursor(runs[0], skipsGroups: skipsGroups && !awaitsMatches)
         // Only the entry after the last one wanted shows that it has no more ties.
-        batchCountMax =
-            awaitsMatches ? 1 : max(1, min(count ?? .max, IndexBatch.countMax - (sortsTies ? 1 : 0)) + (sortsTies ? 1 : 0))
+        let extraCount = sorter == nil ? 0 : 1
+        batchCountMax = awaitsMatches ? 1 : max(1, min(count ?? .max, IndexBatch.countMax - extraCount) + extraCount)
         observesMatches = awaitsMatches || top?.defersFetches == false
-        // A transaction would come to depend on the whole range of documents.
-        mayScanTies =
-            top.map { $0.presortedCount == $0.order.fields.count && $0.presortedCount > 0 } ?? false && runs.count == 1
-            && runs[0].path.order.tieFieldCount == nil && !data.snapshot.isValidated
     }
 
     /// The runs up to that of the batch's current entry.
@@ -76,11 +72,12 @@ struct EntryStream {
         batch.removeAll()
         doubtfulCount = 0
         if needsSort { return }
-        guard let top else { return sorter?.isEmpty == false ? sorter!.release(to: &batch) : try read(&batch) }
+        guard let top else { return try readAfterSorter(&batch) }
+        if let ties { return try scan(ties, &batch, top) }
         if isSortingTies { return try sortTies(&batch, top) }
         if !top.isFinished {
             top.refresh()
-            if sorter?.isEmpty == false { sorter!.release(to: &batch) } else if try !readTies(&batch, top) { try read(&batch) }
+            try readAfterSorter(&batch)
             try select(&batch, top)
         }
         guard top.isFinished, top.defersFetches else { return }
@@ -132,50 +129,53 @@ struct EntryStream {
             run += 1
             cursor = EntryCursor(runs[run])
         }
-        let countMax = ties == nil ? batchCountMax : TieScan.entryCountMax
         do throws(StorageError) {
             if let merge {
-                try merge.fill(&batch, countMax: countMax, source)
+                try merge.fill(&batch, countMax: batchCountMax, source)
             } else {
-                try cursor.fill(&batch, countMax: countMax, source)
+                try cursor.fill(&batch, countMax: batchCountMax, source)
             }
         } catch { throw DocumentError(error) }
         batchCountMax = min(2 * batchCountMax, IndexBatch.countMax)
-        if mayScanTies || ties != nil, !batch.isEmpty { lastEntry = (Array(batch.lastValues), Array(batch.lastDocumentKey)) }
         droppedCount += batch.count
-        if let ties { batch.filter { !ties.hasPassed($0.document) } }
         doubtfulCount = deduplicator?.filter(&batch) ?? 0
         droppedCount -= batch.count
     }
 
-    private mutating func sortTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
-        sorter!.release(to: &batch)
-        try read(&batch)
-        if top.start != nil {
-            droppedCount += batch.count
-            batch.filter { [runs] in top.judge($0.values, $0.document, runs[$0.run]) == .needed }
-            droppedCount -= batch.count
-        }
-        isSortingTies = sorter!.sort(&batch, of: runs, isLast: areRunsAtEnd)
-        needsSort = !isSortingTies && !top.defersFetches
-        if top.defersFetches { top.reduceCount(by: batch.count) }
-        if areRunsAtEnd { top.finish() }
-        if needsSort, !top.isBounded { (self.top, observesMatches, mayScanTies) = (nil, false, false) }
+    /// The entries that the sorter has held back come first.
+    private mutating func readAfterSorter(_ batch: inout IndexBatch) throws(DocumentError) {
+        guard let sorter, !sorter.held.isEmpty else { return try read(&batch) }
+        sorter.release(to: &batch)
+        droppedCount -= batch.count
     }
 
-    /// Gives a `TieScan` its turn; false if it is that of the index.
-    private mutating func readTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) -> Bool {
-        guard let lastEntry else { return false }
-        if mayScanTies, top.cutoff != nil, batchCountMax > min(2 * top.count, IndexBatch.countMax - 1) {
-            mayScanTies = false
-            ties = try lastEntry.values.span.withUnsafeBytes { values throws(DocumentError) in
-                try TieScan(runs[0], top, lastValues: values, data)
-            }
+    private mutating func sortTies(_ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
+        let sorter = sorter!
+        try read(&batch)
+        droppedCount += batch.count
+        if top.start != nil { batch.filter { [runs] in top.judge($0.values, $0.document, runs[$0.run]) == .needed } }
+        let isSorted = try sorter.sort(&batch, of: runs, isLast: areRunsAtEnd)
+        droppedCount -= batch.count
+        if top.defersFetches { top.reduceCount(by: batch.count) }
+        if areRunsAtEnd { top.finish() }
+        if isSorted { return }
+        // A transaction would come to depend on the whole range of documents.
+        if top.isBounded, runs.count == 1, !data.snapshot.isValidated {
+            ties = try TieScan(runs[0], top, tie: sorter.held.values, data)
         }
-        guard let ties else { return false }
-        defer { ties.hasTurn.toggle() }
-        if ties.hasTurn, try !ties.fill(&batch, after: lastEntry) { top.finish() }
-        return ties.hasTurn
+        if ties == nil { stopSortingTies(top) }
+    }
+
+    private mutating func scan(_ ties: TieScan, _ batch: inout IndexBatch, _ top: TopEntries) throws(DocumentError) {
+        if try !ties.fill(&batch) { stopSortingTies(top) }
+        // The batch's entry does not come from the index.
+        (scannedCount, droppedCount) = (ties.scannedCount, droppedCount - batch.count)
+        if top.defersFetches { top.reduceCount(by: batch.count) }
+    }
+
+    private mutating func stopSortingTies(_ top: TopEntries) {
+        (isSortingTies, ties, needsSort) = (false, nil, !top.defersFetches)
+        if !top.isBounded { (self.top, observesMatches) = (nil, false) }
     }
 
     /// Removes the entries after the cutoff, and those whose fetch is deferred.

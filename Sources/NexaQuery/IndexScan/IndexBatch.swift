@@ -53,7 +53,7 @@ package struct IndexBatch: ~Copyable {
         return View(values: bytes(entry.values), document: bytes(entry.document), run: entry.run, types: entry.types)
     }
 
-    var lastDocumentKey: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].document) }
+    var byteCount: Int { arena.byteCount + entries.count * MemoryLayout<Entry>.stride }
     var lastValues: UnsafeRawBufferPointer { bytes(entries[entries.count - 1].values) }
 
     private func bytes(_ range: Range<Int>) -> UnsafeRawBufferPointer { arena.bytes(at: range.lowerBound, count: range.count) }
@@ -88,6 +88,16 @@ package struct IndexBatch: ~Copyable {
     mutating func append(_ entry: View) {
         let (start, end) = (arena.append(entry.document), arena.append(entry.values))
         entries.append(Entry(document: start..<end, values: end..<arena.byteCount, run: entry.run, types: entry.types))
+    }
+
+    mutating func append(_ other: borrowing IndexBatch, from start: Int) {
+        for offset in start..<other.count { append(other[offset]) }
+    }
+
+    /// Keeps the first of consecutive entries of one document.
+    mutating func removeAdjacentDuplicates() {
+        var previous = UnsafeRawBufferPointer.none
+        filter { !areEqual(exchange(&previous, with: $0.document), $0.document) }
     }
 
     mutating func truncate(to count: Int) { entries.removeSubrange((place + count)...) }
@@ -139,8 +149,8 @@ package struct IndexBatch: ~Copyable {
         }
     }
 
-    /// Whether the keys of the documents all ascend, or all descend.
-    func isSorted(isDescending: Bool) -> Bool {
+    /// Whether the keys of the next `count` documents all ascend, or all descend.
+    func isSorted(_ count: Int, isDescending: Bool) -> Bool {
         (1..<max(1, count)).allSatisfy { compareKeys(self[$0 - 1].document, self[$0].document) * (isDescending ? -1 : 1) < 0 }
     }
 

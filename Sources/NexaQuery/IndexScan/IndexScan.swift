@@ -39,7 +39,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     var runs: [IndexRun] { entries.runs }
     /// Index entries that were examined.
     var entryCount: Int { reachedCount + entries.unreturnedCount }
-    /// Documents that were read beside those that the scan has returned.
+    /// Documents that were read without a fetch.
     var scannedCount: Int { entries.scannedCount }
     /// See `EntryStream.needsSort`.
     var needsSort: Bool {
@@ -53,6 +53,14 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// all.
     init(_ entries: EntryStream, _ data: IndexStatistics, count: Int?) {
         (self.entries, engine, snapshot, reader, wantedCount) = (entries, data.engine, data.snapshot, data.reader, count ?? .max)
+    }
+
+    /// Counts a use of each index.
+    func noteUse() {
+        let (runs, now) = (runs, WallClock.system.microseconds())
+        for place in runs.indices where place == 0 || runs[place - 1].path.index.index !== runs[place].path.index.index {
+            runs[place].path.index.index?.noteUse(at: now)
+        }
     }
 
     // MARK: Documents
@@ -96,6 +104,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         if batch.isEmpty { try fill() }
         if batch.isEmpty { return }
         reachedCount += 1
+        document = entries.scannedDocument
+        if document != nil { return }
         // Documents that were read ahead for an entry that cannot be restored are used up first.
         if mayRestore, preparedCount == 0, batch.count > entries.doubtfulCount,
             let value = covered?.restore(batch, run: entries.run(of: batch))
@@ -166,7 +176,8 @@ package final class IndexScan: DocumentSource, SourceDocuments {
             batch.pass(count)
             (certainCount, reachedCount) = (certainCount + count, reachedCount + count)
         }
-        workByteCount += batch.isEmpty ? 32 << 10 : 1024 * max(0, entries.unreturnedCount - before)
+        workByteCount +=
+            batch.isEmpty || entries.scannedDocument != nil ? 32 << 10 : 1024 * max(0, entries.unreturnedCount - before)
     }
 
     /// Before the first document: reads the first batch, and returns whether all entries are in it.

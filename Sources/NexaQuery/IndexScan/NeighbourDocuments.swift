@@ -24,14 +24,15 @@ struct NeighbourDocuments: ~Copyable {
         place = 0
         guard !areScattered, batch.count >= Self.countMin else { return 0 }
         isDescending = isBelow(batch[1].document, batch[0].document)
-        guard batch.isSorted(isDescending: isDescending) else { return 0 }
+        let count = min(batch.count, IndexBatch.countMax)
+        guard batch.isSorted(count, isDescending: isDescending) else { return 0 }
         // A few are read first: they show whether other documents lie between them, before many are read in vain.
         try read(4, of: batch, reader, at: lsn, willWait)
         guard !areScattered else { return 0 }
         // A range is read upward and may end early, which would leave out the first of a descending
         // batch.
         let fittingCount = Self.descendingByteCountMax / (64 + documents.value(0).count)
-        try read(isDescending ? max(1, min(batch.count, fittingCount)) : batch.count, of: batch, reader, at: lsn, willWait)
+        try read(isDescending ? max(1, min(count, fittingCount)) : count, of: batch, reader, at: lsn, willWait)
         return documents.count
     }
 

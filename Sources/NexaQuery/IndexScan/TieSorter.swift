@@ -5,41 +5,52 @@ import NexaWire
 /// group of ties by document key. A group that does not end within its batch is held back.
 final class TieSorter {
     private let order: MatchOrder
-    /// A larger group is left to `TopEntries`, which need not keep or even read all of it, or else
-    /// to the caller's sort.
+    /// A larger group is left to a `TieScan` or `TopEntries`, which need not keep or even read all
+    /// of it, or else to the caller's sort.
     private let groupCountMax: Int
-    private var held = IndexBatch()
+    /// A document may have several entries, which then are in one group.
+    private let mayRepeat: Bool
+    private(set) var held = IndexBatch()
+    private var memory: MemoryReservation
     private var keys: (left: [UInt8], right: [UInt8]) = ([], [])
 
-    var isEmpty: Bool { held.isEmpty }
-
-    /// `count`: how many documents are wanted.
-    init(_ order: MatchOrder, count: Int) {
-        (self.order, groupCountMax) = (order, count > TopEntries.countMax ? 1_024 : min(count, IndexBatch.countMax / 2))
+    init(_ top: TopEntries, mayRepeat: Bool, _ context: WorkContext) {
+        (order, groupCountMax, self.mayRepeat) = (top.order, top.isBounded ? top.count : 1_024, mayRepeat)
+        memory = MemoryReservation(context, for: "The sort")
     }
 
     /// Appends the entries that were held back.
     func release(to batch: inout IndexBatch) {
-        for offset in 0..<held.count { batch.append(held[offset]) }
+        batch.append(held, from: 0)
         held.removeAll()
     }
 
-    /// Leaves only whole groups in the batch. False: it held back all entries, and they are too
-    /// many.
-    func sort(_ batch: inout IndexBatch, of runs: [IndexRun], isLast: Bool) -> Bool {
-        var start = 0
+    /// Replaces the next entries by the groups that have ended. False: there are none, and the
+    /// group that is held back is too large.
+    func sort(_ batch: inout IndexBatch, of runs: [IndexRun], isLast: Bool) throws(DocumentError) -> Bool {
         let (fields, isDescending) = (order.fields.indices, order.isKeyDescending)
+        if !held.isEmpty {
+            let isContinued = !isLast && (batch.isEmpty || isTie(held[0], batch[batch.count - 1], fields, runs))
+            held.append(batch, from: 0)
+            batch.removeAll()
+            // A small group needs no reservation. Both batches keep their capacity.
+            if held.byteCount > 32 << 10 { try memory.grow(to: max(memory.byteCount, 3 * held.byteCount)) }
+            if isContinued { return held.count <= groupCountMax }
+            swap(&batch, &held)
+        }
+        var start = 0
         for offset in 0..<batch.count where offset > 0 && !isTie(batch[offset - 1], batch[offset], fields, runs) {
             batch.sortByDocument(start..<offset, isDescending: isDescending)
             start = offset
         }
         if isLast {
             batch.sortByDocument(start..<batch.count, isDescending: isDescending)
-            return true
+        } else {
+            held.append(batch, from: start)
+            batch.truncate(to: start)
         }
-        for offset in start..<batch.count { held.append(batch[offset]) }
-        batch.truncate(to: start)
-        return start > 0 || held.count <= groupCountMax
+        if mayRepeat { batch.removeAdjacentDuplicates() }
+        return !batch.isEmpty || held.count <= groupCountMax
     }
 
     @inline(__always)

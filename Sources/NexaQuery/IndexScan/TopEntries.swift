@@ -34,8 +34,8 @@ final class TopEntries {
     let defersFetches: Bool
     /// The entries are returned whole, for a covered query.
     private let keepsValues: Bool
-    /// Entries up to this one belong to earlier pages.
-    let start: (sortKey: [UInt8], document: [UInt8])?
+    /// Entries up to this one belong to earlier pages, or were returned by a `TieScan`.
+    var start: (sortKey: [UInt8], document: [UInt8])?
     private var arena = ByteArena()
     private var entries: ContiguousArray<Entry> = []
     private var memory: MemoryReservation
@@ -51,7 +51,7 @@ final class TopEntries {
     var isBounded: Bool { count <= Self.countMax }
     var isAtEnd: Bool { isFinished && (!defersFetches || returnedCount == entries.count) }
     /// The engine's key of the k-th match so far, and its sort key.
-    var cutoff: (sortKey: UnsafeRawBufferPointer, document: UnsafeRawBufferPointer)? {
+    private var cutoff: (sortKey: UnsafeRawBufferPointer, document: UnsafeRawBufferPointer)? {
         sortedCount == count ? (bytes(entries[count - 1].sortKey), bytes(entries[count - 1].document)) : nil
     }
 
@@ -67,6 +67,12 @@ final class TopEntries {
 
     /// Before the first `add`: so many of the first matches were returned without it.
     func reduceCount(by returnedCount: Int) { count = max(1, count - returnedCount) }
+
+    func hasSortKey(_ key: [UInt8], _ values: UnsafeRawBufferPointer, _ run: IndexRun) -> Bool {
+        sortKey.removeAll(keepingCapacity: true)
+        run.appendSortKey(values, fields: 0..<fieldCount, to: &sortKey)
+        return sortKey == key
+    }
 
     /// `last`: neither this entry nor a later one is needed.
     func judge(_ values: UnsafeRawBufferPointer, _ document: UnsafeRawBufferPointer, _ run: IndexRun) -> Verdict {

@@ -37,7 +37,6 @@ struct CachedPlans {
             if try isShort(scan, candidate) {
                 var plan = scans.plan(of: candidate)
                 (plan.estimate, plan.isCached) = (scan.bufferedCount, true)
-                candidate.noteUse()
                 return (scan, plan)
             }
         }

@@ -1,17 +1,22 @@
 /// The cost of access paths, in units of one document of a collection scan. All functions are pure.
 enum CostModel {
     static let entryCost = 0.5
-    static let fetchCost = 2.5
+    private static let scatteredFetchCost = 2.5
+    private static let clusteredFetchCost = 0.7
     private static let restoreCost = 0.4
     private static let seekCost = 4.0
     /// The estimate of the matches is an upper bound, so a scan that filters reaches a limit later
     /// than it suggests.
     private static let filterPenalty = 2.0
 
+    static func fetchCost(_ candidate: PlanCandidate) -> Double {
+        candidate.isClustered ? clusteredFetchCost : scatteredFetchCost
+    }
+
     /// The cost if the estimate of what the scan reads is right, wherever the matches lie in it.
     static func worstCost(_ candidate: PlanCandidate, matchCount: Int, _ requirements: PlanRequirements) -> Double {
         if candidate.skipsGroups, !candidate.isExact {
-            return Double(candidate.estimate!.unskippedCount) * (entryCost + fetchCost)
+            return Double(candidate.estimate!.unskippedCount) * (entryCost + scatteredFetchCost)
         }
         var share = 1.0
         if candidate.isDense, let count = requirements.count {
@@ -29,7 +34,8 @@ enum CostModel {
             let readCount =
                 Double(estimate.documentCount) * max(0, Double(estimate.unskippedCount) / Double(max(1, matchCount)) - 1)
             return min(
-                worst, cost(candidate, share: 1, matchCount: matchCount, requirements) + readCount * (entryCost + fetchCost))
+                worst,
+                cost(candidate, share: 1, matchCount: matchCount, requirements) + readCount * (entryCost + scatteredFetchCost))
         }
         // Values often grow with the keys or with each other, so without an order a bounded index
         // is the safer way to the first matches.
@@ -60,7 +66,8 @@ enum CostModel {
             documentCount -= Double(min(estimate.certainCount, estimate.documentCount))
         }
         // Documents that follow each other are fetched together.
-        let unitCost = candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : candidate.isCovered ? restoreCost : fetchCost
+        let unitCost =
+            candidate.paths.allSatisfy { $0.index.index == nil } ? 1 : candidate.isCovered ? restoreCost : fetchCost(candidate)
         // A merge opens all its runs.
         var seekCount = max(share * Double(estimate.seekCount), candidate.isMerged ? Double(candidate.runCount) : 1)
         // The number of groups is extrapolated from the first, and the cursor steps over short

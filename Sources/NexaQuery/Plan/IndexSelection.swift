@@ -82,6 +82,7 @@ extension MatchScan {
             cached = text == nil ? CachedPlans(scans, bounds, request) : nil
             if let (scan, plan) = try cached?.find() {
                 self.init(.index(scan), filter, plan, presence, isCountable: !plan.isFiltered && requirements.unreadCount > 0)
+                begin(request)
                 return
             }
             choice = try scans.choose(bounds, hint: request.hint, weighsAll: request.weighsAll)
@@ -105,16 +106,22 @@ extension MatchScan {
             }
             plan.rejected.append(text.rejection)
         }
-        choice.chosen.noteUse()
         let source = scans.source(of: choice.chosen, reader)
         if case .index(let scan) = source { try cached?.consider(scan, choice.chosen) }
         self.init(source, filter, plan, presence, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
+        begin(request)
         if request.mayReplan, store.optimizations.contains(.replanning) { replanning = Replanning(choice, scans) }
         if request.needsRanges, choice.chosen.isCollectionScan,
             let narrowest = choice.rejected.min(by: { $0.readCount! < $1.readCount! })
         {
             rejectedRanges = IndexRanges(scans.runs(of: narrowest), estimate: narrowest.readCount!)
         }
+    }
+
+    private mutating func begin(_ request: MatchRequest) {
+        wantedCount = request.count ?? .max
+        // A trial may be repeated in the work pool.
+        if request.mayBlock { noteUse() } else { documentByteCountMax = 64 << 10 }
     }
 }
 

@@ -46,6 +46,18 @@ struct IndexStatistics {
         return try hasEntries(in: keys)
     }
 
+    /// Whether the first entries of a scan lead to documents that follow each other, as in an index
+    /// on a value that grows with the keys.
+    func isClustered(_ path: IndexPath) throws(DocumentError) -> Bool {
+        var cursor = EntryCursor(IndexRun(path, collection))
+        var batch = IndexBatch()
+        var documents = NeighbourDocuments()
+        do throws(StorageError) {
+            try cursor.fill(&batch, countMax: 16, EntrySource(reader: reader, lsn: snapshot.lsn, collection: collection))
+            return try documents.read(batch, reader, at: snapshot.lsn) {} > 0
+        } catch { throw DocumentError(error) }
+    }
+
     private func hasEntries(in keys: KeyInterval) throws(DocumentError) -> Bool {
         let entries = reader.makeIterator(lowerBound: keys.lower, upperBound: keys.upper, at: snapshot.lsn)
         do { try entries.seekToFirst() } catch { throw DocumentError(error) }

@@ -81,6 +81,8 @@ struct PlanCandidate: Sendable {
     var sortsTies = false
     /// Nil until it is estimated.
     var estimate: ScanEstimate?
+    /// The first entries were found to lead to documents that follow each other.
+    var isClustered = false
 
     var isCollectionScan: Bool { paths.isEmpty }
     /// Every document found is a match, so the filter need not be evaluated.
@@ -130,8 +132,8 @@ struct PlanCandidate: Sendable {
             sortsEntries = hasLimit && requirements.mayUseEntries && isExact && heldCount(of: order) == order.fields.count
             // Other scans that meet many ties have to leave the sort to their caller.
             sortsTies =
-                presortedCount > 0 && presortedCount == order.fields.count && !mayRepeat
-                && (sortsEntries || requirements.mayStopSortingTies && heldCount(of: order) == presortedCount)
+                presortedCount > 0 && presortedCount == order.fields.count
+                && (sortsEntries || !mayRepeat && requirements.mayStopSortingTies && heldCount(of: order) == presortedCount)
             // All matches are sorted anyway.
             if !hasLimit, !sortsTies { presortedCount = 0 }
         }

@@ -15,6 +15,8 @@ struct Planner {
     private static let diveCountMax = 256
     /// A plan below this cost is not worth improving by a scan without a bound on the first field.
     private static let cheapCost = 10_000.0
+    /// Nor is one below this cost worth a probe of the indexes' clustering.
+    private static let probedCostMin = 4_000.0
     /// Beyond this many ranges of values for all indexes, planning is too long for an event loop.
     private static let shortRangeCountMax = 2_000
     /// Bounds the ranges of values that are intersected with the branches of all unions.
@@ -225,6 +227,7 @@ struct Planner {
     private mutating func weigh(_ unweighed: [PlanCandidate]) throws(DocumentError) -> Choice {
         var candidates = unweighed
         try estimate(&candidates)
+        try findClustered(&candidates)
         var best = CostModel.cheapest(candidates, requirements)!.position
         // In a transaction a collection scan conflicts with every write, so the cheapest index
         // replaces it even at a higher cost, unless its fetches would make the read set large.
@@ -237,6 +240,24 @@ struct Planner {
         }
         let chosen = candidates.remove(at: best)
         return Choice(chosen: chosen, rejected: candidates.filter { $0.estimate != nil })
+    }
+
+    /// Probes the index scans whose clustering can decide between two of them.
+    private func findClustered(_ candidates: inout [PlanCandidate]) throws(DocumentError) {
+        // A transaction fetches its documents one by one.
+        guard candidates.count > 2, statistics.snapshot.transaction == nil,
+            let best = CostModel.cheapest(candidates, requirements), best.cost > Self.probedCostMin,
+            !candidates[best.position].isCollectionScan
+        else { return }
+        let matchCount = CostModel.matchCount(candidates)
+        let places = candidates.indices.filter { place in
+            var candidate = candidates[place]
+            candidate.isClustered = true
+            return candidate.estimate != nil && candidate.runCount == 1 && !candidate.skipsGroups
+                && CostModel.expectedCost(candidate, matchCount: matchCount, requirements) < best.cost
+        }
+        guard places.contains(where: { $0 != best.position }) else { return }
+        for place in places { candidates[place].isClustered = try statistics.isClustered(candidates[place].paths[0]) }
     }
 
     /// Estimates roughly, and then by dives if they can pay. Skip scans over an

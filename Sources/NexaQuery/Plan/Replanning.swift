@@ -16,7 +16,7 @@ final class Replanning {
     private(set) var alternative: PlanCandidate?
     private let alternativeCost: Double
     private let worstCost: Double
-    private let isCollectionScan: Bool
+    private let documentCost: Double
     /// The keys of the returned matches, each after its length. Few scans are replaced, so only
     /// then do they become a set.
     private var log = ByteArena(capacity: 256)
@@ -42,10 +42,10 @@ final class Replanning {
                 .min(by: { cost($0) < cost($1) })
         else { return nil }
         (self.scans, alternative, alternativeCost, worstCost) = (scans, best, cost(best), cost(chosen))
-        isCollectionScan = chosen.isCollectionScan
+        documentCost = chosen.isCollectionScan ? 1 : CostModel.fetchCost(chosen)
         returned = KeySet(scans.context)
         // The size of a collection is known, and a watched scan gets no helpers.
-        if isCollectionScan, 2 * alternativeCost > worstCost { return nil }
+        if chosen.isCollectionScan, 2 * alternativeCost > worstCost { return nil }
     }
 
     /// Counts a document; true for every few, when it is time to `check`.
@@ -60,7 +60,7 @@ final class Replanning {
         credit = 8
         guard alternative != nil else { return false }
         let spent =
-            Double(documentCount) * (isCollectionScan ? 1 : CostModel.fetchCost) + Double(entryCount) * CostModel.entryCost
+            Double(documentCount) * documentCost + Double(entryCount) * CostModel.entryCost
         isDue = CostModel.shouldReplan(
             spent: spent, matchedCount: matchedCount, wantedCount: scans.requirements.count, worst: worstCost,
             alternative: alternativeCost)

@@ -69,6 +69,7 @@ struct ScanBuilder {
         let runs = runs(of: candidate)
         var merge: EntryMerge?
         var top: TopEntries?
+        var sorter: TieSorter?
         if let order = requirements.order {
             let fieldCount = candidate.presortedCount
             for run in runs where !candidate.isOrdered || candidate.isMerged { run.findSortFields(of: order) }
@@ -86,6 +87,7 @@ struct ScanBuilder {
                 top = TopEntries(
                     order, presortedCount: fieldCount, fieldCount: heldCount, count: count, defersFetches: candidate.sortsEntries,
                     keepsValues: candidate.isCovered && candidate.sortsEntries, after: last, context)
+                if candidate.sortsTies { sorter = TieSorter(top!, mayRepeat: candidate.mayRepeat, context) }
             }
         }
         var data = statistics
@@ -93,22 +95,11 @@ struct ScanBuilder {
         let count = candidate.isPipelined ? requirements.count : nil
         let deduplicator = candidate.mayRepeat && !candidate.sortsEntries ? Deduplicator(context) : nil
         let entries = EntryStream(
-            runs, data, merge: merge, deduplicator, top, count: count, sortsTies: candidate.sortsTies,
+            runs, data, merge: merge, deduplicator, top, sorter, count: count,
             isCertain: candidate.isExact && requirements.mayUseEntries)
         let scan = IndexScan(entries, data, count: count)
         if restores(candidate) { scan.covered = CoveredFields(runs) }
         scan.countsExactRuns = top == nil && candidate.countsSomeEntries(requirements)
         return scan
-    }
-}
-
-extension PlanCandidate {
-    /// Counts a use of each index.
-    func noteUse() {
-        guard !paths.isEmpty else { return }
-        let now = WallClock.system.microseconds()
-        for (place, path) in paths.enumerated() where place == 0 || paths[place - 1].index.index !== path.index.index {
-            path.index.index?.noteUse(at: now)
-        }
     }
 }

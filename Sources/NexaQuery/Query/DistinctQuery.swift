@@ -18,6 +18,8 @@ package struct DistinctSpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
+    /// As in `QuerySpec`.
+    package var mayBlock = true
     /// The most bytes of all values together.
     package var resultByteCountMax = 16 << 20
 
@@ -25,11 +27,12 @@ package struct DistinctSpec {
 }
 
 /// The distinct values of a field among the matches of a filter, in steps.
-package final class DistinctQuery {
+package final class DistinctQuery: TriedRead {
     package let context: WorkContext
     /// The position that the query reads.
     package var lsn: LSN { matches.lsn }
     package var plan: QueryPlan { matches.plan }
+    package var triedScan: MatchScan? { matches }
     package var scannedCount: Int { matches.scannedCount }
     package var entryCount: Int { matches.entryCount }
     package var matchedCount: Int { matches.matchedCount }
@@ -59,7 +62,7 @@ package final class DistinctQuery {
         request.hint = spec.hint
         (request.distinctPath, request.mayReplan) = (path, true)
         (request.fields, request.context) = ([Array(path.name(0))], context)
-        (request.atLeast, request.snapshot) = (spec.atLeast, snapshot)
+        (request.atLeast, request.snapshot, request.mayBlock) = (spec.atLeast, snapshot, spec.mayBlock)
         matches = try MatchScan(store, collection, filter, request)
         self.memory = memory
     }

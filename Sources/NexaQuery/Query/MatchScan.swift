@@ -21,6 +21,10 @@ package struct MatchScan {
     var replanning: Replanning?
     /// The entries that a replaced scan has read.
     private var replacedEntryCount = 0
+    /// `MatchRequest.count`, for a scan of indexes.
+    var wantedCount = Int.max
+    /// A larger document throws `wouldBlock`: an event loop cannot pause within one.
+    var documentByteCountMax = Int.max
     var rejectedRanges: IndexRanges?
     private let presence: Presence?
     /// Every entry of the source is a match, so they can be counted or skipped without their
@@ -82,7 +86,7 @@ package struct MatchScan {
             plan.replaced = QueryPlan.Rejected(access: old.access, estimate: old.estimate ?? 0)
             // A sort that has begun needs the other matches too.
             if old.order == .memory { plan.order = .memory }
-            candidate.noteUse()
+            noteUse()
         }
         if replanning.isOver { self.replanning = nil }
         return needsSort || candidate != nil
@@ -118,11 +122,6 @@ package struct MatchScan {
         case .keys(let scan): scan.entryCount
         case .near(let scan): scan.order.entryCount
         }
-    }
-
-    /// Whether the index scan has so few entries that one batch holds them all. Reads this batch.
-    package func hasFewEntries() throws(DocumentError) -> Bool {
-        if case .index(let scan) = source { try scan.isWithinOneBatch() } else { false }
     }
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
@@ -278,6 +277,7 @@ package struct MatchScan {
                 try source.advance(documents)
                 continue
             }
+            if value.count > documentByteCountMax { throw .wouldBlock }
             let key = documents.documentKey
             guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
             guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {

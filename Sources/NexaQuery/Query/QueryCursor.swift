@@ -12,7 +12,7 @@ import NexaWire
 ///
 /// Without a sort, no document is kept. Work is bounded by the budget of each step, which one thread at a time runs; between
 /// steps the cursor may change threads.
-package final class QueryCursor {
+package final class QueryCursor: TriedRead {
     private enum Mode {
         case streaming, counting, collecting, popping
     }
@@ -41,8 +41,6 @@ package final class QueryCursor {
     package let collation: Collation
 
     private let engine: Engine
-    private static let shortCountMax = 256
-
     private var matches: MatchScan
     /// Of a page: the fingerprint of the query, which is part of the page's token.
     private let fingerprint: UInt64
@@ -120,28 +118,7 @@ package final class QueryCursor {
         if !matches.isOrdered { beginSorting() }
     }
 
-    /// Whether an index leads to only a few documents, as far as that can be told before the query runs.
-    package func isShort() throws(DocumentError) -> Bool {
-        if projection?.isCostly == true { return false }
-        // Only if the matcher does not run, whose time grows with the documents.
-        if case .textIndex = matches.plan.access {
-            return matches.filter.text == nil && matches.plan.estimate ?? .max <= Self.shortCountMax
-        }
-        guard case .indexes = matches.plan.access, matches.filter.text == nil else { return false }
-        let estimate = matches.plan.estimate ?? 0
-        if estimate <= Self.shortCountMax
-            || (limit <= Self.shortCountMax && (matches.isOrdered || matches.plan.presortedCount > 0))
-        {
-            return true
-        }
-        return estimate <= IndexStatistics.doubtfulCountMax ? try matches.hasFewEntries() : false
-    }
-
-    /// Whether the rest of an index scan is expected to take no longer than the part so far.
-    package var isHalfDone: Bool {
-        matches.replanning?.isDue != true
-            && (returnedCount > limit / 2 || matches.plan.estimate.map { entryCount > $0 / 2 } ?? false)
-    }
+    package var triedScan: MatchScan? { projection?.isCostly == true ? nil : matches }
 
     private func beginSorting() {
         // Of a page, one more: it tells whether there is another page.

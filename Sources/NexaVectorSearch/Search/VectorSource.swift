@@ -29,6 +29,8 @@ struct VectorSource {
         request.mayBlock = mayBlock
         request.context = context
         (request.mayUseCachedPlan, request.mayReplan, request.needsRanges) = (false, true, true)
-        return try MatchScan(store, collection, filter, request)
+        let scan = try MatchScan(store, collection, filter, request)
+        if !mayBlock { scan.noteUse() }
+        return scan
     }
 }

@@ -69,12 +69,12 @@ extension MessageType {
                 .timeoutMilliseconds
             ], tolerated: [.sort, .projection, .limit, .skip], others: "collation")
         case .distinct:
-            MessageRow("DISTINCT", .read, .pool, compact: [.collection, .field, .filters], fields: [
+            MessageRow("DISTINCT", .read, .loop, compact: [.collection, .field, .filters], fields: [
                 .limit, .hint, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
                 .timeoutMilliseconds
             ], others: "collation")
         case .aggregate:
-            MessageRow("AGGREGATE", .read, .pool, fields: [
+            MessageRow("AGGREGATE", .read, .loop, fields: [
                 .collection, .pipeline, .hint, .stream, .batchSize, .database, .after, .waitMilliseconds,
                 .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ], others: "collation")

@@ -31,18 +31,22 @@ extension Executor {
         return found
     }
 
-    func aggregate(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
+    func aggregate(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         var spec: AggregateSpec = try aggregateSpec(call, session)
-        spec.atLeast = try readPosition(&call)
+        if !mayBlock, try spec.needsPool { throw .wouldBlock }
+        try requireSpareTime()
+        (spec.atLeast, spec.mayBlock) = (try readPosition(&call), mayBlock)
         let mode = try fields.streamMode(session)
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
         let found = try openInput(of: &spec, session, missing: "Missing 'collection' or 'pipeline' field")
+        if !mayBlock, mode == .always || found?.indexes.isEmpty != false { throw .wouldBlock }
         let names = fields.requestedNames(session)
         allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)
-        return .work(timed(LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection)), mode))
+        let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection))
+        return try start(timed(work, mode), cursor, &call, session, output)
     }
 }

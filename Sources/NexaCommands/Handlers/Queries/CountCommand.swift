@@ -1,5 +1,4 @@
-/// COUNT. Without a filter it reads the collection's document counter on the event loop; otherwise
-/// it scans in the work pool.
+/// COUNT. Without a filter it reads the collection's document counter; otherwise it scans.
 
 import NexaDocumentModel
 import NexaDocuments
@@ -11,8 +10,8 @@ import NexaWire
 extension Executor {
     func count(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let countsAll = try asksForAll()
-        if !mayBlock && !countsAll { throw .wouldBlock }
-        let spec = try querySpec(&call, session)
+        if !countsAll { try requireSpareTime() }
+        var spec = try querySpec(&call, session)
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
@@ -22,9 +21,11 @@ extension Executor {
             respondToCount(count, at: lsn, collection, call, session, output)
             return .responded(hold: lsn, commitCount: 0)
         }
-        if !mayBlock { throw .wouldBlock }
+        if !mayBlock, countsAll || collection.indexes.isEmpty { throw .wouldBlock }
+        spec.mayBlock = mayBlock
         let cursor = try worker.makeCount(collection, spec)
-        return .work(LongWork(.count(cursor, collection: collection), cursor, spec, collection))
+        return try start(
+            LongWork(.count(cursor, collection: collection), cursor, spec, collection), cursor, &call, session, output)
     }
 
     /// Whether the COUNT has no filter, projection or sort.

@@ -1,4 +1,4 @@
-/// DISTINCT: the unique values of a field. It runs in the work pool.
+/// DISTINCT: the unique values of a field.
 
 import NexaDocumentModel
 import NexaDocuments
@@ -7,6 +7,7 @@ import NexaWire
 
 extension Executor {
     func distinct(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
+        try requireSpareTime()
         guard let field = try fields.text(.field) else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'field' field", details: [.init("field", "field")])
         }
@@ -22,7 +23,10 @@ extension Executor {
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'field' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
-        return .work(LongWork(.distinct(try worker.makeDistinct(collection, spec), collection: collection)))
+        if !mayBlock, collection.indexes.isEmpty { throw .wouldBlock }
+        spec.mayBlock = mayBlock
+        let query = try worker.makeDistinct(collection, spec)
+        return try start(LongWork(.distinct(query, collection: collection)), query, &call, session, output)
     }
 
     func respondToDistinct(

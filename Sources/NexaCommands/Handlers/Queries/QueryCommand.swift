@@ -28,13 +28,7 @@ extension Executor {
         }
         let cursor = try worker.makeQuery(collection, spec)
         let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection), cursor, spec, collection)
-        if mayBlock { return .work(timed(work, mode)) }
-        guard try cursor.isShort() else { throw .wouldBlock }
-        var step = try work.step(self, &call, session, streamID: 0, output, isTrial: true)
-        // The pool would start from the beginning.
-        if step == .paused, cursor.isHalfDone { step = try work.step(self, &call, session, streamID: 0, output, isTrial: true) }
-        guard case .responded(let lsn, _) = step else { throw .wouldBlock }
-        return .responded(hold: lsn, commitCount: 0)
+        return try start(timed(work, mode), cursor, nanoseconds: Self.queryTrialNanoseconds, &call, session, output)
     }
 
     /// A stream without `timeout_ms` runs at its client's pace: `request-timeout` applies to each
@@ -43,7 +37,7 @@ extension Executor {
 
     func timed(_ work: LongWork, _ mode: StreamMode) -> LongWork {
         let limit = node.requestLimit
-        if isTimedByChunk(mode), !limit.isOff { work.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
+        if mayBlock, isTimedByChunk(mode), !limit.isOff { work.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
         return work
     }
 
