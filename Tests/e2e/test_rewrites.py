@@ -46,7 +46,7 @@ def run(db, pipeline, request=wire.AGGREGATE, collection="c", **fields):
     ([{"$sort": {"odd": -1}}, {"$match": {"n": {"$lt": 5}}}], [2997, 2999, 2996, 2998], 4),
     ([{"$group": {"_id": "$m", "sum": {"$sum": "$n"}}}, {"$match": {"_id": 3}}], [3], 30),
     ([{"$setWindowFields": {"partitionBy": "$n", "output": {"sum": {"$sum": 1}}}}, {"$match": {"n": 1}}], [2999], 1),
-    ([LOOKUP, {"$set": {"x": "$n"}}, {"$sort": {"x": 1}}, {"$skip": 1}, {"$limit": 2}], [2998, 2997], 3 + 2),
+    ([LOOKUP, {"$set": {"x": "$n"}}, {"$sort": {"x": 1}}, {"$skip": 1}, {"$limit": 2}], [2998, 2997], 2 + 2),
     ([{"$match": {"m": 3}}, LOOKUP, {"$sort": {"odd": 1}}, {"$skip": 1}, {"$group": {"_id": 0, "n": {"$sum": 1}}}], [0], 0),
 ])
 def test_a_rewritten_pipeline_examines_fewer_documents(clients, pipeline, ids, examined):

@@ -24,7 +24,26 @@ extension Node {
         case "$bucket", "$bucketAuto": analyzeGroup(Group(), key: .none)
         case "$count": (kind, reads) = (.count, .none)
         case "$unionWith": kind = .union([])
+        case "$facet": analyzeFacet()
         default: break
+        }
+    }
+
+    /// It stays opaque, but reads only what its pipelines need.
+    private mutating func analyzeFacet() {
+        reads = .none
+        written.forEachField { facet in
+            var plan = LogicalPlan(scan: Scan(filter: .none), nodes: [])
+            facet.value.forEachElement { element in
+                element.forEachField { plan.nodes.append(Node($0.name.text, $0.value, stage: stage, timeNames: timeNames)) }
+            }
+            for index in plan.nodes.indices { plan.nodes[index].analyze() }
+            // A stage that the rule removes here may remain in the pipeline itself.
+            if !ProjectionPushdown.apply(&plan), let fields = plan.scan?.fields {
+                for field in fields { reads.insert(field) }
+            } else {
+                reads = .all
+            }
         }
     }
 

@@ -47,7 +47,7 @@ package struct Node {
     /// It differs from the written stage, so that has to be compiled again.
     package private(set) var isRewritten: Bool = false
     var lineage: Lineage = Lineage()
-    /// What a map, unwind, window or group reads.
+    /// What a map, unwind, window, group or `$facet` reads.
     var reads: FieldSet = .all
     let written: UnsafeRawBufferPointer
     /// Of a `$match`: see `FilterSubject.Times.named`.
