@@ -34,14 +34,14 @@ struct MessageTableTests {
         25 DROP_INDEX write pool changes @writing op_id collection name
         26 LIST_INDEXES read pool @reading collection
         27 COUNT read loop collection filters @reading hint
-        28 AGGREGATE read pool @reading collection pipeline stream batch_size hint
+        28 AGGREGATE read loop @reading collection pipeline stream batch_size hint
         29 EXPLAIN read pool @reading collection filters projection sort limit skip page hint vector field metric pipeline
         2A MULTI_READ read loop collection keys @reading rev include_vector
         2B CANCEL login connection stream request_id
         2C STATUS login loop
         2D CURSOR_CREDIT login connection stream credit
         2E BIND read connection database collection
-        2F DISTINCT read pool collection field filters @reading limit hint
+        2F DISTINCT read loop collection field filters @reading limit hint
         30 SUBSCRIBE_CHANGES read connection database collection operations resume_after after heartbeat_ms include_vector
         31 UNSUBSCRIBE_CHANGES login connection database collection subscription
         32 UPDATE_BY_FILTER write loop changes collection filters updates @writing op_id data many sort upsert return \
