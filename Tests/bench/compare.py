@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Compares a node with its peers, side by side in one run, and prints the ratios.
 
+    deployed                       three members with TLS, users and slow syncs: latency against throughput beside MongoDB 7.0
     reads creates updates ycsb-a   the wire beside Redis and Valkey, for each number of connections and depth
     batch scan check               batches beside Redis; a full scan; the generator against redis-benchmark
     engine                         the storage engine alone beside RocksDB
@@ -39,7 +40,7 @@ from grid import thousands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WIRE_PARTS = [*grid.MIXES, "batch", "scan", "check"]
-PARTS = [*WIRE_PARTS, "engine", "shapes", *production_report.TABLES]
+PARTS = ["deployed", *WIRE_PARTS, "engine", "shapes", *production_report.TABLES]
 
 
 class Comparison:
@@ -53,6 +54,7 @@ class Comparison:
         self.file = self.output / "compare.json"
         self.results: list[dict] = []
         self.engine: list[str] = []
+        self.deployed: list[str] = []
         self.shapes: list[str] = []
         self.production_results: list[dict] = []
         self.done: list[str] = []
@@ -122,7 +124,7 @@ class Comparison:
 
     def save(self) -> None:
         text = json.dumps({"machine": self.machine(), "versions": self.versions, "settings": self.settings(), "done": self.done, "engine": self.engine,
-                           "shapes": self.shapes, "results": self.results, "production": self.production_results}, indent=1)
+                           "deployed": self.deployed, "shapes": self.shapes, "results": self.results, "production": self.production_results}, indent=1)
         self.file.with_suffix(".new").write_text(text)
         self.file.with_suffix(".new").replace(self.file)
 
@@ -134,6 +136,7 @@ class Comparison:
             sys.exit(f"{self.file} was measured with another node or other options: run without --resume to begin anew")
         self.done, self.engine, self.results = saved["done"], saved["engine"], saved["results"]
         self.production_results, self.versions, self.shapes = saved["production"], saved["versions"], saved.get("shapes", [])
+        self.deployed = saved.get("deployed", [])
 
     # Pieces
 
@@ -173,6 +176,13 @@ class Comparison:
             if piece.part == "reads":
                 for peer in servers:
                     self.results.append({"part": "memory", "peer": peer.name, "document_bytes": piece.document_bytes, "resident_bytes": peer.resident_bytes()})
+
+    def run_deployed(self) -> None:
+        # Needs msgpack, as `production` does.
+        import deployed
+
+        mongod = self.options.mongod[-1] if self.options.mongod else None
+        self.deployed = deployed.run(self.options.nexadb, mongod, self.options.baseline, self.output, self.options.quick)
 
     def run_shapes(self) -> None:
         # Needs msgpack, as `production` does.
@@ -257,7 +267,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--memory", type=positive, default=2048, metavar="MIB", help="the node's memory and MongoDB's cache for orders (2048)")
     parser.add_argument("--cap", type=positive, default=512, metavar="MIB", help="the control group of the part beyond; a server's memory is half (512)")
     parser.add_argument("--rounds", type=positive, help="of the queue (1000000)")
-    parser.add_argument("--baseline", type=executable, metavar="BINARY", help="another nexadb, such as a release, to compare with in ingest and beyond")
+    parser.add_argument("--baseline", type=executable, metavar="BINARY", help="another nexadb, such as a release, to compare with in deployed, ingest and beyond")
     parser.add_argument("--all-peers", action="store_true", help="also run MongoDB in large and beyond, and the baseline in large")
     parser.add_argument("--mongod", type=executable, action="append", metavar="PROGRAM",
                         help="may be repeated; by default from the PATH, else versions 8.3 and 7.0 from conda-forge with micromamba")
@@ -286,7 +296,7 @@ def arguments() -> argparse.Namespace:
     options.loads = options.loads or options.runs
     if options.documents % 1000 or options.rounds % 10:
         parser.error("--documents takes a multiple of 1,000, and --rounds a multiple of 10")
-    if set(options.parts) & {"shapes", *production_report.TABLES} and not importlib.util.find_spec("msgpack"):
+    if set(options.parts) & {"deployed", "shapes", *production_report.TABLES} and not importlib.util.find_spec("msgpack"):
         sys.exit("the Python package msgpack is missing: `make bench` installs it")
     options.generator = options.generator or options.nexadb
     if not pathlib.Path(options.nexadb).exists():
@@ -309,6 +319,7 @@ def main() -> None:
     if options.resume:
         comparison.resume()
     pieces = grid.pieces(options.parts, options.sizes, options.runs) + [grid.Piece(part) for part in options.parts if part not in grid.MIXES]
+    pieces.sort(key=lambda piece: piece.part != "deployed")
     pieces = [piece for piece in pieces if piece.key not in comparison.done]
     begin = time.monotonic()
     with comparison.cleanup:
@@ -324,7 +335,7 @@ def main() -> None:
     form = "in the compact form" if options.compact else "in the plain dialect"
     head = [f"# NexaDB {form} beside its peers", "", *comparison.machine(), *missing]
     head += [f"**Not complete: {len(pieces)} pieces are missing; --resume goes on.**\n"] if pieces else []
-    text = "\n".join([*head, *production_report.tables(comparison.production_results), *comparison.shapes,
+    text = "\n".join([*head, *comparison.deployed, *production_report.tables(comparison.production_results), *comparison.shapes,
                       *report.tables(comparison.results, options.records, options.scanned), *comparison.engine])
     (options.output / "compare.md").write_text(text)
     print(text)

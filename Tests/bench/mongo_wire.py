@@ -15,11 +15,13 @@ class Int64(int):
 
 
 def encode(document: dict | list) -> bytes:
-    """BSON of strings, Booleans, numbers, dates, UUIDs, arrays and documents."""
+    """BSON of strings, bytes, Booleans, numbers, dates, UUIDs, arrays and documents."""
     elements = []
     for name, value in document.items() if isinstance(document, dict) else enumerate(document):
         if isinstance(value, str):
             kind, data = 0x02, struct.pack("<i", len(value.encode()) + 1) + value.encode() + b"\0"
+        elif isinstance(value, bytes):
+            kind, data = 0x05, struct.pack("<iB", len(value), 0) + value
         elif isinstance(value, bool):
             kind, data = 0x08, bytes([value])
         elif isinstance(value, datetime.datetime):

@@ -44,11 +44,12 @@ class Node(peers.Nexa):
     def call(self, kind: int, **fields: object) -> dict:
         return self.exchange(self.frame(kind, **fields))
 
-    def encode(self, request: Request) -> bytes:
+    @classmethod
+    def encode(cls, request: Request) -> bytes:
         kind = {"get": wire.READ, "update": wire.UPDATE, "find": wire.QUERY, "count": wire.COUNT, "aggregate": wire.AGGREGATE,
                 "index": wire.CREATE_INDEX}[request.verb]
         fields = {{"filter": "filters", "update": "updates"}.get(name, name): value for name, value in request.arguments.items()}
-        return self.frame(kind, collection="orders", **fields, **({"return": "id"} if request.verb == "update" else {}))
+        return cls.frame(kind, collection="orders", **fields, **({"return": "id"} if request.verb == "update" else {}))
 
     def ask(self, request: Request) -> object:
         response = self.exchange(self.encode(request))

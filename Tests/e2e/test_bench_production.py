@@ -36,6 +36,27 @@ def test_quick_production_parts_report_each_ratio(tmp_path):
     assert 30_000 < next(r["live"] for r in results if r["part"] == "space") < 60_000
 
 
+def test_quick_deployed_case_delays_writes_and_draws_a_chart(tmp_path):
+    report = quick("compare.py", tmp_path, "--only", "deployed")
+    assert "NexaDB `majority`" in report
+    assert "| MongoDB" in report or "MongoDB is skipped" in report
+    head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report[report.index("| server | offered"):].splitlines() if "|" in line)
+    # A delayed sync and a round trip to a follower.
+    assert len(rows) >= 2 and all(float(row[head.index("write p50")].replace(",", "")) >= 2.5 for row in rows)
+    assert any((element.text or "").startswith("NexaDB") for element in ElementTree.parse(tmp_path / "deployed.svg").iter())
+
+
+@pytest.mark.parametrize("limit, stalled, found", [(5000, None, 4757), (5000, 1000, 4757), (200, None, 177), (10, None, None)])
+def test_the_sweep_finds_the_highest_rate_within_the_latency_target(bench, limit, stalled, found):
+    report = bench("deployed_report")
+
+    def measure(rate):
+        return report.Step(rate, rate, min(rate, 2 * limit), 1, 500 if rate > limit or rate == stalled else 10, *[0] * 7)
+
+    best = report.best(bench("deployed").sweep(measure))
+    assert (best and round(best.rate)) == found
+
+
 def test_quick_shapes_all_return_rows(tmp_path):
     report = quick("compare.py", tmp_path, "--only", "shapes")
     head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report.splitlines() if line.startswith("|"))
