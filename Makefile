@@ -11,7 +11,7 @@ TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests
 # ONLY as one word for the shell, whatever it contains.
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
-.PHONY: help setup build dev run test test-all test-rest e2e bench bench-deployed bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-shapes bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
+.PHONY: help setup build dev run test test-all test-rest e2e bench bench-deployed bench-mixed bench-counts bench-soak bench-indexes bench-vectors bench-text bench-transactions bench-stages bench-shapes bench-import bench-replication bench-http bench-tracing bench-backups bench-clients bench-scaling cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,6 +54,9 @@ bench: build ## Compare with MongoDB, Redis, Valkey and RocksDB in one run; the 
 
 bench-deployed: build ## Three members with TLS, users and slow syncs: latency against throughput beside MongoDB 7.0; a part of make bench
 	@$(SETUP) e2e && .venv-e2e/bin/python Tests/bench/deployed.py $(ARGS)
+
+bench-mixed: build ## Point requests beside writers, scans and bulk ingest, with fast and slow syncs, beside MongoDB 7.0
+	@$(SETUP) e2e && .venv-e2e/bin/python Tests/bench/mixed.py $(ARGS)
 
 bench-soak: build ## 30 minutes of churn: throughput, p99, memory and disk over time, as a chart (ARGS="--minutes 5")
 	@$(SETUP) e2e && .venv-e2e/bin/python Tests/bench/soak.py $(ARGS)

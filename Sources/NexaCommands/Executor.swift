@@ -217,13 +217,13 @@ package final class Executor {
     /// Drops cached views of the engine, so that an idle thread keeps no memory of it alive.
     package func releaseViews() { worker.release() }
 
-    /// Above this the engine delays writers: their clients are asked to slow down, and no event loop writes by itself.
+    /// Above this the engine delays writers, and their clients are asked to slow down.
     static let pressureMax = 0.5
 
     /// On an event loop, sends a write to the work pool when the engine would make it wait.
     @inline(__always)
     func checkPressure() throws(DocumentError) {
-        if !mayBlock && engine.pressure > Self.pressureMax { throw .wouldBlock }
+        if !mayBlock && engine.delaysWrites { throw .wouldBlock }
     }
 
     private func pong(_ call: Call, _ output: OutputBytes) {

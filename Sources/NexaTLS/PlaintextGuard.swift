@@ -8,12 +8,6 @@ package final class PlaintextGuard: ChannelInboundHandler, RemovableChannelHandl
     package typealias InboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
-    /// The user event for a connection that continues without TLS.
-    package struct PlaintextAccepted {}
-
-    /// Every TLS connection begins with a handshake record.
-    private static let handshakeRecord: UInt8 = 22
-
     private let refusal: [UInt8]
     private let onPlaintext: () -> Void
     private var isRefused = false
@@ -33,12 +27,9 @@ package final class PlaintextGuard: ChannelInboundHandler, RemovableChannelHandl
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard !isRefused else { return }
         let bytes = unwrapInboundIn(data)
-        let isTLS: Bool = bytes.getInteger(at: bytes.readerIndex, as: UInt8.self) == Self.handshakeRecord
+        let isTLS: Bool = bytes.getInteger(at: bytes.readerIndex, as: UInt8.self) == ServerTLS.handshakeRecord
         if isTLS || removeTLS != nil {
-            if !isTLS {
-                removeTLS?()
-                context.fireUserInboundEventTriggered(PlaintextAccepted())
-            }
+            if !isTLS { removeTLS?() }
             context.fireChannelRead(data)
             context.pipeline.syncOperations.removeHandler(self, promise: nil)
             return

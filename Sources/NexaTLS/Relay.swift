@@ -1,8 +1,7 @@
 /// Forwards data between two channels on one event loop, in both directions. It reads from one channel only while the other can
 /// be written to. So a slow reader at one end slows down the writer at the other end, and only a few buffers are in memory.
 ///
-/// This gives code that uses sockets itself a plain descriptor for an encrypted connection: the event loop of replication, and
-/// the blocking client of the tools.
+/// This gives the blocking client of the tools a plain descriptor for an encrypted connection.
 
 import NIOCore
 import NIOPosix
@@ -78,12 +77,6 @@ package final class Relay: ChannelInboundHandler, RemovableChannelHandler {
     }
 
     package func channelInactive(context: ChannelHandlerContext) { forget() }
-
-    /// An accepted channel allows half-closure, so the end of its input does not close it. The owner
-    /// of the descriptor has to see that end, as it would on a plain socket.
-    package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if case .some(ChannelEvent.inputClosed) = event as? ChannelEvent { close() }
-    }
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) { close() }
 

@@ -22,6 +22,23 @@ package final class ServerTLS: Sendable {
         }
     }
 
+    /// Counts a connection without TLS as open while it exists.
+    package final class PlaintextLease: Sendable {
+        private let count: NIOLockedValueBox<(open: Int, accepted: Int)>
+
+        fileprivate init(_ count: NIOLockedValueBox<(open: Int, accepted: Int)>) {
+            self.count = count
+            count.withLockedValue { $0 = ($0.open + 1, $0.accepted + 1) }
+        }
+
+        deinit { count.withLockedValue { $0.open -= 1 } }
+
+        package func hold(for channel: any Channel) { channel.closeFuture.whenComplete { _ in withExtendedLifetime(self) {} } }
+    }
+
+    /// The first byte of every TLS connection.
+    package static let handshakeRecord: UInt8 = 22
+
     /// Whether clients without TLS are served too.
     package let allowsPlaintext: Bool
     private let files: Files
@@ -46,16 +63,19 @@ package final class ServerTLS: Sendable {
         context.withLockedValue { $0 = fresh }
     }
 
+    package func makeSession() throws(TLSFailure) -> TLSSession { try TLSSession(context.withLockedValue { $0 }, isServer: true) }
+
+    /// Nil if TLS is required.
+    package func admitPlaintext() -> PlaintextLease? { allowsPlaintext ? PlaintextLease(plaintextCount) : nil }
+
     /// Adds the first handlers of an accepted connection: the check for plaintext, then TLS.
     package func addHandlers(to channel: any Channel, plaintext: PlaintextGuard) throws {
-        let session = try TLSSession(context.withLockedValue { $0 }, isServer: true)
-        let handler: TLSHandler = TLSHandler(session, peer: .anyone)
+        let handler: TLSHandler = TLSHandler(try makeSession(), peer: .anyone)
         try channel.pipeline.syncOperations.addHandlers([plaintext, handler])
         guard allowsPlaintext else { return }
-        plaintext.removeTLS = { [plaintextCount] in
+        plaintext.removeTLS = {
             channel.pipeline.syncOperations.removeHandler(handler, promise: nil)
-            plaintextCount.withLockedValue { $0 = ($0.open + 1, $0.accepted + 1) }
-            channel.closeFuture.whenComplete { _ in plaintextCount.withLockedValue { $0.open -= 1 } }
+            self.admitPlaintext()?.hold(for: channel)
         }
     }
 

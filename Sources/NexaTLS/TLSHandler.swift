@@ -79,8 +79,7 @@ final class TLSHandler: ChannelDuplexHandler, RemovableChannelHandler {
 
     private func receive(_ bytes: ByteBuffer, _ context: ChannelHandlerContext) {
         guard !isClosed, !session.hasInputEnded else { return }
-        var failure: TLSFailure?
-        do throws(TLSFailure) { try session.receive(bytes) } catch { failure = error }
+        let failure: TLSFailure? = bytes.withUnsafeReadableBytes { session.failure(receiving: $0) }
         if session.isEstablished, !isAccepted {
             if let refusal = refusal(of: context.remoteAddress?.ipAddress) {
                 // The rest of the handshake, with the own certificate, is not for this peer.
@@ -136,9 +135,9 @@ final class TLSHandler: ChannelDuplexHandler, RemovableChannelHandler {
             let (bytes, promise) = writes.removeFirst()
             flushedCount -= 1
             sent.setOrCascade(to: promise)
-            do throws(TLSFailure) { try session.encrypt(bytes) } catch {
-                sent?.fail(error)
-                return fail(error, context)
+            if let failure = bytes.withUnsafeReadableBytes(session.failure(encrypting:)) {
+                sent?.fail(failure)
+                return fail(failure, context)
             }
         }
         let output = session.takeOutput()

@@ -26,6 +26,9 @@ package final class OpenTransaction: Sendable {
     package let leadership: UInt64?
     /// Has its work memory and deadline.
     package let context: WorkContext
+    /// What it has had its turn for. Later claims on these targets do not stop its commit, or else
+    /// no transaction that outlasts its claim could commit.
+    package let claimed: [RetryToken.Target]
     private let retry: RetryToken
     private let startedAt: UInt64 = MonotonicClock.nanoseconds()
     private let manager: TransactionManager
@@ -37,11 +40,12 @@ package final class OpenTransaction: Sendable {
 
     /// `deadline` is in `MonotonicClock`. `didEnd` is called once, when it stops being active.
     package init(
-        _ transaction: Transaction, id: UInt64, leadership: UInt64?, retry: RetryToken, deadline: UInt64,
-        _ manager: TransactionManager, _ accountant: MemoryAccountant, didEnd: @escaping @Sendable () -> Void
+        _ transaction: Transaction, id: UInt64, leadership: UInt64?, retry: RetryToken, claimed: [RetryToken.Target],
+        deadline: UInt64, _ manager: TransactionManager, _ accountant: MemoryAccountant, didEnd: @escaping @Sendable () -> Void
     ) throws(DocumentError) {
         try manager.admit()
         (self.id, self.leadership, self.retry, self.manager, self.didEnd) = (id, leadership, retry, manager, didEnd)
+        self.claimed = claimed
         context = WorkContext(accountant, .committed, allowanceByteCount: Self.allowanceByteCount)
         context.deadline = deadline
         memory = MemoryReservation(context, for: "The transaction", code: .transactionTooLarge)

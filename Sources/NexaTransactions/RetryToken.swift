@@ -7,19 +7,21 @@ import NexaWire
 ///     [conflicts, microseconds of the last attempt, [[database, collection, id or nil], ...]]
 package struct RetryToken: Equatable, Sendable {
     /// A document, or a whole collection if `key` is nil.
-    package struct Target: Equatable, Sendable {
+    package struct Target: Hashable, Sendable {
         package let collection: CollectionName
         package let key: DocumentKey?
 
         package init(_ collection: CollectionName, key: DocumentKey?) { (self.collection, self.key) = (collection, key) }
 
-        func overlaps(_ other: Target) -> Bool { collection == other.collection && (key == nil || other.key ?? key == key) }
+        package func overlaps(_ other: Target) -> Bool {
+            collection == other.collection && (key == nil || other.key ?? key == key)
+        }
     }
 
     private static let targetCountMax: Int = 8
     private static let byteCountMax: Int = 16 << 10
-    /// Random backoff resolves most contention within so many attempts.
-    private static let claimConflictCount: Int = 4
+    /// One conflict may be chance.
+    private static let claimConflictCount: Int = 2
     private static let claimMicrosecondsMax: Int = 100_000
 
     private var conflictCount: Int = 0
@@ -48,11 +50,10 @@ package struct RetryToken: Equatable, Sendable {
         return MessagePackValue.array([.int(Int64(conflictCount)), .int(Int64(microseconds)), .array(list)]).encoded()
     }
 
-    /// For how long the next attempt claims its targets; nil if it has not lost often enough.
-    package var claimNanoseconds: UInt64? {
-        guard conflictCount >= Self.claimConflictCount else { return nil }
-        return UInt64(min(2 * microseconds + 2_000, Self.claimMicrosecondsMax)) * 1_000
-    }
+    /// Whether the next attempt claims its targets even if nobody else has.
+    package var isStarving: Bool { conflictCount >= Self.claimConflictCount }
+    /// The duration of the next attempt's claim.
+    package var claimNanoseconds: UInt64 { UInt64(min(2 * microseconds + 2_000, Self.claimMicrosecondsMax)) * 1_000 }
 
     /// Adds the conflict of an attempt that took `nanoseconds`. A phantom has a new key each time, so
     /// it stands for its collection, and so does a document once there are too many.

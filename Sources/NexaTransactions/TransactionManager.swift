@@ -9,7 +9,7 @@ package final class TransactionManager: Sendable {
         case committed, conflict, aborted
     }
 
-    package let claims: Claims = Claims()
+    package let claims: Claims
     package let timeout: TimeLimit
     package let readByteCountMax: Int
     let writeByteCountMax: Int
@@ -20,6 +20,7 @@ package final class TransactionManager: Sendable {
     private let aborted: Atomic<Int> = Atomic(0)
 
     package init(_ configuration: ServerConfiguration) {
+        claims = Claims(waiterCountMax: configuration.transactionCountMax)
         timeout = configuration.transactionLimit
         readByteCountMax = configuration.transactionReadByteCount.value
         writeByteCountMax = configuration.transactionWriteByteCount.value

@@ -64,6 +64,8 @@ class Comparison:
         self.programs = {"nexadb": (peers.Nexa, options.nexadb)}
         if not set(options.parts) & set(WIRE_PARTS):
             return
+        if options.baseline:
+            self.programs["baseline"] = (peers.Baseline, options.baseline)
         if redis := peers.install("redis", "redis-server"):
             self.programs["redis"] = (peers.Redis, redis)
         if valkey := options.valkey_server or peers.valkey(self.output, may_install=not options.quick):
@@ -118,7 +120,7 @@ class Comparison:
 
     def machine(self) -> list[str]:
         """With the versions of Redis and Valkey, also from a run that this one resumes."""
-        found = [peers.version(program) for name, (_, program) in self.programs.items() if name != "nexadb"]
+        found = [peers.version(program) for name, (_, program) in self.programs.items() if name not in ("nexadb", "baseline")]
         self.versions = list(dict.fromkeys([*self.versions, *found]))
         return describe(self.versions)
 
@@ -162,7 +164,7 @@ class Comparison:
     def run_grid(self, piece: grid.Piece) -> None:
         """Every cell on each server in turn; another one is first in each run."""
         mix, _ = grid.MIXES[piece.part]
-        with self.servers(*grid.NAMES) as servers:
+        with self.servers(*grid.NAMES, "baseline") as servers:
             space = ["--mix", mix, "--records", str(self.options.records), "--document-bytes", str(piece.document_bytes)]
             if mix != "create":
                 # Apart from the first cell, so that the flush of what was loaded does not fall into it.
@@ -267,7 +269,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--memory", type=positive, default=2048, metavar="MIB", help="the node's memory and MongoDB's cache for orders (2048)")
     parser.add_argument("--cap", type=positive, default=512, metavar="MIB", help="the control group of the part beyond; a server's memory is half (512)")
     parser.add_argument("--rounds", type=positive, help="of the queue (1000000)")
-    parser.add_argument("--baseline", type=executable, metavar="BINARY", help="another nexadb, such as a release, to compare with in deployed, ingest and beyond")
+    parser.add_argument("--baseline", type=executable, metavar="BINARY", help="another nexadb, such as a release, to compare with in deployed, ingest, beyond and on the wire")
     parser.add_argument("--all-peers", action="store_true", help="also run MongoDB in large and beyond, and the baseline in large")
     parser.add_argument("--mongod", type=executable, action="append", metavar="PROGRAM",
                         help="may be repeated; by default from the PATH, else versions 8.3 and 7.0 from conda-forge with micromamba")

@@ -227,3 +227,9 @@ class Nexa(Peer):
 
     def bench_arguments(self) -> list[str]:
         return ["--target", "nexa", "--port", str(self.port)]
+
+
+class Baseline(Nexa):
+    """Another build, such as a release."""
+
+    name = "baseline"

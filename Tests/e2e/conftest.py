@@ -67,6 +67,15 @@ def pytest_terminal_summary(terminalreporter, exitstatus):
             terminalreporter.write_line(line)
 
 
+@pytest.fixture(autouse=True)
+def no_event_loop_stalls():
+    """Fails a test in which one turn of an event loop used too much CPU time. Unlike elapsed time,
+    that hardly depends on the machine's load."""
+    yield
+    stalls = rig_node.take_stalls(int(os.environ.get("NEXA_TURN_MILLISECONDS", "250")))
+    assert not stalls, "\n".join(stalls)
+
+
 @pytest.fixture
 def report(record_property):
     """Takes lines that the run prints at its end, whatever pytest captures."""

@@ -57,6 +57,11 @@ def test_the_sweep_finds_the_highest_rate_within_the_latency_target(bench, limit
     assert (best and round(best.rate)) == found
 
 
+def test_quick_mixed_loads_all_make_progress(tmp_path):
+    rows = [line.split("|") for line in quick("mixed.py", tmp_path).splitlines() if "| NexaDB |" in line]
+    assert len(rows) == 12 and all(row[5].strip() != "0" and row[7].strip() != "0" for row in rows)
+
+
 def test_quick_shapes_all_return_rows(tmp_path):
     report = quick("compare.py", tmp_path, "--only", "shapes")
     head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report.splitlines() if line.startswith("|"))

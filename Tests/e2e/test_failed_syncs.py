@@ -3,6 +3,7 @@ two kills, a dropped page cache or none, and a power cut. What was answered, and
 
 `NEXA_SYNC_ROUNDS=1000` has the long run (ten minutes); the seed of a run is printed.
 """
+import contextlib
 import itertools
 import random
 import shutil
@@ -28,11 +29,12 @@ class Witness:
         self.cache, self.rng = PageCache(library, self.node.data, folder / "cache", **settings), rng
         self.certain: dict[str, dict[str, int]] = {}
         self.numbers = itertools.count()
+        self.slowness = "none"
         self.answered = self.failed_starts = self.lost_pages = 0
 
     def start(self, fail_at: int = 0):
         """As a supervisor would: a start that meets the fault is repeated."""
-        self.node.env = self.cache.environment(fail_at, self.rng.randrange(1 << 32))
+        self.node.env = self.cache.environment(fail_at, self.rng.randrange(1 << 32)) | {"PAGECACHE_SLOW": self.slowness}
         try:
             self.node.start()
         except StartFailed as failure:
@@ -54,14 +56,18 @@ class Witness:
     def write(self, name: str, groups: int):
         """Groups of creates until one is not answered."""
         certain = self.certain.setdefault(name, {})
-        with self.node.wire() as link:
+        with contextlib.ExitStack() as stack:
+            links = [stack.enter_context(self.node.wire()) for _ in range(3 if self.slowness == "all" else 1)]
             for _ in range(groups):
-                batch = [next(self.numbers) for _ in range(self.rng.choice([1, 4, 16]))]
+                # The commit delay sets in only while the groups keep their size.
+                size = 4 if self.slowness == "all" else self.rng.choice([1, 4, 16])
+                batches = [(link, [next(self.numbers) for _ in range(size)]) for link in links]
                 pad = "x" * self.rng.choice([0, 100, 3000])
                 try:
-                    link.raw(b"".join(wire.request(wire.CREATE, {"collection": name, "data": {"_id": f"k{n}", "n": n, "pad": pad}})
-                                      for n in batch))
-                    for n in batch:
+                    for link, batch in batches:
+                        link.raw(b"".join(wire.request(wire.CREATE, {"collection": name, "data": {"_id": f"k{n}", "n": n, "pad": pad}})
+                                          for n in batch))
+                    for link, n in [(link, n) for link, batch in batches for n in batch]:
                         answer = link.recv()
                         if answer.type != wire.SUCCESS:
                             assert answer.code in ("STORAGE_FAILED", "READ_ONLY"), answer
@@ -73,7 +79,10 @@ class Witness:
 
     def run_round(self, number: int):
         name = f"r{number}"
-        self.start(fail_at=self.rng.randint(1, 20))
+        # The sync fails on the event loop, on the log thread after its commit delay, or after a
+        # takeover.
+        self.slowness = ["none", "all", "failure"][number % 3]
+        self.start(fail_at=self.rng.randint(1, 20) + (15 if self.slowness == "all" else 0))
         self.read(recent=2)
         self.write(name, groups=40)
         if self.rng.random() < 0.3:

@@ -27,7 +27,7 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 
 def test_a_node_serves_where_seccomp_denies_epoll_pwait2(make_node):
-    node = make_node("node", "--network", "epoll", wrapper=without_system_call("epoll_pwait2")).start()
+    node = make_node("node", wrapper=without_system_call("epoll_pwait2")).start()
     with node.wire() as link:
         assert link.ask(wire.CREATE, {"collection": "c", "data": {"_id": "a"}}).type == wire.SUCCESS
         assert link.ask(wire.READ, {"collection": "c", "key": "a"}).type == wire.SUCCESS
@@ -63,5 +63,5 @@ def event_loop_count(node) -> int:
 
 def test_the_event_loops_follow_the_cpu_affinity(make_node):
     core = min(os.sched_getaffinity(0))
-    node = make_node("node", "--network", "epoll", wrapper=["taskset", "--cpu-list", str(core)]).start()
+    node = make_node("node", wrapper=["taskset", "--cpu-list", str(core)]).start()
     assert event_loop_count(node) == 1

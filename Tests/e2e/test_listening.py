@@ -79,9 +79,8 @@ def test_a_name_that_resolves_to_loopback_is_warned_of(make_node, tmp_path):
     assert "db1 resolves to the loopback address 127.0.1.1" in node.output()
 
 
-@pytest.mark.parametrize("network", ["epoll", "nio"])
-def test_keep_alive_probes_within_a_minute(make_node, network):
-    node = make_node("node", "--network", network, "--http-port", "0").start()
+def test_keep_alive_probes_within_a_minute(make_node):
+    node = make_node("node", "--http-port", "0").start()
     for port in (node.port, node.http_port):
         with socket.create_connection(("127.0.0.1", port), timeout=15) as link, open("/proc/net/tcp") as table:
             ends = [f"0100007F:{port:04X}", f"0100007F:{link.getsockname()[1]:04X}"]

@@ -10,13 +10,11 @@ from pathlib import Path
 import pytest
 
 from rig import wire
-from rig.node import MORE_FLAGS
 from rig.plain import PlainClient
 from rig.waiting import ticks, wait_until
 
 KiB, MiB = 1 << 10, 1 << 20
-# What SwiftNIO keeps for a connection is more (--network nio in NEXA_NODE_FLAGS).
-IDLE_CONNECTION_LIMIT = (8 if any("nio" in flag for flag in MORE_FLAGS) else 4) * KiB
+IDLE_CONNECTION_LIMIT = 4 * KiB
 # --max-output is 1 MiB; a buffer that grew to it may have doubled on its way.
 SLOW_READER_LIMIT = 3 * MiB
 

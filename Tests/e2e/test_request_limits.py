@@ -26,14 +26,14 @@ def load_pairs(link):
     ask(link, wire.BATCH_WRITE, collection="pairs", documents=[{"a": list(range(3000)), "b": list(range(3000))}] * 200)
 
 
-@pytest.mark.parametrize("transport", ["epoll", "nio", "tls"])
+@pytest.mark.parametrize("transport", ["tcp", "tls"])
 def test_a_closed_connection_ends_its_read_and_a_half_closed_one_gets_its_response(make_node, tmp_path, transport):
     if transport == "tls":
         authority = Authority(tmp_path)
         certificate, key = authority.sign("node")
         node, tls = make_node("node", "--tls-cert", str(certificate), "--tls-key", str(key)).start(), authority.context()
     else:
-        node, tls = make_node("node", "--network", transport).start(), None
+        node, tls = make_node("node").start(), None
     with node.wire(tls=tls) as watcher:
         load_pairs(watcher)
         with node.wire(tls=tls) as link:

@@ -157,7 +157,7 @@ def test_transfers_keep_the_total_at_every_snapshot_on_every_node(cluster, make_
     report(f"bank: {dict(bank.counts)}, {len(expiries.events)} receipts expired")
 
 
-@pytest.mark.parametrize("transactional, increments, work_seconds, plain", [(64, scaled(2, 100), 0, 0), (1, scaled(3, 100), 0.01, 4)])
+@pytest.mark.parametrize("transactional, increments, work_seconds, plain", [(1_000, scaled(1, 10), 0, 0), (8, 1, 0.15, 0), (1, scaled(3, 100), 0.01, 4)])
 def test_every_transaction_on_a_hot_key_completes(node, name, report, transactional, increments, work_seconds, plain):
     with Session(node, collection=name) as session:
         session.ask(wire.CREATE, data={"_id": "hot", "n": 0})
@@ -166,5 +166,42 @@ def test_every_transaction_on_a_hot_key_completes(node, name, report, transactio
         assert ran.returncode == 0, ran.stderr[-3000:]
         result = json.loads(ran.stdout)
         assert session.ask(wire.READ, key="hot")["n"] == transactional * increments + result["plain"]
+    if not plain:
+        assert statistics.mean(result["attempts"]) < 8
     report(f"hot key, {transactional} transactional and {plain} plain clients: {statistics.mean(result['attempts']):.1f} attempts on average, "
            f"at most {max(result['attempts'])} and {max(result['seconds']):.2f} s; {result['plain']} plain writes")
+
+
+def test_the_transactions_of_one_connection_take_turns(make_node):
+    """More BEGINs wait than `max-in-flight` allows, each with a statement pipelined behind it."""
+    count, attempts = 300, 0
+    with Session(make_node("node", "--max-in-flight", "16").start(), collection="c") as session:
+        session.ask(wire.CREATE, data={"_id": "hot", "n": 0})
+        link, kinds = session.link, {}
+
+        def send(kind, number, **fields):
+            kinds[len(kinds) + 1] = (kind, number)
+            link.send(kind, {"txn": number, **fields}, request_id=len(kinds))
+
+        def begin(**options):
+            nonlocal attempts
+            attempts += 1
+            send(wire.BEGIN, attempts, **options)
+            send(wire.READ, attempts, collection="c", key="hot")
+
+        for _ in range(count):
+            begin()
+        committed = 0
+        while committed < count:
+            response = link.recv()
+            kind, number = kinds[response.request_id]
+            if response.code == "TRANSACTION_CONFLICT":
+                begin(retry=response.value["retry"])
+                continue
+            assert response.type == wire.SUCCESS, response
+            if kind == wire.READ:
+                send(wire.UPDATE, number, collection="c", key="hot", updates={"n": response.value["n"] + 1})
+                send(wire.COMMIT, number)
+            committed += kind == wire.COMMIT
+        assert session.ask(wire.READ, key="hot")["n"] == count
+    assert attempts < 8 * count

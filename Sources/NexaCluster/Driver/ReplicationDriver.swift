@@ -126,8 +126,8 @@ final class ReplicationDriver: ReplicaDelegate {
 
     // MARK: - Events
 
-    func accept(_ descriptor: NIOBSDSocket.Handle, connect: MessagePackValue?, isAuthorized: @escaping @Sendable () -> Bool) {
-        acceptor.accept(descriptor, connect: connect, isAuthorized: isAuthorized)
+    func accept(_ socket: AcceptedSocket, connect: MessagePackValue?, isAuthorized: @escaping @Sendable () -> Bool) {
+        acceptor.accept(socket, connect: connect, isAuthorized: isAuthorized)
     }
 
     func walAdvanced() { applier.reportProgress() }

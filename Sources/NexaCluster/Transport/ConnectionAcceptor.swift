@@ -22,10 +22,10 @@ struct ConnectionAcceptor {
 
     /// Takes ownership of `descriptor`. `connect` is the payload of its CONNECT, to which the new
     /// connection responds.
-    func accept(_ descriptor: NIOBSDSocket.Handle, connect: MessagePackValue?, isAuthorized: @escaping @Sendable () -> Bool) {
+    func accept(_ socket: AcceptedSocket, connect: MessagePackValue?, isAuthorized: @escaping @Sendable () -> Bool) {
         let name = connect?["name"]?.stringValue
         let isMember = name.map { replica.node.configuration.member(NodeID(name: $0)) != nil } ?? false
-        guard !replica.isStopped, admit(isMember: isMember) else { return DescriptorCloser.close(descriptor) }
+        guard !replica.isStopped, admit(isMember: isMember) else { return DescriptorCloser.close(socket.descriptor) }
         let connection = ReplicationConnection(
             .downstream, session: connections.nextSession(), replica, environment, delegate: router)
         connection.peer = connect?["node"]?.nodeID
@@ -40,9 +40,12 @@ struct ConnectionAcceptor {
                 .recvAllocator, value: AdaptiveRecvByteBufferAllocator(minimum: 1 << 10, initial: 4 << 10, maximum: 64 << 10)
             )
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(handler.value) }
+                channel.eventLoop.makeCompletedFuture {
+                    try socket.prepare(channel)
+                    try channel.pipeline.syncOperations.addHandler(handler.value)
+                }
             }
-            .withConnectedSocket(descriptor)
+            .withConnectedSocket(socket.descriptor)
             .whenFailure { _ in handler.value.failedToOpen() }
     }
 

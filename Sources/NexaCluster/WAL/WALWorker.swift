@@ -5,7 +5,8 @@
 //     replication loop ─► queue ─► append, append, append ─► one write and fdatasync ─► onProgress
 //
 // This is the follower's group commit: batches accumulate during a sync, so groups grow with the
-// load. The upstream's send window bounds the queue. A second instance, which never appends, runs
+// load. On a slow disk the log thread syncs, with its commit delay, while this one appends.
+// The upstream's send window bounds the queue. A second instance, which never appends, runs
 // snapshot I/O.
 
 import NIOCore
@@ -26,10 +27,12 @@ final class WALWorker: Sendable {
     // Guarded by `condition`.
     nonisolated(unsafe) private var queue: [Work] = []
     nonisolated(unsafe) private var isStopped = false
+    /// Appends since the last job were left to the log thread. Confined to the thread.
+    nonisolated(unsafe) private var isLogThreadSyncing: Bool = false
     /// Started last, joined by `stop`.
     nonisolated(unsafe) private var thread: NexaThread?
 
-    /// `onProgress` is called after each group of appends has been flushed.
+    /// `onProgress` is called after each group of appends was flushed or left to the log thread.
     init(
         name: String = "nexa-follow", engine: Engine, onProgress: @escaping @Sendable () -> Void,
         onFailure: @escaping @Sendable (String) -> Void
@@ -103,15 +106,20 @@ final class WALWorker: Sendable {
                     onFailure("\(error)")
                 }
             case .call(let body):
-                if hasAppended { engine.flushLogInline() }
-                hasAppended = false
+                // A failure of the WAL is reported by the engine's durability observers.
+                if hasAppended || isLogThreadSyncing { try? engine.waitDurable(engine.newestLSN) }
+                (hasAppended, isLogThreadSyncing) = (false, false)
                 body()
             }
         }
-        if hasAppended {
+        guard hasAppended else { return }
+        if engine.hasSlowSyncs {
+            isLogThreadSyncing = true
+            engine.wakeLog()
+        } else {
             engine.flushLogInline()
-            onProgress()
         }
+        onProgress()
     }
 }
 

@@ -65,7 +65,10 @@ package final class IndexKeeper: Sendable {
     package func start() {
         vectors.start()
         text.start()
-        let thread = NexaThread(name: "nexa-index") { [self] in run() }
+        let thread = NexaThread(name: "nexa-index") { [self] in
+            NexaThread.lowerPriority(to: .bulk)
+            run()
+        }
         condition.withLock { self.thread = thread }
     }
 

@@ -67,7 +67,10 @@ final class TextKeeper: Sendable {
     }
 
     func start() {
-        let thread = NexaThread(name: "nexa-text") { [self] in run() }
+        let thread = NexaThread(name: "nexa-text") { [self] in
+            NexaThread.lowerPriority(to: .bulk)
+            run()
+        }
         condition.withLock { self.thread = thread }
     }
 

@@ -65,7 +65,10 @@ final class VectorKeeper: Sendable {
     }
 
     func start() {
-        let thread = NexaThread(name: "nexa-vectors") { [self] in run() }
+        let thread = NexaThread(name: "nexa-vectors") { [self] in
+            NexaThread.lowerPriority(to: .bulk)
+            run()
+        }
         condition.withLock { self.thread = thread }
     }
 

@@ -1,4 +1,5 @@
 import NexaSystem
+import NexaTransactions
 
 /// The event for which a request is parked. A parked request holds no thread, snapshot or lock.
 package struct RequestWait: Equatable, Sendable {
@@ -13,6 +14,8 @@ package struct RequestWait: Equatable, Sendable {
         case gate(changes: UInt64)
         /// A write: the time is over.
         case time
+        /// A BEGIN: its turn on what it has conflicted on.
+        case claim(Claims.Request)
     }
 
     package var event: Event
@@ -32,6 +35,8 @@ package struct WaitState: Equatable, Sendable {
     package var gateDeadline: UInt64 = 0
     /// Flow control has held it up already.
     package var isDelayed = false
+    /// The id under which a BEGIN has queued for a claim.
+    package var claimOwner: UInt64?
 
     package init() {}
 }

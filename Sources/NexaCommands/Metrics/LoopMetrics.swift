@@ -36,7 +36,7 @@ package enum LatencyClass: Int, CaseIterable, Sendable {
 /// Single-valued counters and gauges of one loop.
 package enum LoopCell: Int, CaseIterable, Sendable {
     case connectionsAccepted, connectionsRefused, connectionsClosed, connectionsTimedOut, connectionsMoved
-    case bytesReceived, bytesSent, flushes, durabilityWakes, inlineSyncs
+    case bytesReceived, bytesSent, flushes, durabilityWakes, inlineSyncs, syncTakeovers, stalls
     case jobs, streamsOpened, streamsClosed, readPauses
     case subscriptionsOpened, changeEvents, changeBytes
     case handshakes, handshakesFailed
@@ -53,6 +53,8 @@ package enum LoopCell: Int, CaseIterable, Sendable {
         case .flushes: "socket_flushes"
         case .durabilityWakes: "durability_wakes"
         case .inlineSyncs: "inline_syncs"
+        case .syncTakeovers: "inline_sync_takeovers"
+        case .stalls: "event_loop_stalls"
         case .jobs: "pool_jobs"
         case .streamsOpened: "streams_opened"
         case .streamsClosed: "streams_closed"
@@ -77,6 +79,8 @@ package enum LoopCell: Int, CaseIterable, Sendable {
         case .flushes: "Write calls on client sockets."
         case .durabilityWakes: "Event loop wakeups by the WAL writer."
         case .inlineSyncs: "WAL syncs performed by event loops."
+        case .syncTakeovers: "Slow WAL syncs during which a standby thread took over the event loop."
+        case .stalls: "Event loop turns of 100 ms or more."
         case .jobs: "Time slices run by the work pool."
         case .streamsOpened: "Streams opened."
         case .streamsClosed: "Streams closed."

@@ -65,6 +65,7 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
     }
 
     private func run() {
+        NexaThread.lowerPriority(to: .bulk)
         while true { serve(next()) }
     }
 

@@ -1,13 +1,15 @@
 import NexaResources
 import NexaSettings
 import NexaStorage
+import NexaSystem
 import NexaWire
 import Synchronization
 
 /// The thread pools that execute requests off the event loops, isolated to avoid head-of-line
 /// blocking. Point requests never queue behind scans or large batches, and reads that wait for the
 /// disk never queue behind writes that wait for a flush. Large writes also have their own threads:
-/// they cannot yield under their latches and would starve scans.
+/// they cannot yield under their latches and would starve scans. Both run at a lower CPU priority
+/// than point requests.
 package final class RequestPools: Sendable {
     package enum Lane: Equatable {
         case pointRead
@@ -41,6 +43,8 @@ package final class RequestPools: Sendable {
     }
 
     package let work: WorkPool<Executor>
+    /// For the steps of TLS handshakes; nil without TLS.
+    package let handshakes: WorkPool<Void>?
     private let largeWrites: WorkPool<Executor>
     private let pointReads: WorkPool<Executor>
     private let pointWrites: WorkPool<Executor>
@@ -48,9 +52,10 @@ package final class RequestPools: Sendable {
     package init(_ node: NodeContext, threadCount: Int) {
         // 16 with 256 MiB, 64 from 1 GiB on.
         let spareCount: Int = min(max(node.configuration.memory.value >> 24, 16), 64)
-        func makePool(_ name: String, spareCount: Int) -> WorkPool<Executor> {
+        func makePool(_ name: String, spareCount: Int, isBulk: Bool = false) -> WorkPool<Executor> {
             let started: Counter = Counter()
             return WorkPool(name: name, threadCount: threadCount, spareCount: spareCount, capacity: 65_536) {
+                if isBulk { NexaThread.lowerPriority(to: .bulk) }
                 let isSpare: Bool = started.value.add(1, ordering: .relaxed).newValue > threadCount
                 if isSpare { node.engine.lendCache(Self.threadByteCount) }
                 return Executor(node: node, mayBlock: true)
@@ -58,8 +63,9 @@ package final class RequestPools: Sendable {
                 $0.releaseViews()
             }
         }
-        work = makePool("nexa-io", spareCount: spareCount)
-        largeWrites = makePool("nexa-batch", spareCount: 0)
+        work = makePool("nexa-io", spareCount: spareCount, isBulk: true)
+        handshakes = node.tls.map { _ in WorkPool(name: "nexa-tls", threadCount: threadCount, capacity: 16_384) {} }
+        largeWrites = makePool("nexa-batch", spareCount: 0, isBulk: true)
         pointReads = makePool("nexa-read", spareCount: 4 * spareCount)
         pointWrites = makePool("nexa-write", spareCount: spareCount)
     }
@@ -75,5 +81,6 @@ package final class RequestPools: Sendable {
 
     package func stop() {
         for pool in [pointReads, pointWrites, largeWrites, work] { pool.stop() }
+        handshakes?.stop()
     }
 }

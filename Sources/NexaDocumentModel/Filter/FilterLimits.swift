@@ -26,6 +26,9 @@ package struct FilterLimits: Sendable {
     package var patternMemoryMax = 4 << 20
     /// The most instructions in a pattern's program: at worst, all are executed for each byte of a text. `\pL` takes 1,200.
     package var patternInstructionCountMax = 5_000
+    /// The most instructions times bytes of one search, which cannot pause: about 20 s at worst,
+    /// and a second as a rule.
+    package static var patternWorkMax: Int { 1 << 31 }
     /// False on an event loop: large polygons throw `wouldBlock`.
     let mayBlock: Bool
 

@@ -5,7 +5,7 @@ import NexaWire
 extension UpdateProgram {
     /// The limit of `steps`: thousands of paths for each of a million elements would hold the document's latch for minutes.
     private static let stepCountMax = 20_000_000
-    /// The limit of `patternWork`: the worst patterns take half a second for this much, and the event loop waits for them.
+    /// The limit of `patternWork`: the worst patterns take half a second for this much.
     private static let patternWorkMax = 1 << 26
 
     enum Change {
@@ -212,6 +212,7 @@ extension UpdateProgram {
             throw (nodes[leaf].operation ?? .set).refusal(
                 nodes[leaf].path, "an array of \(array.count) bytes is too large for these patterns of '$regex'")
         }
+        try budget.spend(patternSize: size, byteCount: array.count)
     }
 
     /// Changes one value as the program has it for `node`; `old` has no bytes where there is none.

@@ -131,10 +131,15 @@ package final class WriteBudget {
         if credit < 0 { try check() }
     }
 
+    /// Counts a search of `byteCount` bytes with patterns of `size` instructions, at its worst
+    /// case. Call it before the search, which cannot be interrupted.
+    @inline(__always)
+    package func spend(patternSize size: Int, byteCount: Int) throws(DocumentError) { try spend((size * byteCount) >> 3) }
+
     @inline(never)
     private func check() throws(DocumentError) {
+        checkCount += 1 - credit / Self.checkUnitCount
         credit = Self.checkUnitCount
-        checkCount += 1
         guard let context else { return }
         do throws(DocumentError) {
             if context.mode == .inline, checkCount > Self.inlineCheckCountMax { throw .wouldBlock }

@@ -298,7 +298,7 @@ package final class Catalog: Sendable {
 
     /// Runs `body` while no document is written.
     func withAllLatches<Result>(_ body: () throws(DocumentError) -> Result) throws(DocumentError) -> Result {
-        try engine.latches.withLatches(Array(0..<KeyLatches.stripeCount), body)
+        try engine.latches.withAllLatches(body)
     }
 
     func isEmpty(_ collection: Collection) throws(DocumentError) -> Bool {

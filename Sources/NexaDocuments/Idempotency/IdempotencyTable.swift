@@ -107,7 +107,7 @@ package final class IdempotencyTable: Sendable {
     /// Starts the next period if that is due. Syncs the WAL: if the rotation were lost, records
     /// written after it would not be found.
     func rotate() throws(StorageError) {
-        try latches.withLatches(Array(0..<KeyLatches.stripeCount)) { () throws(StorageError) in
+        try latches.withAllLatches { () throws(StorageError) in
             guard isDue else { return }
             let ending = period
             let batch = WriteBatch(reserve: 64)

@@ -98,8 +98,7 @@ extension DocumentWorker {
         let hashes = engineKeys.map { $0.withUnsafeBytes { Self.hash($0) } }
         let options = WriteOptions()
         stampNow()
-        return try withLatches(Set(hashes.map { KeyLatches.stripe(of: $0) }).sorted(), options) {
-            () throws(DocumentError) -> Int in
+        return try withLatches(hashes, options) { () throws(DocumentError) -> Int in
             // Read under the latches, since the TTL may have been raised.
             guard !collection.isDropped, let ttl = collection.ttl else { return 0 }
             changes.removeAll()

@@ -68,6 +68,7 @@ final class Schema: @unchecked Sendable {
     /// `{"$type": "number"}`. `filters` owns their memory.
     private let conditions: UnsafeBufferPointer<nexa_filter>
     private let filters: [CompiledFilter]
+    private let patternSizes: [Int]
 
     init(_ program: Program, root: Node) {
         func copy<Element>(_ elements: [Element]) -> UnsafeBufferPointer<Element> {
@@ -79,6 +80,7 @@ final class Schema: @unchecked Sendable {
         (rules, nodes, pool) = (copy(program.rules), copy(program.nodes), copy(program.pool))
         (properties, patterns) = (copy(program.properties), copy(program.patterns))
         conditions = copy(program.conditions.map(\.program))
+        patternSizes = program.conditions.map(\.patternSize)
     }
 
     deinit {
@@ -119,7 +121,7 @@ final class Schema: @unchecked Sendable {
                 holds = order != beyond && !(order == 0 && isExclusive) && !SchemaNumber.isNaN(value)
             case .multipleOf(let divisor): holds = !isNumber(value, kind) || SchemaNumber(value)?.isMultiple(of: divisor) == true
             case .size(let sized, let bounds): holds = kind != sized || bounds.contains(Self.size(value, isRoot: isRoot))
-            case .pattern(let condition): holds = kind != .string || matches(condition, value)
+            case .pattern(let condition): if kind == .string { holds = try matches(pattern: condition, value, budget) }
             case .required(let name): holds = kind != .map || has(name, value)
             case .dependency(let name, let node):
                 if kind == .map, has(name, value) { inner = try check(node, value, isRoot: isRoot, budget) }
@@ -160,7 +162,7 @@ final class Schema: @unchecked Sendable {
             }
             if isRoot, place == 1 || place == 2 { continue }
             let name: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: walk.entry.dropLast(walk.value.count))
-            for index: Int in matched where matches(patterns[index].condition, name) {
+            for index: Int in matched where try matches(pattern: patterns[index].condition, name, budget) {
                 if let violation = try check(patterns[index].node, walk.value, budget) { return violation }
                 isCovered = true
             }
@@ -217,6 +219,15 @@ final class Schema: @unchecked Sendable {
 
     private func has(_ name: Slice, _ map: UnsafeRawBufferPointer) -> Bool {
         nexa_mp_map_find(map.baseAddress, map.count, pool.baseAddress! + name.lowerBound, name.count).ptr != nil
+    }
+
+    private func matches(pattern: Int, _ text: UnsafeRawBufferPointer, _ budget: WriteBudget) throws(DocumentError) -> Bool {
+        guard patternSizes[pattern] * text.count <= FilterLimits.patternWorkMax else {
+            throw DocumentError(
+                .tooLarge, "A text of \(text.count) bytes is too long for a pattern of the collection's validator")
+        }
+        try budget.spend(patternSize: patternSizes[pattern], byteCount: text.count)
+        return matches(pattern, text)
     }
 
     private func matches(_ condition: Int, _ value: UnsafeRawBufferPointer) -> Bool {

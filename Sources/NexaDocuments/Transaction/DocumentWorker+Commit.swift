@@ -126,8 +126,7 @@ extension DocumentWorker {
         var collections: [Collection] = []
         for write in writes where collections.last !== write.collection { collections.append(write.collection) }
         try awaitTextFolds(of: collections, options)
-        let stripes: [Int] = Set(writes.map { KeyLatches.stripe(of: Self.hash($0.entry.key)) }).sorted()
-        return try withLatches(stripes, options) { () throws(DocumentError) in
+        return try withLatches(writes.map { Self.hash($0.entry.key) }, options) { () throws(DocumentError) in
             if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: store.catalog) {
                 return .conflict(TransactionConflict(nil, .catalog))
             }

@@ -8,10 +8,9 @@ import NexaWire
 /// Only the last filter is kept compiled. Operations with the same guard share it, and a batch of
 /// 100,000 different guards needs the memory of one.
 struct BatchGuard {
-    /// Limits of the document's size times the size of the compiled filter. An evaluation runs under
-    /// latches and cannot pause, so above the first limit it leaves the event loop.
+    /// Limit of the document's size times the size of the compiled filter. An evaluation runs under
+    /// latches and cannot pause, so a longer one leaves the event loop.
     private static let inlineWorkMax = 1 << 18
-    private static let workMax = 1 << 31
     /// The cost of analyzing a byte for `$text`, in conditions.
     private static let textWork = 16
 
@@ -28,7 +27,7 @@ struct BatchGuard {
             (Int(filter.program.node_count) + filter.patternSize + (filter.text == nil ? 0 : Self.textWork))
             * document.bytes.count
         if work > Self.inlineWorkMax || filter.hasExpressions, !options.mayBlock { throw .wouldBlock }
-        guard work <= Self.workMax else {
+        guard work <= FilterLimits.patternWorkMax else {
             throw DocumentError(.badFilter, "Bad filter: it is too complex for a document of \(document.bytes.count) bytes")
         }
         guard try filter.evaluate(document) else { throw Self.failure(key, "does not match the operation's 'filters'") }

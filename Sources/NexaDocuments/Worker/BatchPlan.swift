@@ -35,8 +35,8 @@ struct BatchItem {
 
 /// The items of one BATCH_WRITE with their keys, and which latches they need. Reused from batch to batch by one worker.
 ///
-/// Generated ids need no latch of their own: no other request can name them yet. The plan still holds at least one stripe,
-/// because a drop of a collection waits for all latches (see `Catalog`).
+/// Generated ids need no latch of their own: no other request can name them yet. The plan still
+/// holds at least one latch, because a drop of a collection waits for all latches (see `Catalog`).
 struct BatchPlan: ~Copyable {
     /// The entries of an incoming document that are stored, as places in `runs`: found by the one walk that finds its key.
     struct KeptFields {
@@ -75,11 +75,6 @@ struct BatchPlan: ~Copyable {
     private(set) var newCollection: Collection?
     /// The newest result of `place(of:)`.
     private var last: (identifier: ObjectIdentifier, place: Int)?
-    private var stripeBits = InlineArray<16, UInt64>(repeating: 0)
-
-    init() {
-        precondition(KeyLatches.stripeCount == 16 * 64)
-    }
 
     mutating func begin(making newCollection: Collection? = nil) {
         self.newCollection = newCollection
@@ -96,14 +91,14 @@ struct BatchPlan: ~Copyable {
         hasNewKeysOnly = false
         hasUndeclaredVectors = false
         firstVectors.removeAll()
-        stripeBits = .init(repeating: 0)
     }
 
-    /// The memory of a plan with room for `count` items, and of the list of their keys in the result.
+    /// The memory of a plan with room for `count` items, of their latches, and of their keys in the
+    /// result.
     @inline(__always)
     func byteCount(forItems count: Int) -> Int {
         count * (MemoryLayout<BatchItem>.stride + MemoryLayout<Range<Int>>.stride) + 2 * keys.byteCount + 24 * runs.count
-            + 32 * guards.count
+            + 32 * guards.count + (hasGivenKeys ? 24 * count : 0)
     }
 
     mutating func reserveCapacity(_ count: Int) {
@@ -137,10 +132,6 @@ struct BatchPlan: ~Copyable {
         item.keyOffset = keys.append(engineKey)
         item.keyByteCount = engineKey.count
         item.hash = DocumentWorker.hash(engineKey)
-        if !isGenerated || items.isEmpty {
-            let stripe = KeyLatches.stripe(of: item.hash)
-            stripeBits[stripe / 64] |= 1 << UInt64(stripe % 64)
-        }
         if !isGenerated { hasGivenKeys = true }
         if item.undeclaredDimensions != nil { hasUndeclaredVectors = true }
         let isPlain: Bool =
@@ -197,16 +188,6 @@ struct BatchPlan: ~Copyable {
         keys.bytes(at: item.keyOffset, count: item.keyByteCount)
     }
 
-    /// The latches that the items need: ascending and distinct.
-    func stripes() -> [Int] {
-        var stripes: [Int] = []
-        for word in 0..<16 {
-            var bits = stripeBits[word]
-            while bits != 0 {
-                stripes.append(word * 64 + bits.trailingZeroBitCount)
-                bits &= bits - 1
-            }
-        }
-        return stripes
-    }
+    /// The hashes of the keys to latch.
+    var latchedHashes: [UInt64] { items.prefix(hasGivenKeys ? .max : 1).map(\.hash) }
 }

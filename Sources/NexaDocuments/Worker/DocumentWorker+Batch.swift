@@ -3,9 +3,9 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// BATCH_WRITE: one walk that finds every key, then all latches in ascending order, then each item against the newest state and
-/// the earlier items of the batch, then one commit. Many new documents are put together before the latches are taken
-/// (`+NewDocuments`).
+/// BATCH_WRITE: one walk that finds every key, then their latches, then each item against the
+/// newest state and the earlier items of the batch, then one commit. Many new documents are put
+/// together before the latches are taken (`+NewDocuments`).
 ///
 /// Not atomic means that items fail one by one; what remains is still one record of the log, so a crash never splits it.
 extension DocumentWorker {
@@ -32,14 +32,14 @@ extension DocumentWorker {
         stampNow()
         try planItems(request, &failures)
         try awaitTextFolds(of: plan.collections, request.options)
-        let stripes = plan.stripes()
+        let hashes: [UInt64] = plan.latchedHashes
         // The wait for the latches may outlast a flush.
         if budget.isLarge { reader.release() }
         if plan.hasUndeclaredVectors {
             // A vector declares the dimensions of its collection only if it is stored. So the items are applied once to see which
             // are, and again below, after the declaration.
             var rehearsed = failures
-            try withLatches(stripes, request.options) { () throws(DocumentError) in
+            try withLatches(hashes, request.options) { () throws(DocumentError) in
                 try guardingUniqueValues(of: plan.collections, request.options) { () throws(DocumentError) in
                     _ = try buildRecord(&rehearsed)
                 }
@@ -53,7 +53,7 @@ extension DocumentWorker {
         let isPrepared = try prepareNewDocuments(request.options)
         if isPrepared, let note, !changes.isEmpty { remember(note, result(lsn: 0, failures), request.options) }
         if isPrepared, !changes.isEmpty { try sealNewDocuments() }
-        let lsn = try withLatches(stripes, request.options) { () throws(DocumentError) -> LSN in
+        let lsn = try withLatches(hashes, request.options) { () throws(DocumentError) -> LSN in
             if isPrepared, !changes.isEmpty, indexVersion == store.catalog.indexVersion, try preparedKeysAreFree() {
                 return try commitWrites(request.options)
             }

@@ -44,9 +44,9 @@ extension DocumentWorker {
         of indexes: [Index], _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
         if indexes.isEmpty { return try body() }
-        let stripes = Set(indexes.map { KeyLatches.stripe(of: UInt64($0.id)) }).sorted()
-        if options.mayBlock { return try store.uniqueLatches.withLatches(stripes, body) }
-        guard let result = try store.uniqueLatches.withLatchesIfSoon(stripes, body) else { throw .wouldBlock }
+        let ids: [UInt64] = indexes.map { UInt64($0.id) }
+        if options.mayBlock { return try store.uniqueLatches.withLatches(ids, body) }
+        guard let result = try store.uniqueLatches.withLatchesIfSoon(ids, body) else { throw .wouldBlock }
         return result
     }
 }

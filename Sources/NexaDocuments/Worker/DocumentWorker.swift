@@ -298,10 +298,10 @@ package final class DocumentWorker {
 
     /// As `withLatch`, for the keys of a batch.
     package func withLatches<Result>(
-        _ stripes: [Int], _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
+        _ hashes: [UInt64], _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
-        if options.mayBlock { return try engine.latches.withLatches(stripes, body) }
-        guard let result = try engine.latches.withLatchesIfSoon(stripes, body) else { throw .wouldBlock }
+        if options.mayBlock { return try engine.latches.withLatches(hashes, body) }
+        guard let result = try engine.latches.withLatchesIfSoon(hashes, body) else { throw .wouldBlock }
         return result
     }
 

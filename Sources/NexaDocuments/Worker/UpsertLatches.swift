@@ -24,8 +24,9 @@ package final class UpsertLatches: Sendable {
     package func make(
         _ hash: UInt64, searched: LSN, _ make: () throws(DocumentError) -> LSN?
     ) throws(DocumentError) -> LSN? {
-        try latches.withLatch(hash) { () throws(DocumentError) in
-            let position = positions[KeyLatches.stripe(of: hash)]
+        let stripe: Int = KeyLatches.stripe(of: hash)
+        return try latches.withLatch(UInt64(stripe)) { () throws(DocumentError) in
+            let position = positions[stripe]
             guard position.lsn.load(ordering: .relaxed) <= searched else { return nil }
             let lsn = try make()
             if let lsn { position.lsn.max(lsn, ordering: .relaxed) }
@@ -40,7 +41,7 @@ package final class UpsertLatches: Sendable {
     ) throws(DocumentError) -> CommitOutcome {
         if stripes.isEmpty { return try commit() }
         guard options.mayBlock else { throw .wouldBlock }
-        return try latches.withLatches(stripes.sorted()) { () throws(DocumentError) in
+        return try latches.withLatches(stripes.map(UInt64.init)) { () throws(DocumentError) in
             let outcome: CommitOutcome = try commit()
             if case .committed(let lsn, _) = outcome {
                 for stripe in stripes { positions[stripe].lsn.max(lsn, ordering: .relaxed) }

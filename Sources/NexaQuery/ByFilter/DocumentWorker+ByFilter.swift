@@ -55,20 +55,20 @@ extension DocumentWorker {
     ) throws(DocumentError) -> LSN? {
         let options = request.spec.options
         let count = min(found.count, countMax)
-        let stripes = found.stripes(of: count)
+        let hashes: [UInt64] = (0..<count).map { found[$0].hash }
         stampNow()
         if let dimensions = try undeclaredVector(of: request, Self.documentKey(found.engineKey(found[0]))) {
             // A vector declares the dimensions of the collection only if it is stored. So the changes are made once to see
             // whether there are any, and again below, after the declaration.
             var rehearsed = request.progress
-            try withLatches(stripes, options) { () throws(DocumentError) in
+            try withLatches(hashes, options) { () throws(DocumentError) in
                 _ = try guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
                     try apply(request, found, count, &rehearsed)
                 }
             }
             if !changes.isEmpty { try declareVectors(dimensions, in: request.collection, options) }
         }
-        return try withLatches(stripes, options) { () throws(DocumentError) -> LSN? in
+        return try withLatches(hashes, options) { () throws(DocumentError) -> LSN? in
             try guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
                 var progress = request.progress
                 let appliedCount = try apply(request, found, count, &progress)

@@ -61,16 +61,4 @@ final class FoundKeys {
         next = 0
         byteCount = 0
     }
-
-    /// The latches of the first `count` documents: ascending and distinct, as they have to be taken.
-    func stripes(of count: Int) -> [Int] {
-        var stripes = (0..<count).map { KeyLatches.stripe(of: self[$0].hash) }
-        stripes.sort()
-        var last = -1
-        stripes.removeAll { stripe in
-            defer { last = stripe }
-            return stripe == last
-        }
-        return stripes
-    }
 }

@@ -208,13 +208,10 @@ package final class IndexBuild {
             isMass = true
             do throws(StorageError) { try store.engine.beginMemTable() } catch { throw DocumentError(error) }
         }
-        var isLatched: [Bool] = Array(repeating: false, count: KeyLatches.stripeCount)
-        for document in found { isLatched[KeyLatches.stripe(of: document.hash)] = true }
-        let stripes: [Int] = isLatched.indices.filter { isLatched[$0] }
         let passed = Array(bytes(last.key).dropFirst(Collection.prefixByteCount))
         // A writer checks the values of a unique index, and commits, under this latch. It is taken after those of the documents.
-        let unique = index.definition.isUnique ? [KeyLatches.stripe(of: UInt64(index.id))] : []
-        try store.engine.latches.withLatches(stripes) { () throws(DocumentError) in
+        let unique: [UInt64] = index.definition.isUnique ? [UInt64(index.id)] : []
+        try store.engine.latches.withLatches(found.map(\.hash)) { () throws(DocumentError) in
             try store.uniqueLatches.withLatches(unique) { () throws(DocumentError) in
                 // An entry that is written after the index was dropped would never be removed.
                 guard !collection.isDropped, index.state == .building, collection.indexes.contains(where: { $0 === index })

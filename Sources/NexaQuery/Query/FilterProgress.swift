@@ -10,8 +10,6 @@ package struct FilterProgress {
     /// The instructions of regular expressions, times the bytes they search, between two readings of the clock: about 10 ms at
     /// worst.
     private static let patternWorkMax = 1 << 20
-    /// The same for one document, whose texts are searched without a pause: about 20 s at worst, and a second as a rule.
-    private static let documentPatternWorkMax = 1 << 31
 
     private var place = FilterPlace()
     private var patternWork = 0
@@ -71,7 +69,7 @@ package struct FilterProgress {
     private mutating func isTimeUp(
         beforeWork work: Int, _ clock: inout StepClock, _ context: WorkContext
     ) throws(DocumentError) -> Bool {
-        guard work <= Self.documentPatternWorkMax else {
+        guard work <= FilterLimits.patternWorkMax else {
             throw DocumentError(
                 .badFilter, "Bad filter: its patterns are too complex for the size of a scanned document")
         }

@@ -12,11 +12,9 @@ extension ConnectionHandler {
 
     /// Starts the time limit of the first request.
     func watchOverflow() {
-        switch outlet {
-        case .socket(let connection): slot?.watch(connection.descriptor, on: loop.eventLoop) { self.evict() }
-        case .channel(let connection): if let channel = connection.context?.channel { slot?.watch(channel) { self.evict() } }
-        case .local, nil: break
-        }
+        guard case .socket(let connection) = outlet else { return }
+        slot?.watch(
+            connection.descriptor, on: loop.eventLoop, isServed: { connection.isHandshakeQueued }, evict: { self.evict() })
     }
 
     /// Looks at the first frame. Returns whether `bytes` can be served; false while the frame is

@@ -3,7 +3,6 @@
 /// No input is lost: the peer sends nothing until it has the response to CONNECT, and the
 /// replication loop sends that.
 
-import NIOCore
 import NexaAccess
 import NexaCluster
 import NexaCommands
@@ -36,25 +35,12 @@ extension ConnectionHandler {
                 return
             }
         }
-        guard let descriptor = outlet?.takeDescriptor() else {
+        guard case .socket(let connection) = outlet, let socket = connection.takeSocket() else {
             refuse(DocumentError(.internal, "The socket cannot be handed over"), requestID: nil)
             machine.drain()
             return
         }
-        service.adopt(descriptor, hello: hello) { authenticator.stillReplicates(principal) }
+        service.adopt(socket, hello: hello) { authenticator.stillReplicates(principal) }
         machine.drain()
-    }
-}
-
-extension ConnectionOutlet {
-    /// Duplicates the socket for the replication loop; nil for an in-process caller or if the
-    /// system call fails. The old descriptor is closed, but a TLS channel stays open to encrypt and
-    /// decrypt for the new owner.
-    fileprivate func takeDescriptor() -> NIOBSDSocket.Handle? {
-        switch self {
-        case .local: return nil
-        case .socket(let connection): return connection.takeDescriptor()
-        case .channel(let connection): return connection.takeDescriptor()
-        }
     }
 }

@@ -26,6 +26,7 @@ extension ConnectionHandler {
     /// The task has ended, or its connection has closed.
     func retire(_ task: PoolTask) {
         if task.isWaitingForMemory { endMemoryWait(task) }
+        releaseUnusedClaim(of: task)
         if let wait = task.bufferWait {
             endBufferWait(task)
             (wait.kind == .input ? task.inputClaim : task.outputClaim)?.release()

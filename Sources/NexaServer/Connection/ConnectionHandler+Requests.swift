@@ -18,6 +18,9 @@ extension ConnectionHandler {
     /// execute the request.
     private static let inlinePayloadByteCountMax = 256 << 10
 
+    /// After this time the rest of a pipeline waits until other connections are served.
+    private static let burstNanosecondsMax: UInt64 = 4_000_000
+
     // MARK: Bytes
 
     /// Serves complete frames from `bytes` in place. Only the remainder, which is incomplete or has
@@ -92,7 +95,8 @@ extension ConnectionHandler {
         // Constants, so that no request retains and releases them.
         let executor = self.loop.executor
         let output = machine.responses.bytes
-        requestWaits = false
+        (requestWaits, hasYielded) = (false, false)
+        var executedCount: Int = 0
         missingByteCount = 0
         machine.noteBuffers(areTight: buffers.isTight)
         loop: while true {
@@ -102,6 +106,13 @@ extension ConnectionHandler {
             case .execute(let frame), .control(let frame):
                 execute(frame, of: rest, on: executor, into: output)
                 offset += frame.byteCount
+                executedCount += 1
+                if executedCount % 32 == 0, offset < bytes.count,
+                    MonotonicClock.nanoseconds() &- arrival > Self.burstNanosecondsMax
+                {
+                    hasYielded = true
+                    break loop
+                }
             case .reject(let rejection):
                 session.transactions?.abortAll(DocumentError(rejection.error))
                 refuse(DocumentError(rejection.error), requestID: rejection.requestID)

@@ -99,11 +99,11 @@ extension ConnectionHandler {
             loop.metrics.record(nanoseconds: nanoseconds, count: respondedCount, in: .read)
             // A connection that waits for the sync anyway gains nothing if the loop is free during
             // it.
-            if !awaitsRound { loop.responded(respondedCount) }
+            if !awaitsRound { loop.responded(to: self) }
             respondedCount = 0
         }
         if commitCount > 0 {
-            loop.committed(commitCount)
+            loop.committed(commitCount, by: self)
             commitCount = 0
         }
         // The end of the round flushes. If the responses ahead of a write were sent before this
@@ -192,17 +192,10 @@ extension ConnectionHandler {
         withUnsafeBytes(of: Self.framePrefix[aheadByteCount]) { byte in
             switch outlet {
             case .socket(let connection): aheadByteCount += connection.send(byte)
-            case .channel(let connection):
-                connection.send(byte)
-                aheadByteCount += 1
             case .local, nil: break
             }
         }
     }
-
-    /// A channel copies its input, and TLS copies it again, so it gets more only when it has
-    /// capacity.
-    private static let channelByteCountMax: Int = 256 << 10
 
     private func send(_ releasedCount: Int, _ outlet: ConnectionOutlet) {
         let count = releasedCount - aheadByteCount
@@ -215,17 +208,8 @@ extension ConnectionHandler {
         case .socket(let connection):
             let sentCount = connection.send(bytes)
             machine.responses.consume(sentCount)
-            if sentCount < count { becameUnwritable() }
+            if sentCount < count || connection.hasUnsent { becameUnwritable() }
             note(sentCount)
-        case .channel(let connection):
-            var left = count
-            while left > 0, isWritable, machine.phase != .closed {
-                let part = min(left, Self.channelByteCountMax)
-                connection.send(UnsafeRawBufferPointer(rebasing: machine.responses.bytes.bytes[..<part]))
-                machine.responses.consume(part)
-                left -= part
-            }
-            note(count - left)
         case .local(let connection):
             let responses = ByteBuffer(bytes: bytes)
             // The bytes are dropped first: the caller that takes them may send its next request

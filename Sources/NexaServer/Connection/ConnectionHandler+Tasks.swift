@@ -101,6 +101,7 @@ extension ConnectionHandler {
                 home.eventLoop.execute { home.handler.value.unpark(task) }
             }
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
+        case .claim(let request): awaitClaim(request, for: task, until: wait.deadline)
         case .time:
             task.wait.isDelayed = true
             let left = Int64(clamping: wait.deadline &- min(wait.deadline, MonotonicClock.nanoseconds()))
@@ -117,7 +118,9 @@ extension ConnectionHandler {
         guard machine.phase != .closed, task.isParked else { return }
         task.isParked = false
         task.meter.endWait()
-        if !task.type.isWrite {
+        if task.type == .begin, task.wait.claimOwner != nil {
+            endClaimWait(task)
+        } else if !task.type.isWrite {
             loop.metrics.record(nanoseconds: MonotonicClock.nanoseconds() &- task.parkedAt, count: 1, in: .readWait)
         }
         submitInTurn(task)
@@ -177,9 +180,10 @@ extension ConnectionHandler {
             let turn = task.turn(executor) { pool.queuedCount > 0 }
             let isCheap = !isContinued && MonotonicClock.nanoseconds() &- start < 2 * LongWork.sliceNanoseconds
             let admission = task.admitOutput(of: turn, in: executor.node.buffers, weight: home.responseWeight, isCheap: isCheap)
-            if case .finished(_, let commitCount) = turn, commitCount > 0 {
+            if case .finished(_, let commitCount) = turn, commitCount > 0, task.lane.isPoint || !executor.engine.hasPointWriters {
                 // A pool thread may block on I/O, so it syncs the WAL itself. The response can then
-                // be sent as soon as the task is back on its loop.
+                // be sent as soon as the task is back on its loop. At a low priority it would hold
+                // up other writers.
                 let syncStart: UInt64 = MonotonicClock.nanoseconds()
                 executor.engine.flushLogInline()
                 task.meter.times.disk &+= MonotonicClock.nanoseconds() &- syncStart
@@ -314,7 +318,7 @@ extension ConnectionHandler {
                 unpark(task)
             } else if task.isWaitingForMemory, task.isEnding {
                 resumeAfterMemoryWait(task)
-            } else if task.isQueued, task.isEnding || hasRoomForReads {
+            } else if task.isQueued, task.isEnding || (hasRoomForReads && !awaitsClaim(task)) {
                 task.isQueued = false
                 submit(task)
             }

@@ -2,7 +2,9 @@
 /// offloaded, the later ones of its transaction queue behind it. A stream stops doing so with its
 /// first chunk, because it has its snapshot by then.
 
+import NIOCore
 import NexaCommands
+import NexaSystem
 import NexaTransactions
 
 extension ConnectionHandler {
@@ -22,6 +24,48 @@ extension ConnectionHandler {
         guard task.transactionNumber != nil else { return }
         session.transactions?.setOffloaded(tasks.compactMap { $0.isStream ? nil : $0.transactionNumber })
     }
+
+    // MARK: Claims
+
+    /// Queues a parked BEGIN for its claim. At `deadline` it begins without one.
+    func awaitClaim(_ request: Claims.Request, for task: PoolTask, until deadline: UInt64) {
+        task.wait.claimOwner = request.owner
+        // Only a BEGIN too large for the event loop to parse has no number here.
+        guard let number = task.transactionNumber else { return unpark(task) }
+        claimDeadlines[number] = deadline
+        machine.waitingTransactionCount = claimDeadlines.count
+        let (home, claims): (TaskHome, Claims) = (TaskHome(handler: self, loop: loop), loop.node.transactions.claims)
+        claims.wait(request, on: home.eventLoop) { [weak task] in
+            home.eventLoop.execute { [task] in
+                guard let task, task.isParked, home.handler.value.awaitsClaim(task) else { return claims.release(request.owner) }
+                home.handler.value.unpark(task)
+            }
+        }
+    }
+
+    /// Whether the BEGIN of the task's transaction is queued for a claim.
+    func awaitsClaim(_ task: PoolTask) -> Bool { task.transactionNumber.flatMap { claimDeadlines[$0] } != nil }
+
+    func endClaimWait(_ task: PoolTask) {
+        if let number = task.transactionNumber { claimDeadlines[number] = nil }
+        machine.waitingTransactionCount = claimDeadlines.count
+    }
+
+    /// A BEGIN that fails after its wait passes its turn on at once.
+    func releaseUnusedClaim(of task: PoolTask) {
+        guard let owner = task.wait.claimOwner, task.transactionNumber.flatMap({ session.transactions?[$0] })?.id != owner else {
+            return
+        }
+        loop.node.transactions.claims.release(owner)
+    }
+
+    func expireClaimWaits() {
+        guard !claimDeadlines.isEmpty else { return }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        for task in tasks where task.transactionNumber.flatMap({ claimDeadlines[$0] }) ?? .max <= now { unpark(task) }
+    }
+
+    // MARK: Order
 
     func waitsForItsTransaction(_ task: PoolTask) -> Bool {
         guard task.transactionNumber != nil || task.mayBeInTransaction else { return false }

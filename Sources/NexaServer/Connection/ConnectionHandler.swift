@@ -42,6 +42,8 @@ final class ConnectionHandler {
     var hasProbedEnd = false
     /// A CONNECT whose credentials are being checked.
     var logIn: LogInAttempt?
+    /// The deadlines of the BEGINs that wait for a claim, by transaction number.
+    var claimDeadlines: [UInt64: UInt64] = [:]
     var subscriptions: [ChangeSubscription] = []
     /// The `Catalog.usersVersion` at which they were last authorized; 0: they have to be again.
     var subscriptionsUsersVersion: UInt64 = 0
@@ -69,6 +71,8 @@ final class ConnectionHandler {
     var observedAt: UInt64 = 0
     /// The profiles of held responses, oldest first.
     var heldProfiles: ArraySlice<RequestProfile> = []
+    /// See `RecentReaders`.
+    var readerMark: UInt64 = 0
     /// Batches that this burst committed.
     var commitCount = 0
     /// The LSN of this connection's last write, the lower bound of its reads (read-your-writes).
@@ -95,6 +99,8 @@ final class ConnectionHandler {
     /// Whether the request at the front of `inbound` is blocked by earlier requests or unsent
     /// responses.
     var requestWaits = false
+    /// Whether the requests in `inbound` wait only because the last burst has used up its time.
+    var hasYielded = false
     /// A call of `resume` is scheduled.
     private var isResumeScheduled = false
     /// The earliest scheduled check of the concerns' deadlines, in `MonotonicClock`.
@@ -173,6 +179,7 @@ final class ConnectionHandler {
             _ = loop.pools.work.submit { _ in task.discard() }
         }
         tasks.removeAll()
+        claimDeadlines = [:]
         session.transactions?.removeAll()
         dropSubscriptions()
         releaseBuffers()
@@ -197,6 +204,7 @@ final class ConnectionHandler {
     }
 
     func leaveLoop() {
+        readerMark = 0
         loop.remove(at: place)
         place = -1
     }
@@ -238,7 +246,7 @@ final class ConnectionHandler {
     /// responses at once, no `becameWritable` follows that would serve them. Other connections are
     /// served first.
     private func serveRestSoon() {
-        guard requestWaits, inbound != nil, isWritable, machine.takesRequests else { return }
+        guard inbound != nil, hasYielded || (requestWaits && isWritable && machine.takesRequests) else { return }
         resumeSoon()
     }
 
@@ -258,6 +266,7 @@ final class ConnectionHandler {
     private func readOn() {
         guard let outlet, isActive, !isReadPending else { return }
         let buffered = inbound?.readableBytes ?? 0
+        if hasYielded, buffered > 0 { return }
         guard machine.wantsInput(bufferedByteCount: buffered), (buffered == 0 && tasks.isEmpty) || hasRoomForInput() else {
             return watchForDisconnect()
         }
@@ -275,8 +284,10 @@ final class ConnectionHandler {
     }
 
     func finishIfDone() {
-        guard let outlet, machine.isFinished(socketIsEmpty: true) else { return }
-        outlet.finish()
+        guard let outlet, machine.phase == .draining, machine.isFinished(socketIsEmpty: outlet.unsentByteCount == 0) else {
+            return
+        }
+        outlet.close()
     }
 
     /// Shutdown: drains and closes, or closes immediately if `isForced`. An in-process caller
@@ -306,6 +317,7 @@ final class ConnectionHandler {
         if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) || yieldDescriptor() { return }
         expireStreams(now)
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
+        expireClaimWaits()
         spoolIdleStreams(now)
         for task in tasks where !task.isOffloaded { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.

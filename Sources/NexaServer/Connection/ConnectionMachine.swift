@@ -54,6 +54,9 @@ package struct ConnectionMachine: ~Copyable {
     package private(set) var isHeldByStream = false
     /// Whether the client has half-closed. Its buffered requests are still served.
     package private(set) var inputHasEnded = false
+    /// Transactions whose BEGIN waits for a claim. That BEGIN and one statement do not count
+    /// against `inFlightCountMax`, because the claim's holder may need this connection to commit.
+    package var waitingTransactionCount: Int = 0
     private var parser: FrameParser
     private var outputByteCountMax: Int
 
@@ -116,7 +119,7 @@ package struct ConnectionMachine: ~Copyable {
     /// Whether the limit of queued responses, offloaded requests or offloaded payload bytes is
     /// reached.
     private var isFull: Bool {
-        responses.byteCount > outputByteCountMax || inFlightCount >= limits.inFlightCountMax
+        responses.byteCount > outputByteCountMax || inFlightCount >= limits.inFlightCountMax + 2 * waitingTransactionCount
             || offloadedByteCount > limits.frameByteCountMax
     }
 

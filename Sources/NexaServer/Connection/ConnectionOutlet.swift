@@ -1,46 +1,36 @@
-/// The transport of a connection: a socket, a SwiftNIO channel, or an in-process caller.
+/// The transport of a connection: a socket, or an in-process caller.
 ///
-/// `ConnectionHandler` has the logic common to all three. Confined to the event loop.
+/// `ConnectionHandler` has the logic common to both. Confined to the event loop.
 
 import NIOCore
 
 enum ConnectionOutlet {
     case socket(SocketConnection)
-    case channel(ChannelConnection)
     case local(LocalConnection)
 
-    /// Can be read and written; a read that is requested earlier would be lost.
+    private var socket: SocketConnection? {
+        if case .socket(let connection) = self { connection } else { nil }
+    }
+
     var isActive: Bool {
         switch self {
         case .socket(let connection): !connection.isClosed
-        case .channel(let connection): connection.context?.channel.isActive ?? false
         case .local(let connection): !connection.isClosed
         }
     }
 
     /// Bytes that were handed to the transport and are not yet written.
-    var unsentByteCount: Int {
-        switch self {
-        case .channel(let connection): connection.unsentByteCount
-        case .socket, .local: 0
-        }
-    }
+    var unsentByteCount: Int { socket?.unsent.readableBytes ?? 0 }
 
     /// The TLS handshake is not done: nothing can be sent to the client yet.
-    var awaitsHandshake: Bool {
-        if case .channel(let connection) = self { connection.awaitsHandshake } else { false }
-    }
+    var awaitsHandshake: Bool { socket?.awaitsHandshake ?? false }
 
-    /// Whether the client has half-closed behind unread input. A channel then reads to the end by
-    /// itself.
-    var hasReceivedFIN: Bool {
-        if case .socket(let connection) = self { connection.hasReceivedFIN } else { false }
-    }
+    /// Whether the client has half-closed behind unread input.
+    var hasReceivedFIN: Bool { socket?.hasReceivedFIN ?? false }
 
     var address: SocketAddress? {
         switch self {
         case .socket(let connection): connection.address
-        case .channel(let connection): connection.context?.channel.remoteAddress
         case .local(let connection): connection.address
         }
     }
@@ -54,26 +44,12 @@ enum ConnectionOutlet {
     /// has some.
     @inline(__always)
     func read() {
-        switch self {
-        case .socket(let connection): connection.read()
-        case .channel(let connection): connection.context?.read()
-        case .local: break
-        }
+        if case .socket(let connection) = self { connection.read() }
     }
 
     func close() {
         switch self {
         case .socket(let connection): connection.close()
-        case .channel(let connection): connection.context?.close(promise: nil)
-        case .local(let connection): connection.close()
-        }
-    }
-
-    /// Closes the connection after everything that was sent has been written.
-    func finish() {
-        switch self {
-        case .socket(let connection): connection.close()
-        case .channel(let connection): connection.finish()
         case .local(let connection): connection.close()
         }
     }

@@ -1,43 +1,27 @@
 /// Chooses the thread that runs the group commit after an event loop round with commits.
 ///
-/// Syncing on the event loop ("inline") saves two context switches. All clients of the group then
-/// send their next requests together, so groups stay large. But the loop serves no connection
-/// during the sync. With the log thread, the loop continues and the next group forms meanwhile,
-/// which is better when clients also read, or write faster than the disk can sync.
+/// Syncing on the event loop ("inline") saves two context switches, but the loop serves nobody
+/// meanwhile. So it syncs only if the disk is fast and all its active connections are writers,
+/// which would wait for a sync anyway. `LoopThreads` bounds the wait if the sync turns out slow.
 ///
 /// A long turn of the loop is interrupted periodically to wake the log thread and send responses.
 /// Otherwise the disk and the clients would idle while the loop serves all pending requests, and
 /// the loop would idle while they work.
-
 package struct LogSyncPolicy: Sendable {
     package enum Choice: Equatable, Sendable { case inline, logThread }
 
-    /// Up to this many commits in a round are synced inline, whatever the fraction of reads.
+    /// With more commits in a round, the loop has enough to do during a sync.
     package var inlineCommitCountMax: Int
-    /// The same where the share of reads is at most `readShareMax`.
-    package var aloneCommitCountMax: Int
     /// Time after which a turn is interrupted.
     package var partNanosecondsMax: UInt64
-    /// Share of reads among the requests up to which `aloneCommitCountMax` applies.
-    private static let readShareMax = 0.1
 
-    package init(inlineCommitCountMax: Int = 16, aloneCommitCountMax: Int = 256, partNanosecondsMax: UInt64 = 1_000_000) {
+    package init(inlineCommitCountMax: Int = 256, partNanosecondsMax: UInt64 = 1_000_000) {
         self.inlineCommitCountMax = inlineCommitCountMax
-        self.aloneCommitCountMax = aloneCommitCountMax
         self.partNanosecondsMax = partNanosecondsMax
     }
 
-    /// For a node of a cluster, which has to redirect clients and report its state while its disk is
-    /// stalled.
-    var neverInline: LogSyncPolicy {
-        LogSyncPolicy(inlineCommitCountMax: -1, aloneCommitCountMax: -1, partNanosecondsMax: partNanosecondsMax)
-    }
-
-    /// `readShare`: the fraction of recent requests that needed no sync. `isTurnLong`: the turn has
-    /// already been interrupted.
-    package func choose(commitCount: Int, readShare: Double, isTurnLong: Bool = false) -> Choice {
-        if isTurnLong { return .logThread }
-        let limit = readShare <= Self.readShareMax ? max(inlineCommitCountMax, aloneCommitCountMax) : inlineCommitCountMax
-        return commitCount <= limit ? .inline : .logThread
+    /// `isTurnLong`: the turn has already been interrupted.
+    package func choose(commitCount: Int, hasReaders: Bool, isDiskSlow: Bool, isTurnLong: Bool = false) -> Choice {
+        commitCount <= inlineCommitCountMax && !hasReaders && !isDiskSlow && !isTurnLong ? .inline : .logThread
     }
 }

@@ -12,6 +12,7 @@ import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem
+import NexaTransactions
 
 final class LoopContext {
     /// The interval of timeout checks.
@@ -34,8 +35,6 @@ final class LoopContext {
     private var tickCount = 0
     /// `Engine.pinGeneration` at the last tick.
     private var pinGeneration: UInt64 = 0
-    /// Reused for what is handed to channels.
-    var scratch = ByteBuffer()
 
     private var connections: [ConnectionHandler] = []
     private var waiting: [ConnectionHandler] = []
@@ -55,10 +54,7 @@ final class LoopContext {
     private static let delay = TimeAmount.microseconds(20)
     private static let delayedNanoseconds: UInt64 = 1_000_000
     private var commitCount = 0
-    /// Requests that wait for no sync, since the last round.
-    private var readCount = 0
-    /// Their share of all requests, over the last rounds.
-    private var readShare = 0.0
+    private var readers: RecentReaders = RecentReaders()
     private var isRoundScheduled = false
     private var endRoundTask: (@Sendable () -> Void)!
     private var timer: RepeatedTask?
@@ -71,7 +67,7 @@ final class LoopContext {
         self.eventLoop = eventLoop
         socketLoop = eventLoop as? SocketLoop
         socketLoop?.partNanosecondsMax = policy.partNanosecondsMax
-        self.policy = node.replication == nil ? policy : policy.neverInline
+        self.policy = policy
         executor = Executor(node: node, mayBlock: false, takeSpareTime: socketLoop?.takeSpareTime ?? { false })
         metrics = executor.metrics
         port = LoopPort(
@@ -80,6 +76,10 @@ final class LoopContext {
                 logMoved: { self.releaseHeldResponses(isWake: true) }, changesRead: { self.pumpWatchers() }))
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
         endRoundTask = { bound.value.endRound() }
+        // In a cluster the loop has acknowledgements to pass on during a sync.
+        if node.replication == nil {
+            socketLoop?.blockingCall = (prepareSync, { [engine = node.engine] in engine.flushLogInline() }, finishSync)
+        }
         timer = eventLoop.scheduleRepeatedTask(
             initialDelay: .milliseconds(Int64(Self.tickMilliseconds)), delay: .milliseconds(Int64(Self.tickMilliseconds))
         ) { _ in bound.value.tick() }
@@ -107,6 +107,7 @@ final class LoopContext {
         endParked()
         for connection in connections { connection.stop(isForced: isForced) }
         guard isForced else { return }
+        node.transactions.claims.removeWaiters()
         timer?.cancel()
         endRoundTask = {}
         port.detach()
@@ -200,17 +201,18 @@ final class LoopContext {
 
     /// A connection committed batches in this round.
     @inline(__always)
-    func committed(_ count: Int) {
+    func committed(_ count: Int, by connection: ConnectionHandler) {
+        readers.remove(&connection.readerMark)
         commitCount += count
         guard !isRoundScheduled else { return }
         isRoundScheduled = true
         eventLoop.execute(endRoundTask)
     }
 
-    /// Counts responses to `count` requests that needed no sync.
+    /// A connection has had responses that needed no sync.
     @inline(__always)
-    func responded(_ count: Int) {
-        readCount &+= count
+    func responded(to connection: ConnectionHandler) {
+        readers.add(&connection.readerMark)
         node.engine.noteRead()
     }
 
@@ -218,24 +220,29 @@ final class LoopContext {
     /// this part of a long one, are served.
     private func endRound() {
         isRoundScheduled = false
-        let count = commitCount
-        readShare += (Double(readCount) / Double(max(1, readCount + count)) - readShare) / 8
-        commitCount = 0
-        readCount = 0
-        switch policy.choose(commitCount: count, readShare: readShare, isTurnLong: socketLoop?.isTurnLong == true) {
-        case .inline:
-            if node.durability == .disk { node.engine.linkBacklogMeanwhile() }
-            if node.engine.flushLogInline(handsOver: false) {
-                metrics.add(to: .inlineSyncs)
-                releaseHeldResponses(isWake: false)
-                // Another loop found this thread writing the WAL and relies on it. Syncing its
-                // group here is cheaper than waking the log thread, which would then wake the other
-                // loop.
-                node.engine.flushLogInline()
-            }
-        case .logThread:
+        let choice: LogSyncPolicy.Choice = policy.choose(
+            commitCount: exchange(&commitCount, with: 0), hasReaders: readers.count(at: MonotonicClock.nanoseconds()) > 0,
+            isDiskSlow: node.engine.hasSlowSyncs, isTurnLong: socketLoop?.isTurnLong == true)
+        // Only a loop with a standby thread may sync.
+        if choice == .inline, let socketLoop, socketLoop.blockingCall != nil {
+            socketLoop.mustBlock = true
+        } else {
             node.engine.wakeLog()
+            releaseHeldResponses(isWake: false)
         }
+    }
+
+    private func prepareSync() {
+        if node.durability == .disk { node.engine.linkBacklogMeanwhile() }
+        metrics.add(to: .inlineSyncs)
+        // The loop needs no wake-up for its own sync.
+        port.endWaiting()
+    }
+
+    /// After a takeover the sync is still running, and wakes the loop like any other.
+    private func finishSync(isTakeover: Bool) {
+        if isTakeover { metrics.add(to: .syncTakeovers) }
+        if !isIdle { port.beginWaiting() }
         releaseHeldResponses(isWake: false)
     }
 

@@ -70,13 +70,16 @@ package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
     ///
     /// The kernel measures the silence, including the time in the backlog. A connection that has
     /// waited there without sending is thus evicted at once, so the waits of the connections ahead
-    /// of a member do not add up.
-    func watch(_ descriptor: Int32, on eventLoop: any EventLoop, evict: @escaping () -> Void) {
+    /// of a member do not add up. While `isServed`, the client waits for the node and is not
+    /// silent.
+    func watch(
+        _ descriptor: Int32, on eventLoop: any EventLoop, isServed: @escaping () -> Bool = { false }, evict: @escaping () -> Void
+    ) {
         let end = NIODeadline.now() + Self.overflowTime
         func check() {
             timer = nil
             guard pool != nil else { return }
-            let silence = Self.silence(of: descriptor)
+            let silence = isServed() ? 0 : Self.silence(of: descriptor)
             let isLate = pool != .admin && (silence >= Self.silentMilliseconds || .now() >= end)
             if isLate || (silence >= Self.contendedSilentMilliseconds && isContended) { return evict() }
             let next = NIOLoopBound(check, eventLoop: eventLoop)

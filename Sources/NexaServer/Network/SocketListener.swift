@@ -1,4 +1,5 @@
-/// Accepts plain TCP connections on the first `SocketLoop`, which serves them until `LoopBalancer` gives some to others.
+/// Accepts TCP connections on the first `SocketLoop`, which serves them until `LoopBalancer` gives
+/// some to others.
 ///
 /// It stops accepting while `ConnectionSlots` has no slot, and for a while when the process has no
 /// descriptor.

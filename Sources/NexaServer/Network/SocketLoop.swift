@@ -1,4 +1,4 @@
-/// A thread that serves plain TCP sockets with epoll.
+/// An event loop that serves TCP sockets with epoll.
 ///
 ///     wait ─► for each ready socket: one recv ─► requests served where they lie ─► for each of them: one send ─► timers, tasks ─► wait
 ///                  ▲                                                                       │
@@ -25,15 +25,13 @@ package final class SocketLoop: @unchecked Sendable {
 
     private let pollDescriptor: Int32
     private let wakeDescriptor: Int32
-    private var thread: NexaThread!
-    private let threadID = Atomic<UInt>(0)
+    private let threads: LoopThreads = LoopThreads()
+    private let stalls: StallMonitor
 
     // From other threads
     private let lock = NexaLock()
     private var posted: [() -> Void] = []
     private let isAsleep = Atomic<Bool>(false)
-    /// Clock of the thread's processor time; set when the thread starts.
-    private let clock = Atomic<Int32>(0)
 
     // On the thread
     private let input = UnsafeMutableRawBufferPointer.allocate(
@@ -72,17 +70,25 @@ package final class SocketLoop: @unchecked Sendable {
     /// Set before the first connection comes.
     var balancer: LoopBalancer?
     private var isStopping = false
+    private var stallWatch: StallMonitor.Watch = StallMonitor.Watch()
+    /// When the loop last woke or paused.
+    private var busySince: UInt64 = 0
+    /// A short blocking call, which must not touch the loop's state, and what follows it on the
+    /// loop. See `LoopThreads`.
+    var blockingCall: (prepare: () -> Void, run: @Sendable () -> Void, finish: (_ isTakeover: Bool) -> Void)?
+    /// Whether this turn ends with `blockingCall`.
+    var mustBlock: Bool = false
 
     /// Starts the thread. Throws when the system gives no descriptor.
-    package init(name: String) throws(StartError) {
+    init(name: String, _ stalls: StallMonitor) throws(StartError) {
+        self.stalls = stalls
         pollDescriptor = nexa_poll_create()
         wakeDescriptor = nexa_poll_create_wake()
         guard pollDescriptor >= 0, wakeDescriptor >= 0, nexa_poll_watch(pollDescriptor, wakeDescriptor, 0, false, false) == 0
         else {
             throw StartError("cannot start an event loop: \(describeErrno(-min(pollDescriptor, wakeDescriptor)))")
         }
-        thread = NexaThread(name: name) { [unowned self] in self.run() }
-        while threadID.load(ordering: .acquiring) == 0 { sched_yield() }
+        threads.start(name: name) { [unowned self] in serve(isTakeover: $0) }
     }
 
     deinit {
@@ -92,13 +98,14 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: The thread
 
-    private func run() {
-        var own = clockid_t()
-        if pthread_getcpuclockid(pthread_self(), &own) == 0 { clock.store(own, ordering: .relaxed) }
-        threadID.store(UInt(pthread_self()), ordering: .releasing)
+    /// Returns true when the loop has stopped, and false when the standby thread has taken it over.
+    private func serve(isTakeover: Bool) -> Bool {
+        stallWatch.reset()
+        if isTakeover { blockingCall?.finish(true) }
         while !isStopping {
             let count: Int32 = hasSearched ? waitAfterSearch() : wait(nanoseconds: sleepNanoseconds())
             isAsleep.store(false, ordering: .relaxed)
+            busySince = MonotonicClock.nanoseconds()
             precondition(count >= 0, "epoll_wait failed with \(-count)")
             for index in 0..<Int(count) {
                 let event = events[index]
@@ -122,10 +129,24 @@ package final class SocketLoop: @unchecked Sendable {
                 freeTokens.append(contentsOf: leftTokens)
                 leftTokens.removeAll(keepingCapacity: true)
             }
-            balancer?.turnEnded(at: MonotonicClock.nanoseconds())
+            let now: UInt64 = MonotonicClock.nanoseconds()
+            stallWatch.turnEnded(at: now, after: now &- busySince, stalls)
+            balancer?.turnEnded(at: now)
+            if mustBlock, !block() { return false }
         }
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
+        return true
+    }
+
+    /// Returns false if another thread has taken over.
+    private func block() -> Bool {
+        mustBlock = false
+        guard let call = blockingCall else { return true }
+        call.prepare()
+        guard threads.block(call.run) else { return false }
+        call.finish(false)
+        return true
     }
 
     @inline(__always)
@@ -154,7 +175,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// How long to wait for sockets; negative: for ever.
     private func sleepNanoseconds() -> Int64 {
-        if !tasks.isEmpty { return 0 }
+        if !tasks.isEmpty || mustBlock { return 0 }
         // `post` reads this flag after it has added its task: either the task is seen here, or `post` wakes the loop.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         guard lock.withLock({ posted.isEmpty }) else { return 0 }
@@ -192,7 +213,7 @@ package final class SocketLoop: @unchecked Sendable {
     var busyNanoseconds: UInt64 {
         // In this order the difference cannot be negative.
         let idle: UInt64 = polled.load(ordering: .relaxed)
-        return MonotonicClock.nanoseconds(of: clock.load(ordering: .relaxed)) &- idle
+        return threads.cpuNanoseconds &- idle
     }
 
     // MARK: Input
@@ -236,6 +257,8 @@ package final class SocketLoop: @unchecked Sendable {
         isTurnLong = true
         finishPart(upTo: index + 1)
         runTasks()
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        stallWatch.turnEnded(at: now, after: now &- exchange(&busySince, with: now), stalls)
     }
 
     /// True once in a turn that serves a single connection. So a loop does at most one piece of the pool's work before it looks at
@@ -289,7 +312,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: Tasks and timers
 
-    package var inEventLoop: Bool { threadID.load(ordering: .relaxed) == UInt(pthread_self()) }
+    package var inEventLoop: Bool { threads.isCurrent }
 
     func post(_ task: @escaping () -> Void) {
         if inEventLoop { return tasks.append(task) }
@@ -307,11 +330,11 @@ package final class SocketLoop: @unchecked Sendable {
     /// Ends the thread after the tasks that wait. Blocks; not from the loop itself.
     package func stop() {
         post { self.isStopping = true }
-        thread.join()
+        threads.join()
         for timer in timers.unordered { timer.drop() }
         timers = Heap()
         watched.removeAll()
-        balancer = nil
+        (balancer, blockingCall) = (nil, nil)
     }
 }
 

@@ -27,19 +27,19 @@ package final class NexaNode: Sendable {
     package let slots: ConnectionSlots
     private let group: MultiThreadedEventLoopGroup
     private let pools: RequestPools
-    /// Of `group`: callers in this process, and TLS.
+    /// Of `group`: callers in this process.
     private let loops: [NIOLoopBound<LoopContext>]
-    /// Plain TCP; none where the port speaks TLS.
+    /// For the NEXA protocol.
     private let sockets: SocketLoops
-    private let listener: Listener
+    private let listener: SocketListener
     private let admin: AdminListener?
     private let observer: ObserverToken
     private let backups: Mutex<(any NodeBackups)?> = Mutex(nil)
 
     /// The port of the NEXA protocol.
-    package var port: Int { listener.port ?? 0 }
+    package var port: Int { listener.address.port ?? 0 }
     /// The IP address to which that port is bound.
-    package var host: String { listener.address?.ipAddress ?? context.configuration.host }
+    package var host: String { listener.address.ipAddress ?? context.configuration.host }
     /// The admin port, if there is one.
     package var adminPort: Int? { admin?.port }
     /// The event loops, for a gateway that serves its clients on them.
@@ -49,7 +49,7 @@ package final class NexaNode: Sendable {
 
     private init(
         context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, loops: [NIOLoopBound<LoopContext>],
-        sockets: SocketLoops, listener: Listener, admin: AdminListener?, observer: ObserverToken, slots: ConnectionSlots
+        sockets: SocketLoops, listener: SocketListener, admin: AdminListener?, observer: ObserverToken, slots: ConnectionSlots
     ) {
         self.context = context
         self.group = group
@@ -86,12 +86,13 @@ package final class NexaNode: Sendable {
         let cores = UsableCores.count
         let pools = RequestPools(context, threadCount: workerCount(configuration))
         let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
+        let stalls: StallMonitor = StallMonitor(context)
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount, metricsDelegate: stalls)
         let sockets = SocketLoops()
         do {
             let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
             if !configuration.isRestart { try await memberCheck?.refuseLockout() }
-            if configuration.network == .epoll && tls == nil { try sockets.start(count: loopCount) }
+            try sockets.start(count: loopCount, stalls)
             var ports: [LoopPort] = []
             func makeContexts(_ eventLoops: [any EventLoop]) async throws -> [NIOLoopBound<LoopContext>] {
                 var contexts: [NIOLoopBound<LoopContext>] = []
@@ -119,14 +120,12 @@ package final class NexaNode: Sendable {
             let slots = ConnectionSlots(context)
             group.next().scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in slots.review() }
             let admin = try await startAdmin(configuration, group, context, slots)
-            let listener = try await Listener.start(
-                configuration, group: group, sockets: sockets.loops, context: context,
-                loops: sockets.loops.isEmpty ? loops : sockets.contexts, slots: slots)
-            try await context.replication?.start(port: listener.port ?? configuration.port) { [ports] in
+            let listener = try sockets.listen(configuration, slots: slots)
+            try await context.replication?.start(port: listener.address.port ?? configuration.port) { [ports] in
                 for port in ports { port.logMoved() }
             }
             memberCheck?.announce()
-            if let warning = listener.address?.ipAddress.flatMap(configuration.loopbackWarning) { logger.warning("\(warning)") }
+            if let warning = listener.address.ipAddress.flatMap(configuration.loopbackWarning) { logger.warning("\(warning)") }
             if let tls {
                 group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
             }
@@ -261,7 +260,7 @@ package final class NexaNode: Sendable {
     package func stop(gateway: (any NodeGateway)? = nil) async throws {
         context.beginDraining()
         let deadline = MonotonicClock.nanoseconds() &+ UInt64(context.configuration.shutdownLimit.milliseconds) &* 1_000_000
-        await listener.close()
+        listener.close()
         // Both end at the same time, so that a slow client of one takes no time from the other.
         async let isShut: Void? = gateway?.close(deadline: deadline)
         await forEachLoop { $0.stopConnections(isForced: false) }

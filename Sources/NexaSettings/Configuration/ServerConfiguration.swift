@@ -279,7 +279,7 @@ package struct ServerConfiguration: Equatable, Sendable {
 
     // MARK: Threads
 
-    @Configured(.choice("network", "event loop for plain TCP: epoll (built in) or nio (SwiftNIO)", \.network))
+    @Configured(.choice("network", "has no effect: epoll or nio", \.network))
     package var network: NetworkKind = .epoll
     @Configured(.choice("disk-reads", "method for parallel block reads: auto (io_uring if available) or threads", \.diskReads))
     package var diskReads: DiskReadsKind = .auto

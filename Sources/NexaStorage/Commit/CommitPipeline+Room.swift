@@ -18,20 +18,24 @@ extension CommitPipeline {
             if let start = stalledSince { state.pointee.stallNanoseconds += MonotonicClock.nanoseconds() - start }
         }
         while let missing = try missingRoom(recordByteCount, tableByteCount, rangeDeletes, recordCount, waitsForReaders) {
-            let start = stalledSince ?? MonotonicClock.nanoseconds()
+            let now: UInt64 = MonotonicClock.nanoseconds()
+            let start: UInt64 = stalledSince ?? now
             stalledSince = start
-            let waited = MonotonicClock.nanoseconds() - start
-            if !mayBlock, missing == .memTable || waited >= Self.inlineWaitNanoseconds { throw .wouldBlock }
+            let waited: UInt64 = now - start
+            if missing != .memTable, state.pointee.fullSince == nil { state.pointee.fullSince = now }
+            if !mayBlock, missing == .memTable || now - min(start, state.pointee.fullSince ?? now) >= Self.inlineWaitNanoseconds {
+                throw .wouldBlock
+            }
             guard isPatient || waited < UInt64(options.writeStallMilliseconds) * 1_000_000 else {
                 throw .overloaded(
                     reason: "write stall: the \(missing.rawValue) was full for \(options.writeStallMilliseconds) ms (memory)")
             }
-            try wait(for: missing)
+            try wait(for: missing, mayBlock: mayBlock)
         }
     }
 
-    /// How long a thread that must not block waits for the log to take a group: about one sync. Handing the write to another
-    /// thread costs as much.
+    /// How long event loops wait for the log to take a group, once for all their writes: about one
+    /// fast sync. Offloading the writes costs as much.
     static let inlineWaitNanoseconds: UInt64 = 1_000_000
 
     /// A batch of this size also waits while memtables are at their limit in bytes. With one
@@ -108,12 +112,12 @@ extension CommitPipeline {
     /// What an empty memtable holds already.
     static let tableOverhead = 4096
 
-    private func wait(for room: Room) throws(StorageError) {
+    private func wait(for room: Room, mayBlock: Bool) throws(StorageError) {
         state.pointee.waiterCount += 1
         defer { state.pointee.waiterCount -= 1 }
         gate.unlock()
         do {
-            let hasMadeRoom = try hooks.makeRoom(room)
+            let hasMadeRoom = try hooks.makeRoom(room, mayBlock)
             gate.lock()
             if hasMadeRoom { return }
         } catch {

@@ -31,6 +31,10 @@ final class CommitPipeline: Sendable {
     let needsFlush = Atomic<Bool>(false)
     /// See `LogSpeed.rawUntil`. Written by the WAL writer.
     let rawUntil: Atomic<UInt64> = Atomic(0)
+    /// See `CommitDelay.syncNanoseconds`. Written by the WAL writer.
+    let syncNanoseconds: Atomic<UInt64> = Atomic(0)
+    /// Until when large records yield to point writes, in `MonotonicClock`. Written under the gate.
+    let yieldsUntil: Atomic<UInt64> = Atomic(0)
     /// Are given the payload of each batch while there is a `KeyWatch`.
     let watches = LogObservers<UnsafeRawBufferPointer>()
 
@@ -51,6 +55,15 @@ final class CommitPipeline: Sendable {
         /// Records come from a leader; commits are refused.
         var isFollowing: Bool
         var waiterCount = 0
+        var delay: CommitDelay = CommitDelay()
+        /// When a committer first found the log buffers or the ring full; each group resets it.
+        var fullSince: UInt64?
+        /// A small commit has come since the last large record (`+Turns`).
+        var hasPointWrite: Bool = false
+        /// The newest large record.
+        var largeLSN: LSN = 0
+        /// The next large record waits until this is acknowledged.
+        var turnLSN: LSN = 0
         /// Of `KeyWatch`es.
         var watchCount = 0
         var batchCount: UInt64 = 0
@@ -72,7 +85,7 @@ final class CommitPipeline: Sendable {
         var didRotate: @Sendable (_ closed: MemTableSlot, _ active: MemTableSlot) -> Void
         /// A committer needs room. True when the calling thread has made some; false to sleep until another thread does. Called
         /// without the gate.
-        var makeRoom: @Sendable (Room) throws(StorageError) -> Bool
+        var makeRoom: @Sendable (Room, _ mayBlock: Bool) throws(StorageError) -> Bool
         /// A large record can be written and synced while its entries go into the memtable.
         var wakeLog: @Sendable () -> Void
     }
@@ -134,7 +147,9 @@ final class CommitPipeline: Sendable {
         let recordByteCount = RecordHeader.recordByteCount(storedByteCount: record.stored.count)
         let tableByteCount = Self.arenaByteCountMax(payloadByteCount: batch.byteCount, operationCount: batch.count)
 
+        let isLarge: Bool = batch.byteCount >= Self.largeRecordByteCount && options.backgroundWork == .threads
         gate.lock()
+        if isLarge, mayBlock { awaitTurn() }
         do throws(StorageError) {
             try waitForRoom(
                 recordByteCount: recordByteCount, tableByteCount: tableByteCount, rangeDeletes: batch.rangeDeleteCount,
@@ -154,6 +169,12 @@ final class CommitPipeline: Sendable {
         let epoch = epoch
         let isWatched = state.pointee.watchCount > 0
         state.pointee.nextLSN = lsn + 1
+        state.pointee.delay.noteAssigned(lsn, at: MonotonicClock.nanoseconds())
+        if isLarge {
+            noteLargeRecord(lsn)
+        } else if durability == .disk {
+            state.pointee.hasPointWrite = true
+        }
         state.pointee.activeRangeDeletes += batch.rangeDeleteCount
         state.pointee.batchCount += 1
         state.pointee.operationCount += UInt64(batch.count)

@@ -213,6 +213,8 @@ final class GroupCommit: Sendable {
         if succeeded {
             pipeline.gate.withLock {
                 for buffer in confined.pointee.taken { pipeline.state.pointee.buffers.recycle(buffer) }
+                pipeline.state.pointee.fullSince = nil
+                pipeline.passTurn()
                 if pipeline.state.pointee.waiterCount > 0 { pipeline.gate.broadcast() }
             }
             observers.notify(pipeline.positions.acknowledged, nil)
@@ -222,7 +224,8 @@ final class GroupCommit: Sendable {
 
     private func writeTaken(_ writer: LogWriter, synced: Bool, now: UInt64) throws(StorageError) {
         let positions = pipeline.positions
-        var last = positions.written
+        let previous: LSN = positions.written
+        var last: LSN = previous
         var needsSync = synced
         var groupByteCount: Int = 0
         writer.witnessMax = positions.shown
@@ -245,9 +248,8 @@ final class GroupCommit: Sendable {
             confined.pointee.durableEnd = writer.end
             confined.pointee.unsyncedSince = nil
             confined.pointee.needsMark = true
-            if groupByteCount >= LogSpeed.largeByteCount, pipeline.options.backgroundWork == .threads {
-                confined.pointee.speed.note(byteCount: groupByteCount, from: now, to: MonotonicClock.nanoseconds())
-                pipeline.rawUntil.store(confined.pointee.speed.rawUntil, ordering: .relaxed)
+            if pipeline.options.backgroundWork == .threads {
+                noteSync(recordCount: last - previous, byteCount: groupByteCount, from: now)
             }
         } else if confined.pointee.unsyncedSince == nil {
             confined.pointee.unsyncedSince = now
@@ -256,6 +258,25 @@ final class GroupCommit: Sendable {
         // takes longer to apply than its group takes to sync.
         _ = pipeline.ring.wait(for: last, until: .max)
         positions.noteAcknowledged(last)
+    }
+
+    private func noteSync(recordCount: LSN, byteCount: Int, from start: UInt64) {
+        let end: UInt64 = MonotonicClock.nanoseconds()
+        confined.pointee.speed.note(byteCount: byteCount, from: start, to: end)
+        pipeline.rawUntil.store(confined.pointee.speed.rawUntil, ordering: .relaxed)
+        pipeline.gate.withLock {
+            pipeline.state.pointee.delay.noteSync(
+                recordCount: recordCount, byteCount: byteCount, newest: pipeline.positions.reserved, from: start, to: end)
+            pipeline.syncNanoseconds.store(pipeline.state.pointee.delay.syncNanoseconds, ordering: .relaxed)
+        }
+    }
+
+    /// How much longer the next group should wait for commits (`CommitDelay`); nil: not at all.
+    var delayNanoseconds: UInt64? {
+        pipeline.gate.withLock {
+            guard pipeline.state.pointee.waiterCount == 0 else { return nil }
+            return pipeline.state.pointee.delay.remainingNanoseconds(at: MonotonicClock.nanoseconds())
+        }
     }
 
     /// Runs `body`; a failure poisons the WAL.

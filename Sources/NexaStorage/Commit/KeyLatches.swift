@@ -1,36 +1,45 @@
-// Striped locks over key hashes. A conditional write (create, update, if_match) reads the newest state, decides and
-// commits while it holds the latch of its key, so that two of them on one key can never both decide on the same state.
-// Invariant: a thread that takes several stripes takes them in ascending order, each once; so latches cannot deadlock.
-
 import NexaSystem
 import Synchronization
 
-/// The engine's per-key latches. A section may commit, but must not wait for durability.
+/// Latches on keys, identified by their hashes. A conditional write reads the newest state, decides
+/// and commits under the latch of its key, so two of them never decide on the same state. A section
+/// may commit, but must not wait for durability.
+///
+/// A write of few keys locks their *stripes*, in ascending order. A large one would need every
+/// stripe, so it enters a FIFO queue with its exact keys instead. It is granted when no earlier
+/// entry shares a key, and then passes through its stripes once, to wait for their current holders.
+/// Whoever locks a stripe afterwards sees the grant, and queues too if it has one of those keys.
+///
+/// Nobody waits in the queue while holding a stripe, so latches cannot deadlock.
 package final class KeyLatches: Sendable {
-    /// Stripes; keys that share one merely wait for each other.
     @inlinable package static var stripeCount: Int { 1024 }
-    private let locks = NexaLockArray(count: stripeCount)
-    /// Sections of `withLatches` that are running. They may take seconds.
-    private let longSectionCount: Atomic<Int> = Atomic(0)
+    /// More keys than this go through the queue.
+    private static let stripedKeyCountMax: Int = 16
+    /// How long an event loop spins for a stripe. A section without I/O takes microseconds.
+    private static let patienceNanoseconds: UInt64 = 200_000
+
+    private let locks: NexaLockArray = NexaLockArray(count: stripeCount)
+    private let queueLock: NexaCondition = NexaCondition()
+    nonisolated(unsafe) private var queue: [LatchedKeys] = []  // guarded by `queueLock`
+    /// Whether `queue` has entries: all that a point write pays for it otherwise.
+    private let hasQueue: Atomic<Bool> = Atomic(false)
 
     package init() {}
 
-    /// The stripe of a key with this hash.
     @inlinable
     package static func stripe(of keyHash: UInt64) -> Int { Int(keyHash & UInt64(stripeCount - 1)) }
 
-    /// Runs `body` while no other holder of the latch of `keyHash` runs.
+    // MARK: One key
+
     package func withLatch<Result, Failure: Error>(
         _ keyHash: UInt64, _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {
-        let stripe = Self.stripe(of: keyHash)
-        locks.lock(stripe)
-        defer { locks.unlock(stripe) }
+        take(keyHash)
+        defer { release(keyHash) }
         return try body()
     }
 
-    /// As `withLatch`, for a thread that must not wait long: nil, with `body` not run, when another thread holds the latch for
-    /// longer than a section takes. Only a section that waits for memory does.
+    /// For a thread that must not block: returns nil, without running `body`, if the latch is busy.
     package func withLatchIfSoon<Result, Failure: Error>(
         _ keyHash: UInt64, _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result? {
@@ -39,49 +48,118 @@ package final class KeyLatches: Sendable {
         return try body()
     }
 
-    /// Takes the latch of `keyHash`, which `release` gives back; false when another thread holds it for longer than a section
-    /// takes.
-    package func takeIfSoon(_ keyHash: UInt64) -> Bool {
-        locks.lock(Self.stripe(of: keyHash), spinningAtMost: patienceNanoseconds)
+    package func take(_ keyHash: UInt64) {
+        locks.lock(Self.stripe(of: keyHash))
+        guard isGranted(CollectionOfOne(keyHash)) else { return }
+        release(keyHash)
+        whileGranted(LatchedKeys([keyHash])) { locks.lock(Self.stripe(of: keyHash)) }
     }
 
-    /// Takes the latch of `keyHash`, which `release` gives back.
-    package func take(_ keyHash: UInt64) { locks.lock(Self.stripe(of: keyHash)) }
+    package func takeIfSoon(_ keyHash: UInt64) -> Bool {
+        guard locks.lock(Self.stripe(of: keyHash), spinningAtMost: Self.patienceNanoseconds) else { return false }
+        guard isGranted(CollectionOfOne(keyHash)) else { return true }
+        release(keyHash)
+        return false
+    }
 
     package func release(_ keyHash: UInt64) { locks.unlock(Self.stripe(of: keyHash)) }
 
-    /// As `withLatches`, for a thread that must not wait long (see `withLatchIfSoon`): nil when one of the latches is not free in
-    /// time.
+    // MARK: Many keys
+
+    /// `keyHashes` may be in any order and have duplicates.
+    package func withLatches<Result, Failure: Error>(
+        _ keyHashes: [UInt64], _ body: () throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        let stripes: Stripes = Stripes(keyHashes)
+        if keyHashes.count <= Self.stripedKeyCountMax {
+            stripes.each { locks.lock($0) }
+            defer { stripes.each { locks.unlock($0) } }
+            if !isGranted(keyHashes) { return try body() }
+        }
+        return try whileGranted(LatchedKeys(keyHashes)) { () throws(Failure) in
+            stripes.each(pass)
+            return try body()
+        }
+    }
+
+    /// For a thread that must not block: returns nil, without running `body`, if a latch is busy.
     package func withLatchesIfSoon<Result, Failure: Error>(
-        _ stripes: [Int], _ body: () throws(Failure) -> Result
+        _ keyHashes: [UInt64], _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result? {
-        var heldCount = 0
-        defer { for index in 0..<heldCount { locks.unlock(stripes[index]) } }
-        for stripe in stripes {
-            guard locks.lock(stripe, spinningAtMost: patienceNanoseconds) else { return nil }
-            heldCount += 1
+        let stripes: Stripes = Stripes(keyHashes)
+        var busy: Int = .max
+        stripes.each { if busy == .max, !locks.lock($0, spinningAtMost: Self.patienceNanoseconds) { busy = $0 } }
+        defer { stripes.each { if $0 < busy { locks.unlock($0) } } }
+        return busy != .max || isGranted(keyHashes) ? nil : try body()
+    }
+
+    /// Runs `body` while no other section runs.
+    package func withAllLatches<Result, Failure: Error>(_ body: () throws(Failure) -> Result) throws(Failure) -> Result {
+        try whileGranted(LatchedKeys()) { () throws(Failure) in
+            for stripe: Int in 0..<Self.stripeCount { pass(stripe) }
+            return try body()
+        }
+    }
+
+    // MARK: The queue
+
+    private func pass(_ stripe: Int) {
+        locks.lock(stripe)
+        locks.unlock(stripe)
+    }
+
+    /// Whether an entry of the queue holds one of the keys. The caller holds their stripes.
+    @inline(__always)
+    private func isGranted(_ keyHashes: some Sequence<UInt64>) -> Bool {
+        hasQueue.load(ordering: .acquiring)
+            && queueLock.withLock { queue.contains { $0.isGranted && keyHashes.contains(where: $0.contains) } }
+    }
+
+    private func whileGranted<Result, Failure: Error>(
+        _ keys: LatchedKeys, _ body: () throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        let earlier: [LatchedKeys] = queueLock.withLock {
+            defer { queue.append(keys) }
+            hasQueue.store(true, ordering: .releasing)
+            return queue
+        }
+        // Outside the lock, since it takes time in proportion to the keys.
+        let blockers: [LatchedKeys] = earlier.filter(keys.overlaps)
+        queueLock.withLock {
+            while blockers.contains(where: { blocker in queue.contains { $0 === blocker } }) { queueLock.wait() }
+            keys.isGranted = true
+        }
+        defer {
+            queueLock.withLock {
+                queue.removeAll { $0 === keys }
+                hasQueue.store(!queue.isEmpty, ordering: .releasing)
+                queueLock.broadcast()
+            }
         }
         return try body()
     }
+}
 
-    /// A section without I/O takes microseconds, unless the system has suspended its thread. A large batch holds
-    /// most stripes for much longer, and an event loop must not spin for each write that meets it.
-    private var patienceNanoseconds: UInt64 { longSectionCount.load(ordering: .relaxed) > 0 ? 20_000 : 2_000_000 }
+/// A bitmap of stripes.
+private struct Stripes {
+    private var words: InlineArray<16, UInt64> = .init(repeating: 0)
 
-    /// Runs `body` under all `stripes`, which must be ascending and distinct (see `stripe(of:)`).
-    package func withLatches<Result, Failure: Error>(
-        _ stripes: [Int], _ body: () throws(Failure) -> Result
-    ) throws(Failure) -> Result {
-        longSectionCount.add(1, ordering: .relaxed)
-        defer { longSectionCount.subtract(1, ordering: .relaxed) }
-        var last = -1
-        for stripe in stripes {
-            precondition(stripe > last, "stripes must be ascending and distinct")
-            last = stripe
-            locks.lock(stripe)
+    init(_ keyHashes: [UInt64]) {
+        for hash: UInt64 in keyHashes {
+            let stripe: Int = KeyLatches.stripe(of: hash)
+            words[stripe / 64] |= 1 << UInt64(stripe % 64)
         }
-        // The lowest one last: a thread that waits for it then finds the others free, and is woken once.
-        defer { for stripe in stripes.reversed() { locks.unlock(stripe) } }
-        return try body()
+    }
+
+    /// In ascending order.
+    @inline(__always)
+    func each(_ body: (Int) -> Void) {
+        for word: Int in words.indices {
+            var bits: UInt64 = words[word]
+            while bits != 0 {
+                body(word * 64 + bits.trailingZeroBitCount)
+                bits &= bits - 1
+            }
+        }
     }
 }

@@ -42,11 +42,13 @@ struct RecordPayload {
 }
 
 extension CommitPipeline {
-    /// The record of a batch: compressed, unless it is part of a bulk load on a fast disk.
+    /// The record of a batch: compressed, unless it is part of a bulk load on a fast disk that no
+    /// point write waits behind.
     @inline(__always)
     func payload(of batch: WriteBatch) -> RecordPayload {
         let isBulk: Bool =
             batch.byteCount >= LogSpeed.largeByteCount && MonotonicClock.nanoseconds() < rawUntil.load(ordering: .relaxed)
+            && !hasPointWriters
         return RecordPayload(batch, compresses: options.compressesLog && !isBulk)
     }
 }

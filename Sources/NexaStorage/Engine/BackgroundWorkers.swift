@@ -12,7 +12,6 @@
 // processor time and disk from those clients, and they cost less in all when they take more at once. When no client writes any
 // more but some go on reading, this work also waits until they pause, for two seconds at most.
 
-import Glibc
 import NexaSystem
 import Synchronization
 
@@ -244,6 +243,7 @@ final class BackgroundWorkers: Sendable {
             let positions = engine.pipeline.positions
             if engine.log.hasWork {
                 quietTicks = 0
+                if wasCalled { delayCommit(engine.log) }
                 let end = wasCalled ? positions.reserved : seen
                 seen = positions.reserved
                 while positions.written < end && engine.log.hasWork && engine.log.runInline(as: .other) == .nobody {
@@ -263,6 +263,17 @@ final class BackgroundWorkers: Sendable {
         }
     }
 
+    /// Every committer calls the log thread after its round, so this sees the awaited record at
+    /// once.
+    private func delayCommit(_ log: GroupCommit) {
+        while !mustStop, let nanoseconds = log.delayNanoseconds {
+            logBell.withLock {
+                if !logIsCalled { _ = logBell.wait(nanoseconds: nanoseconds) }
+                logIsCalled = false
+            }
+        }
+    }
+
     private func runFlush(_ engine: Engine) {
         run(flushBell, flushFailure) { () throws(StorageError) in
             if self.takesActive.exchange(false, ordering: .relaxed) { try engine.closeActiveMemTable() }
@@ -278,9 +289,7 @@ final class BackgroundWorkers: Sendable {
     }
 
     private func runCompaction(_ engine: Engine) {
-        // Lowers the priority of the calling thread only: on few cores a merge would otherwise get as much processor time as an
-        // event loop.
-        _ = setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
+        NexaThread.lowerPriority(to: .maintenance)
         let maintenance = Maintenance(engine, now: MonotonicClock.nanoseconds())
         run(compactionBell, compactionFailure, every: Maintenance.tickNanoseconds) { () throws(StorageError) in
             // First, because it pauses after a failure: the others may fail each time.

@@ -144,6 +144,13 @@ package final class Engine: Sendable {
     package var visibleLSN: LSN { min(pipeline.positions.acknowledged, pipeline.positions.shown) }
     /// The leadership under which records are written.
     package var epoch: Epoch { pipeline.epoch }
+    /// Whether the next small write has to sleep, which an event loop must not.
+    package var delaysWrites: Bool { pressureGauge.isOverdrawn }
+    /// Whether small commits have lately come between large ones.
+    package var hasPointWriters: Bool { pipeline.hasPointWriters }
+    /// Whether WAL syncs take so long that waking the log thread costs little beside them. Only
+    /// that thread applies the `CommitDelay`.
+    package var hasSlowSyncs: Bool { pipeline.syncNanoseconds.load(ordering: .relaxed) > 500_000 }
     /// 0 (idle) ... 1 (writers are about to stand still).
     package var pressure: Double { pressureGauge.value }
 
@@ -170,19 +177,18 @@ package final class Engine: Sendable {
         let lsn = try pipeline.commit(
             batch, type: changesCatalog ? .ddl : .batch, durability: durability, mayBlock: mayBlock)
         background.noteCommit()
-        if mayBlock && pressureGauge.delays { delayWriter(byteCount: batch.byteCount) }
+        if pressureGauge.delays { delayWriter(byteCount: batch.byteCount, mayBlock: mayBlock) }
         return lsn
     }
 
     /// If there is no WAL writer, writes and syncs what is pending on this thread, without a thread switch, and returns true.
-    /// Otherwise what this thread committed is written as soon as the current writer is done. With `handsOver` false the
-    /// caller promises to call once more, without it, before it does anything else for long.
+    /// Otherwise what this thread committed is written as soon as the current writer is done.
     @discardableResult
-    package func flushLogInline(handsOver: Bool = true) -> Bool {
+    package func flushLogInline() -> Bool {
         guard log.hasWork else { return true }
         let holder = log.runInline(as: .committer)
         // Without a call the log thread would leave the records for two of its ticks.
-        if holder == .other || (holder == .nobody && handsOver && log.hasWork) { background.wakeLog() }
+        if holder == .other || (holder == .nobody && log.hasWork) { background.wakeLog() }
         return holder == .nobody
     }
 

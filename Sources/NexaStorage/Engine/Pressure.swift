@@ -2,8 +2,9 @@
 //
 //     pressure = max(memtables that should be flushed / those there may be,  L0 depth / its limit,  compaction debt / its limit)
 //
-// Up to one half nothing happens. Above, each batch is delayed in proportion to its bytes, from nothing up to about a second a
-// mebibyte, without a sudden step. Writers have to stop only when there is no memory for another memtable.
+// Up to one half nothing happens. Above, small writes are limited to a rate that falls from 64 to 1
+// MiB/s, and each large batch is delayed by a millisecond. Writers have to stop only when there is
+// no memory for another memtable.
 
 import Glibc
 import NexaSystem
@@ -12,7 +13,10 @@ import Synchronization
 /// The current pressure, and the delay that writers have yet to take because of it.
 final class PressureGauge: Sendable {
     private let bits = Atomic<UInt64>(0)
-    private let owedNanoseconds = Atomic<UInt64>(0)
+    /// When the bytes of small writes so far will have been admitted, in `MonotonicClock`.
+    private let paidUntil: Atomic<UInt64> = Atomic(0)
+    private static let burstNanoseconds: UInt64 = 2_000_000
+    private static let sleepNanosecondsMax: UInt64 = 1_000_000
 
     init() {}
 
@@ -28,15 +32,21 @@ final class PressureGauge: Sendable {
         Double(1 << 20) * exp2(12 * (1 - min(max(pressure, 0.5), 1)))
     }
 
-    /// Adds the delay for a batch and returns how long to sleep now: delays that are too short for the clock are added up, and no
-    /// writer sleeps for more than a millisecond at a time.
-    func charge(byteCount: Int) -> UInt64 {
-        let cost = UInt64(Double(byteCount) * 1e9 / Self.admittedByteRate(at: value))
-        guard owedNanoseconds.add(cost, ordering: .relaxed).newValue >= 100_000 else { return 0 }
-        let owed = owedNanoseconds.exchange(0, ordering: .relaxed)
-        let sleep = min(owed, 1_000_000)
-        owedNanoseconds.add(owed - sleep, ordering: .relaxed)
-        return sleep
+    /// Whether small writes have used up the admitted rate.
+    var isOverdrawn: Bool {
+        delays && paidUntil.load(ordering: .relaxed) > MonotonicClock.nanoseconds() + Self.burstNanoseconds
+    }
+
+    /// Returns how long the writer of a batch sleeps. Small writes share a token bucket. A large
+    /// batch that can sleep pays for itself, so that they do not sleep for its bytes.
+    func charge(byteCount: Int, mayBlock: Bool) -> UInt64 {
+        guard byteCount < LogSpeed.largeByteCount || !mayBlock else { return Self.sleepNanosecondsMax }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        paidUntil.max(now, ordering: .relaxed)
+        paidUntil.min(now + 50 * Self.burstNanoseconds, ordering: .relaxed)
+        let cost: UInt64 = UInt64(Double(byteCount) * 1e9 / Self.admittedByteRate(at: value))
+        let until: UInt64 = paidUntil.add(cost, ordering: .relaxed).newValue
+        return min(until - min(until, now + Self.burstNanoseconds), Self.sleepNanosecondsMax)
     }
 }
 
@@ -61,9 +71,9 @@ extension Engine {
     }
 
     /// Delays a writer by what its bytes cost at the current pressure.
-    func delayWriter(byteCount: Int) {
-        let nanoseconds = pressureGauge.charge(byteCount: byteCount)
-        guard nanoseconds > 0, !background.isManual else { return }
+    func delayWriter(byteCount: Int, mayBlock: Bool = true) {
+        let nanoseconds = pressureGauge.charge(byteCount: byteCount, mayBlock: mayBlock)
+        guard nanoseconds > 0, mayBlock, !background.isManual else { return }
         counters.delayNanoseconds.add(nanoseconds, ordering: .relaxed)
         var time = timespec(tv_sec: 0, tv_nsec: Int(nanoseconds))
         nanosleep(&time, nil)

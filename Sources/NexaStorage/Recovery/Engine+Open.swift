@@ -59,7 +59,7 @@ extension Engine {
         pipeline.connect(
             CommitPipeline.Hooks(
                 didRotate: { [unowned self] closed, active in didRotate(closed, active) },
-                makeRoom: { [unowned self] room throws(StorageError) in try makeRoom(room) },
+                makeRoom: { [unowned self] room, mayBlock throws(StorageError) in try makeRoom(room, mayBlock: mayBlock) },
                 wakeLog: { [background] in background.wakeLog() }))
         updatePressure()
         tableStore.setDiscardHook { [background] in background.wakeCompaction() }
@@ -81,9 +81,12 @@ extension Engine {
     }
 
     /// Helps a writer that found no room, as far as its thread can.
-    private func makeRoom(_ room: CommitPipeline.Room) throws(StorageError) -> Bool {
+    private func makeRoom(_ room: CommitPipeline.Room, mayBlock: Bool) throws(StorageError) -> Bool {
         switch room {
-        case .logBuffer: return flushLogInline()
+        case .logBuffer:
+            if mayBlock || background.isManual { return flushLogInline() }
+            background.wakeLog()
+            return false
         case .ring: return false
         case .memTable:
             if background.isManual { return try flushClosedMemTables(isForced: true) }

@@ -116,6 +116,7 @@ extension CommitPipeline {
         }
         precondition(state.pointee.nextLSN == firstLSN, "somebody else has appended")
         state.pointee.nextLSN = lastLSN + 1
+        state.pointee.delay.noteAssigned(lastLSN, at: MonotonicClock.nanoseconds())
         state.pointee.activeRangeDeletes += chunk.rangeDeleteCount
         state.pointee.batchCount += UInt64(records.count)
         for record in records {

@@ -47,6 +47,22 @@ package final class NexaThread: @unchecked Sendable {
         return (handle, status)
     }
 
+    /// The share of a busy core that a thread gets beside one of normal priority, as a nice value.
+    package enum Priority: Int32 {
+        /// A quarter: scans, large batches and index builds.
+        case bulk = 5
+        /// A tenth: compactions.
+        case maintenance = 10
+    }
+
+    /// Lets threads that serve point requests preempt the calling one. This cannot be undone, and
+    /// threads that it starts inherit it.
+    package static func lowerPriority(to priority: Priority) {
+        let which: __priority_which_t = __priority_which_t(PRIO_PROCESS.rawValue)
+        // Linux keeps a nice value for each thread; that of the main thread is the operator's.
+        _ = setpriority(which, 0, getpriority(which, id_t(getpid())) + priority.rawValue)
+    }
+
     /// Waits until the thread has returned. Exactly once.
     package func join() {
         let status = pthread_join(handle, nil)

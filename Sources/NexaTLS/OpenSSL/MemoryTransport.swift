@@ -5,7 +5,7 @@ import COpenSSL
 import NIOCore
 
 final class MemoryTransport {
-    var input = ByteBuffer()
+    var input = UnsafeRawBufferPointer(start: nil, count: 0)
     var output = ByteBuffer()
 
     /// A `BIO` on this transport, which has to outlive it.
@@ -37,10 +37,9 @@ final class MemoryTransport {
     }()
 
     private func read(into target: UnsafeMutableRawBufferPointer) -> Int {
-        input.readWithUnsafeReadableBytes { source in
-            let count = min(source.count, target.count)
-            target.copyMemory(from: UnsafeRawBufferPointer(rebasing: source[..<count]))
-            return count
-        }
+        let count = min(input.count, target.count)
+        target.copyMemory(from: UnsafeRawBufferPointer(rebasing: input[..<count]))
+        input = UnsafeRawBufferPointer(rebasing: input[count...])
+        return count
     }
 }

@@ -1,4 +1,5 @@
-/// The TLS of one connection, without I/O: it is given bytes, and gives bytes. Used on one thread.
+/// The TLS of one connection, without I/O: it is given bytes, and gives bytes. Used on one thread
+/// at a time.
 ///
 ///     receive ─► handshake, then decryption ─► takePlaintext
 ///     encrypt, endOutput, and answers of the handshake ─► takeOutput
@@ -6,17 +7,17 @@
 import COpenSSL
 import NIOCore
 
-final class TLSSession {
-    private(set) var isEstablished = false
+package final class TLSSession: @unchecked Sendable {
+    package private(set) var isEstablished = false
     /// The peer has said that it sends nothing more.
-    private(set) var hasInputEnded = false
+    package private(set) var hasInputEnded = false
 
     /// An `SSL`.
     private let pointer: OpaquePointer
     private let transport = MemoryTransport()
     private var plaintext = ByteBuffer()
 
-    private static let recordByteCountMax = 16 << 10
+    package static let recordByteCountMax = 16 << 10
     /// Header, content type and authentication tag of a record.
     private static let recordOverhead = 22
 
@@ -34,9 +35,9 @@ final class TLSSession {
 
     /// Takes bytes from the peer. A client begins its handshake with an empty buffer. After an error the output holds the alert
     /// for the peer, and the session is of no further use.
-    func receive(_ bytes: ByteBuffer) throws(TLSFailure) {
+    package func receive(_ bytes: UnsafeRawBufferPointer) throws(TLSFailure) {
         transport.input = bytes
-        defer { transport.input = ByteBuffer() }
+        defer { transport.input = UnsafeRawBufferPointer(start: nil, count: 0) }
         // `SSL_get_error` would report errors that other code on this thread has left.
         ERR_clear_error()
         if !isEstablished {
@@ -47,33 +48,49 @@ final class TLSSession {
         var result: Int32
         repeat {
             result = 0
-            plaintext.writeWithUnsafeMutableBytes(minimumWritableBytes: max(1, transport.input.readableBytes)) { room in
+            plaintext.writeWithUnsafeMutableBytes(minimumWritableBytes: max(1, transport.input.count)) { room in
                 result = SSL_read(pointer, room.baseAddress, Int32(clamping: room.count))
                 return max(0, Int(result))
             }
-        } while result > 0 && (transport.input.readableBytes > 0 || SSL_has_pending(pointer) == 1)
+        } while result > 0 && (!transport.input.isEmpty || SSL_has_pending(pointer) == 1)
         if result <= 0 { try check(result) }
     }
 
     /// Appends the records for `bytes` to the output. The session has to be established.
-    func encrypt(_ bytes: ByteBuffer) throws(TLSFailure) {
-        guard bytes.readableBytes > 0 else { return }
-        let recordCount = bytes.readableBytes / Self.recordByteCountMax + 1
-        transport.output.reserveCapacity(minimumWritableBytes: bytes.readableBytes + recordCount * Self.recordOverhead)
+    package func encrypt(_ bytes: UnsafeRawBufferPointer) throws(TLSFailure) {
+        guard !bytes.isEmpty else { return }
+        let recordCount = bytes.count / Self.recordByteCountMax + 1
+        transport.output.reserveCapacity(minimumWritableBytes: bytes.count + recordCount * Self.recordOverhead)
         var written = 0
-        guard bytes.withUnsafeReadableBytes({ SSL_write_ex(pointer, $0.baseAddress, $0.count, &written) }) == 1 else {
+        guard SSL_write_ex(pointer, bytes.baseAddress, bytes.count, &written) == 1 else {
             throw TLSFailure(ErrorQueue.takeReason())
         }
     }
 
+    /// `receive` and `encrypt` for closures that cannot throw a typed error.
+    package func failure(receiving bytes: UnsafeRawBufferPointer) -> TLSFailure? {
+        do { try receive(bytes) } catch { return error }
+        return nil
+    }
+
+    func failure(encrypting bytes: UnsafeRawBufferPointer) -> TLSFailure? {
+        do { try encrypt(bytes) } catch { return error }
+        return nil
+    }
+
     /// Appends the alert `close_notify` to the output.
-    func endOutput() {
+    package func endOutput() {
         if isEstablished, SSL_shutdown(pointer) < 0 { ERR_clear_error() }
     }
 
-    func takePlaintext() -> ByteBuffer { exchange(&plaintext, with: ByteBuffer()) }
+    package func takePlaintext() -> ByteBuffer { exchange(&plaintext, with: ByteBuffer()) }
 
-    func takeOutput() -> ByteBuffer { exchange(&transport.output, with: ByteBuffer()) }
+    package func takeOutput() -> ByteBuffer { exchange(&transport.output, with: ByteBuffer()) }
+
+    /// Continues an established session as the first handler of a channel.
+    package func addHandler(to channel: any Channel) throws {
+        try channel.pipeline.syncOperations.addHandler(TLSHandler(self, peer: .anyone))
+    }
 
     /// Whether a DNS name among the subject alternative names of the peer's certificate matches.
     /// As in RFC 9525, the common name is ignored and a wildcard is a whole label.

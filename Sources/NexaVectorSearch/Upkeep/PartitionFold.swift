@@ -119,12 +119,10 @@ final class PartitionFold {
 
     /// Commits the new blocks, and deletes the entries that are unchanged.
     private func commit(_ content: PartitionContent, _ range: Range<Int>) throws(DocumentError) -> Int {
-        let stripes = Set(
-            content.newer[range].map { entry in
-                let key = collection.keySpace.lower + content.key(of: entry)
-                return KeyLatches.stripe(of: key.withUnsafeBytes { DocumentWorker.hash($0) })
-            })
-        return try store.engine.latches.withLatches(stripes.sorted()) { () throws(DocumentError) -> Int in
+        let hashes: [UInt64] = content.newer[range].map { entry in
+            (collection.keySpace.lower + content.key(of: entry)).withUnsafeBytes { DocumentWorker.hash($0) }
+        }
+        return try store.engine.latches.withLatches(hashes) { () throws(DocumentError) -> Int in
             guard index.isKept(partitions, in: collection) else { return 0 }
             var count = 0
             try DocumentError.mapping { () throws(StorageError) in

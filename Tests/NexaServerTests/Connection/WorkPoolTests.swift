@@ -75,22 +75,27 @@ import Testing
 }
 
 @Suite struct LogSyncPolicyTests {
-    @Test func fewCommitsAreSyncedInlineAndManyByTheLogThread() {
+    @Test func onlyWritersOnAFastDiskAreSyncedInline() {
         let policy = LogSyncPolicy(inlineCommitCountMax: 8)
-        #expect(policy.choose(commitCount: 1, readShare: 0.9) == .inline)
-        #expect(policy.choose(commitCount: 8, readShare: 0.9) == .inline)
-        #expect(policy.choose(commitCount: 9, readShare: 0.9) == .logThread)
+        #expect(policy.choose(commitCount: 8, hasReaders: false, isDiskSlow: false) == .inline)
+        #expect(policy.choose(commitCount: 9, hasReaders: false, isDiskSlow: false) == .logThread)
+        #expect(policy.choose(commitCount: 1, hasReaders: true, isDiskSlow: false) == .logThread)
+        #expect(policy.choose(commitCount: 1, hasReaders: false, isDiskSlow: true) == .logThread)
+        #expect(policy.choose(commitCount: 1, hasReaders: false, isDiskSlow: false, isTurnLong: true) == .logThread)
     }
 
-    @Test func writersAmongThemselvesWaitForTheirLoopsSync() {
-        let policy = LogSyncPolicy(inlineCommitCountMax: 8, aloneCommitCountMax: 100)
-        #expect(policy.choose(commitCount: 100, readShare: 0.05) == .inline)
-        #expect(policy.choose(commitCount: 100, readShare: 0.2) == .logThread)
-        #expect(policy.choose(commitCount: 101, readShare: 0) == .logThread)
-    }
-
-    @Test func aLongTurnLeavesTheSyncToTheLogThread() {
-        let policy = LogSyncPolicy(inlineCommitCountMax: 8, aloneCommitCountMax: 100)
-        #expect(policy.choose(commitCount: 1, readShare: 0, isTurnLong: true) == .logThread)
+    @Test func aReaderCountsUntilItWritesOrIsSilentForAWindow() {
+        var readers = RecentReaders()
+        var (first, second, counts) = (UInt64(0), UInt64(0), [Int]())
+        readers.add(&first)
+        readers.add(&first)
+        readers.add(&second)
+        counts.append(readers.count(at: 0))
+        readers.remove(&second)
+        readers.remove(&second)
+        counts += [readers.count(at: 1), readers.count(at: RecentReaders.windowNanoseconds)]
+        readers.remove(&first)
+        counts.append(readers.count(at: RecentReaders.windowNanoseconds))
+        #expect(counts == [2, 1, 0, 0])
     }
 }

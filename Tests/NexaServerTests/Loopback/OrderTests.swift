@@ -7,7 +7,7 @@ import Testing
 @Suite(.serialized) struct OrderTests {
     @Test func mixedRequestsWithoutIDsAreAnsweredInTheirOrder() async throws {
         for inlineMax in [0, 1_000] {
-            try await LoopbackNode.run(policy: LogSyncPolicy(inlineCommitCountMax: inlineMax, aloneCommitCountMax: 0)) { port in
+            try await LoopbackNode.run(policy: LogSyncPolicy(inlineCommitCountMax: inlineMax)) { port in
                 let client = try RawClient(port: port)
                 var bytes: [UInt8] = []
                 for round in 0..<50 {

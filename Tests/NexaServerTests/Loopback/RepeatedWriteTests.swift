@@ -142,7 +142,7 @@ import Testing
     @Test func aCopyOfAWriteThatWaitsForTheDiskWaitsForTheSameWrite() async throws {
         let stall = Stall()
         let files = FaultFileSystem(PosixFileSystem())
-        try await LoopbackNode.run(policy: LogSyncPolicy(inlineCommitCountMax: 0, aloneCommitCountMax: 0), fileSystem: files) {
+        try await LoopbackNode.run(policy: LogSyncPolicy(inlineCommitCountMax: 0), fileSystem: files) {
             port in
             // Before the node stops, which waits for its log.
             defer { stall.open() }

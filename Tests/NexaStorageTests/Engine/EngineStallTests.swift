@@ -57,16 +57,16 @@ import Testing
             }
         }
         entered.pass()
-        let refused: Bool? = latches.withLatchesIfSoon([KeyLatches.stripe(of: 4), KeyLatches.stripe(of: 5)]) { true }
+        let refused: Bool? = latches.withLatchesIfSoon([4, 5]) { true }
         #expect(refused == nil)
         let refusedAlone: Bool? = latches.withLatchIfSoon(5) { true }
         #expect(refusedAlone == nil)
         // What was taken before the held one is free again.
-        let other: Bool? = latches.withLatchesIfSoon([KeyLatches.stripe(of: 4)]) { true }
+        let other: Bool? = latches.withLatchesIfSoon([4]) { true }
         #expect(other == true)
         leave.open()
         holder.join()
-        let free: Bool? = latches.withLatchesIfSoon([KeyLatches.stripe(of: 5)]) { true }
+        let free: Bool? = latches.withLatchesIfSoon([5]) { true }
         #expect(free == true)
         let freeAlone: Bool? = latches.withLatchIfSoon(5) { true }
         #expect(freeAlone == true)

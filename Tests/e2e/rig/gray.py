@@ -18,6 +18,17 @@ from .proxy import Proxy
 STALL_SECONDS = 3600
 
 
+def gray_box(directory: Path, name: str) -> tuple[dict[str, str], memoryview]:
+    """The environment of a node, and its two knobs: milliseconds per sync, and seconds of clock skew."""
+    library, control = directory / "graybox.so", directory / f"{name}.graybox"
+    if not library.exists():
+        source = Path(__file__).with_name("graybox.c")
+        subprocess.run([str(pagecache.COMPILER), "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, source], check=True)
+    control.write_bytes(bytes(16))
+    with open(control, "r+b") as file:
+        return {"LD_PRELOAD": str(library), "GRAYBOX": str(control)}, memoryview(mmap.mmap(file.fileno(), 16)).cast("q")
+
+
 class GrayCluster(Cluster):
     """`nodes` are the members, then `replicas`: one that was given the members, and one that was not."""
 
@@ -36,16 +47,9 @@ class GrayCluster(Cluster):
             self.nodes.append(replica)
         self.replicas = self.nodes[member_count:]
         self.uri = "nexadb://" + ",".join(node.advertised for node in self.members)
-        library = directory / "graybox.so"
-        source = Path(__file__).with_name("graybox.c")
-        subprocess.run([str(pagecache.COMPILER), "-shared", "-fPIC", "-Wall", "-Werror", "-o", library, source], check=True)
         self.knobs: dict[str, memoryview] = {}
         for node in self.nodes:
-            control = directory / f"{node.name}.graybox"
-            control.write_bytes(bytes(16))
-            with open(control, "r+b") as file:
-                self.knobs[node.name] = memoryview(mmap.mmap(file.fileno(), 16)).cast("q")
-            node.env = {"LD_PRELOAD": str(library), "GRAYBOX": str(control)}
+            node.env, self.knobs[node.name] = gray_box(directory, node.name)
 
     def delay_syncs(self, node: ClusterNode, seconds: float) -> None:
         self.knobs[node.name][0] = int(seconds * 1000)

@@ -24,6 +24,8 @@ MORE_FLAGS = shlex.split(os.environ.get("NEXA_NODE_FLAGS", ""))
 # Whatever proxy the environment names is not for loopback.
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 STARTS_WITHIN = float(os.environ.get("NEXA_E2E_START_SECONDS", "30"))
+# The logs that `take_stalls` has yet to read, each with its position and its process.
+UNREAD_LOGS: dict[Path, tuple[int, subprocess.Popen]] = {}
 
 
 class StartFailed(Exception):
@@ -100,6 +102,7 @@ class Node:
         with open(self.output_path, "ab") as log:
             self.process = subprocess.Popen([*limits, *self.command()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=environment(self.env))
+        UNREAD_LOGS[self.output_path] = (UNREAD_LOGS.get(self.output_path, (self.log_start,))[0], self.process)
 
     @property
     def pid(self) -> int:
@@ -206,6 +209,27 @@ class Node:
                 return fresh.ask(wire.PING, {}).type == wire.PONG
         except (OSError, wire.Closed):
             return False
+
+
+def metric(node: Node, name: str) -> float:
+    """The value of a metric without labels."""
+    return float(re.findall(rf"^{name} (\S+)$", node.http("/metrics")[1], re.MULTILINE)[0])
+
+
+def take_stalls(cpu_milliseconds: int) -> list[str]:
+    """The lines, logged by any node since the last call, about event loop turns that used more CPU time."""
+    stalls = []
+    for path, (position, process) in list(UNREAD_LOGS.items()):
+        del UNREAD_LOGS[path]
+        if not path.is_file():
+            continue
+        with open(path, "rb") as log:
+            log.seek(position)
+            found = re.finditer(rb"^.*cpu_milliseconds\W+(\d+).*$", log.read(), re.MULTILINE)
+            stalls += [f"{path.name}: {line[0].decode()}" for line in found if int(line[1]) > cpu_milliseconds]
+            if process.returncode is None:
+                UNREAD_LOGS[path] = (log.tell(), process)
+    return stalls
 
 
 def tool(*arguments: str, timeout: float = 60, env: dict | None = None) -> subprocess.CompletedProcess:

@@ -6,6 +6,7 @@
  *                      the log does without them
  *   PAGECACHE_ERRNO    with this number; EIO where it is not given
  *   PAGECACHE_SEED     which pages of a failed sync reach the disk all the same
+ *   PAGECACHE_SLOW     "all": every sync of the log takes 1 ms; "failure": the one that fails takes 10 ms
  *   PAGECACHE_LAZY     writing what is there already leaves a page as it is, for tests of the test: as if the process had only synced again
  *
  * A written page is DIRTY. A sync makes it CLEAN, and a failed one LOST: reads show it, no sync writes it, and it is gone when the cache is.
@@ -158,6 +159,9 @@ int fdatasync(int fd) {
     pthread_mutex_lock(&lock);
     int fails = file->is_log && has_dirty_pages(file, last) && ++sync_count == fail_at;
     pthread_mutex_unlock(&lock);
+    const char *slow = getenv("PAGECACHE_SLOW");
+    if (slow && file->is_log && strcmp(slow, "all") == 0) usleep(1000);
+    if (slow && fails && strcmp(slow, "failure") == 0) usleep(10000);
     int reaches = fails ? (chance(50) ? 0 : 50) : 100;
     for (off_t i = 0; i <= last; i++) {
         if ((file->pages[i] & STATE) != DIRTY) continue;

@@ -3,7 +3,6 @@
 
 import NexaDocumentModel
 import NexaDocuments
-import NexaSystem
 import NexaTransactions
 import NexaWire
 
@@ -110,7 +109,7 @@ extension Executor {
         else { return }
         let names: CollectionNames = fields.requestedNames(session)
         let key: Bytes? = call.type == .update || call.type == .delete ? try? fields.requiredKey("") : nil
-        let claim = claims.first(at: MonotonicClock.nanoseconds()) { target in
+        let claim = claims.first { target in
             target.collection.database == names.database
                 && (fields.has(.operations) || target.collection.collection == names.collection)
                 && (key.flatMap { target.key?.bytes.elementsEqual($0) } ?? true)

@@ -39,19 +39,25 @@ extension Executor {
         // COMMIT confirms a leadership by read index, but a follower's snapshot may be stale.
         if options.requiresLeader, node.replication != nil, leadership == nil { throw replicationState.notLeader }
         let visible: LSN = try readPosition(&call)
-        let (id, manager): (UInt64, TransactionManager) = (node.running.takeID(), node.transactions)
-        let now: UInt64 = MonotonicClock.nanoseconds()
-        if !options.isReadOnly, let nanoseconds = options.retry.claimNanoseconds {
-            let targets: [RetryToken.Target] = options.retry.targets.filter {
-                mayWrite(session, in: .database($0.collection.database))
+        let manager: TransactionManager = node.transactions
+        let (id, now): (UInt64, UInt64) = (call.wait.claimOwner ?? node.running.takeID(), MonotonicClock.nanoseconds())
+        let deadline: UInt64 = try fields.deadline(limit: manager.timeout, from: now) ?? .max
+        let targets: [RetryToken.Target] = options.retry.targets.filter {
+            !options.isReadOnly && mayWrite(session, in: .database($0.collection.database))
+        }
+        if !targets.isEmpty, call.wait.claimOwner == nil {
+            let request: Claims.Request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
+            if claims.mustWait(request, claimsIfFree: options.retry.isStarving) {
+                call.pendingWait = RequestWait(event: .claim(request), deadline: deadline)
+                throw .wouldBlock
             }
-            claims.claim(targets, for: id, until: now + nanoseconds, now: now)
         }
         do throws(DocumentError) {
             let transaction: Transaction = try makeTransaction(atLeast: visible, isReadOnly: options.isReadOnly)
             let open: OpenTransaction = try OpenTransaction(
                 transaction, id: id, leadership: leadership, retry: options.retry,
-                deadline: try fields.deadline(limit: manager.timeout, from: now) ?? .max, manager, node.store.memory
+                claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
+                node.store.memory
             ) { [running = node.running] in running.remove(id) }
             let operation: RunningOperation = RunningOperation(
                 id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
@@ -150,7 +156,8 @@ extension Executor {
 
     private func claimed(_ writes: [FinalWrite], notBy open: OpenTransaction) -> TransactionConflict? {
         var key: DocumentKey = ""
-        let claim = claims.first(notOf: open.id, at: MonotonicClock.nanoseconds()) { target in
+        let claim = claims.first(notOf: open.id) { target in
+            if open.claimed.contains(where: target.overlaps) { return false }
             let write: FinalWrite? = writes.first {
                 CollectionName($0.collection) == target.collection && target.key?.bytes.elementsEqual($0.key) ?? true
             }

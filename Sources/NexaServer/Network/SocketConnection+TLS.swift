@@ -1,0 +1,134 @@
+/// TLS on a `SocketConnection`: records are decrypted into the loop's buffer and encrypted on their
+/// way out. The handshake takes milliseconds of CPU time, so its steps run in a pool, and the
+/// socket is not read meanwhile.
+///
+/// Invariants: no plaintext passes before the handshake is complete. `unsent` holds at most one
+/// part of the responses, and nothing more is encrypted until the socket has taken it.
+
+import CSupport
+import Glibc
+import Logging
+import NIOCore
+import NexaCommands
+import NexaResources
+import NexaTLS
+import NexaWire
+
+extension SocketConnection {
+    private static let partByteCountMax: Int = 64 << 10
+    /// Bounds the memory of a queued step of the handshake.
+    private static let stepByteCountMax: Int = 4 << 10
+
+    /// Whether a step of the handshake is in the pool, so that the client waits for the node.
+    var isHandshakeQueued: Bool { awaitsHandshake && interests & NEXA_POLL_READABLE == 0 }
+
+    /// Called when a socket on a TLS port is readable, unless its client was admitted without TLS.
+    func receiveEncrypted() {
+        guard let session: TLSSession = tls else { return beginHandshake() }
+        // The plaintext may include a record that began in an earlier read.
+        let space: UnsafeMutableRawBufferPointer = loop.inputSpace
+        let limit: Int = awaitsHandshake ? Self.stepByteCountMax : space.count - TLSSession.recordByteCountMax
+        guard let count: Int = noteRead(recv(descriptor, space.baseAddress, limit, 0)) else { return }
+        let records: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: space[..<count])
+        if awaitsHandshake { return continueHandshake(session, Array(records)) }
+        do { try session.receive(records) } catch { return abort(session) }
+        let plaintext: ByteBuffer = session.takePlaintext()
+        plaintext.withUnsafeReadableBytes { space.copyMemory(from: $0) }
+        if plaintext.readableBytes > 0 { deliver(plaintext.readableBytes) } else if session.hasInputEnded { endInput() }
+    }
+
+    /// Encrypts and sends as much as the socket takes. Returns the number of plaintext bytes used.
+    func sendEncrypted(_ bytes: UnsafeRawBufferPointer, _ session: TLSSession) -> Int {
+        var done: Int = 0
+        while done < bytes.count, unsent.readableBytes == 0, !isClosed {
+            let part: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: bytes[done...].prefix(Self.partByteCountMax))
+            do { try session.encrypt(part) } catch { abort(session) }
+            sendOutput(of: session)
+            done += part.count
+        }
+        return isClosed ? bytes.count : done
+    }
+
+    /// Sends `unsent` and the session's new output, as far as the socket takes them.
+    func sendOutput(of session: TLSSession) {
+        var output: ByteBuffer = session.takeOutput()
+        if unsent.readableBytes == 0 { unsent = output } else { unsent.writeBuffer(&output) }
+        sendUnsent()
+    }
+
+    func sendUnsent() {
+        guard unsent.readableBytes > 0 else { return }
+        var rest: ByteBuffer = exchange(&unsent, with: ByteBuffer())
+        rest.readWithUnsafeReadableBytes(write)
+        if rest.readableBytes > 0 { unsent = rest }
+    }
+
+    /// Sends the session's alert and closes.
+    private func abort(_ session: TLSSession) {
+        tls = nil
+        sendOutput(of: session)
+        close()
+    }
+
+    // MARK: Handshake
+
+    private func beginHandshake() {
+        var first: UInt8 = 0
+        guard let server: ServerTLS = handler.loop.node.tls, recv(descriptor, &first, 1, Int32(MSG_PEEK)) == 1 else {
+            return close()
+        }
+        if first == ServerTLS.handshakeRecord {
+            tls = try? server.makeSession()
+            return tls == nil ? close() : receiveEncrypted()
+        }
+        plaintextLease = server.admitPlaintext()
+        awaitsHandshake = plaintextLease == nil
+        guard awaitsHandshake else { return }
+        // Unread input would turn the close into a reset, which discards the response.
+        _ = recv(descriptor, loop.inputSpace.baseAddress, loop.inputSpace.count, 0)
+        let output: OutputBytes = OutputBytes(capacity: 256)
+        output.writeErrorFrame(WireError(.unsupported, "This node requires TLS on this port: connect with nexadbs://"))
+        noteFailedHandshake("plaintext on the TLS port")
+        _ = write(UnsafeRawBufferPointer(output.bytes))
+        withExtendedLifetime(output, close)
+    }
+
+    private func continueHandshake(_ session: TLSSession, _ records: [UInt8]) {
+        register(interests & ~NEXA_POLL_READABLE)
+        let bound: NIOLoopBound<SocketConnection> = NIOLoopBound(self, eventLoop: loop)
+        let isQueued: Bool? = handler.loop.pools.handshakes?.submit { [loop, weak session] _ in
+            // The connection may have closed while the step was queued.
+            guard let session else { return }
+            let failure: TLSFailure? = records.withUnsafeBytes(session.failure(receiving:))
+            loop.post { bound.value.handshakeStepped(session, failure) }
+        }
+        if isQueued != true { close() }
+    }
+
+    private func handshakeStepped(_ session: TLSSession, _ failure: TLSFailure?) {
+        guard !isClosed else { return }
+        if let failure {
+            if !session.isEstablished { noteFailedHandshake("TLS handshake failed", ["reason": "\(failure)"]) }
+            return abort(session)
+        }
+        sendOutput(of: session)
+        register(interests | NEXA_POLL_READABLE)
+        if session.isEstablished, !isClosed {
+            awaitsHandshake = false
+            handler.loop.metrics.add(to: .handshakes)
+            let plaintext: ByteBuffer = session.takePlaintext()
+            if plaintext.readableBytes > 0 {
+                wantsInput = false
+                handler.loop.metrics.add(plaintext.readableBytes, to: .bytesReceived)
+                plaintext.withUnsafeReadableBytes(handler.receive)
+            }
+        }
+        if tls?.hasInputEnded == true { endInput() }
+    }
+
+    private func noteFailedHandshake(_ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
+        handler.loop.metrics.add(to: .handshakesFailed)
+        let peer: Logger.Metadata = ["address": "\(handler.peer?.ipAddress ?? "unknown")"]
+        handler.loop.node.logger.notice(message, metadata: metadata.merging(peer) { own, _ in own })
+    }
+}

@@ -1,0 +1,134 @@
+"""No connection waits for another one's sync, patterns, pipeline or handshake."""
+import random
+import select
+import socket
+import time
+
+import pytest
+
+from rig import wire
+from rig.certificates import Authority
+from rig.gray import STALL_SECONDS, gray_box
+from rig.node import metric, take_stalls
+from rig.pagecache import needs_compiler
+from rig.waiting import wait_until
+
+COSTLY_PATTERN = "a[ab]{900}c"
+
+
+def ask(link, kind, **fields):
+    response = link.ask(kind, {"collection": "c", **fields})
+    assert response.type == wire.SUCCESS, response
+    return response.value
+
+
+def has_response(link):
+    return bool(select.select([link.socket], [], [], 0)[0])
+
+
+@needs_compiler
+def test_a_sync_that_stalls_on_the_event_loop_blocks_no_reader(make_node, tmp_path):
+    env, knobs = gray_box(tmp_path, "node")
+    node = make_node("node", "--threads", "1", "--http-port", "0", env=env).start()
+    with node.wire() as writer, node.wire() as reader:
+        ask(writer, wire.CREATE, data={"_id": "a", "n": 0})
+        count = 0
+
+        def increment():
+            nonlocal count
+            writer.send(wire.UPDATE, {"collection": "c", "key": "a", "updates": {"$inc": {"n": 1}}})
+            count += 1
+
+        def syncs_inline():
+            before = metric(node, "nexadb_inline_syncs_total")
+            for _ in range(50):
+                increment()
+                assert writer.recv().type == wire.SUCCESS
+            return metric(node, "nexadb_inline_syncs_total") == before + 50
+
+        # Twice, so that each of the loop's threads takes over once.
+        for _ in range(2):
+            if not any(syncs_inline() for _ in range(100)):
+                pytest.skip("this disk is too slow for syncs on an event loop")
+            knobs[0] = STALL_SECONDS * 1000
+            received = metric(node, "nexadb_bytes_received_total")
+            increment()
+            wait_until(lambda: metric(node, "nexadb_bytes_received_total") > received)  # noqa: B023
+            assert ask(reader, wire.READ, key="a")["n"] == count - 1
+            assert not has_response(writer)
+            knobs[0] = 0
+            assert writer.recv().type == wire.SUCCESS
+            assert ask(reader, wire.READ, key="a")["n"] == count
+    assert metric(node, "nexadb_inline_sync_takeovers_total") > 0
+    assert node.stop() == 0
+
+
+@needs_compiler
+def test_a_slow_disk_is_synced_by_the_log_thread(make_node, tmp_path):
+    env, knobs = gray_box(tmp_path, "node")
+    node = make_node("node", env=env).start()
+    knobs[0] = 5
+    with node.wire() as link:
+        for number in range(40):
+            ask(link, wire.CREATE, data={"n": number})
+    assert metric(node, "nexadb_inline_syncs_total") <= 3
+
+
+@pytest.mark.parametrize("schema", [{"pattern": COSTLY_PATTERN}, {"patternProperties": {COSTLY_PATTERN: {}}, "required": ["x"]}])
+def test_a_costly_validator_leaves_the_event_loop_and_times_out(node, name, schema):
+    text = "".join(random.Random(1).choices("ab", k=15_000))
+    with node.wire() as writer, node.wire() as other:
+        ask(writer, wire.CREATE_COLLECTION, collection=name,
+            validator={"$jsonSchema": {"properties": {"a": {"allOf": [{"not": {"allOf": [schema]}}] * 100}}}})
+        value = text if "pattern" in schema else {text: 1, "x": 1}
+        if "pattern" not in schema:
+            ask(writer, wire.ALTER_COLLECTION, collection=name, validator={"$jsonSchema": {"properties": {"a": {"allOf": [schema] * 100}}}})
+        writer.send(wire.CREATE, {"collection": name, "data": {"a": value}, "timeout_ms": 100})
+        assert other.ask(wire.PING, {}).type == wire.PONG
+        assert writer.recv().code == "TIMEOUT"
+        if "pattern" in schema:
+            refused = writer.ask(wire.CREATE, {"collection": name, "data": {"a": "a" * (3 << 20)}})
+            assert refused.code == "TOO_LARGE" and "validator" in refused.value["error"]
+
+
+def test_a_pipeline_of_costly_requests_yields_and_keeps_its_order(node, name):
+    """The bound on a loop's CPU time (conftest.py) fails this test if the pipeline runs in one turn."""
+    with node.wire(timeout=60) as link:
+        ask(link, wire.CREATE, collection=name, data={"_id": "a", "n": 0, "list": list(range(10_000))})
+        update = {"collection": name, "key": "a", "updates": {"$inc": {"n": 1}, "$pull": {"list": -1}}, "return": "id"}
+        link.raw(wire.request(wire.UPDATE, update) * 700 + wire.request(wire.READ, {"collection": name, "key": "a"}))
+        link.socket.shutdown(socket.SHUT_WR)
+        assert [link.recv().type for _ in range(700)] == [wire.SUCCESS] * 700
+        assert link.recv().value["n"] == 700
+
+
+def test_a_stall_is_counted_and_logged_with_its_cpu_time(make_node):
+    node = make_node("node").start()
+    with node.wire(timeout=60) as link:
+        ask(link, wire.CREATE, data={"_id": "a", "list": list(range(10_000))})
+        update = wire.request(wire.UPDATE, {"collection": "c", "key": "a", "updates": {"$pull": {"list": -1}}, "return": "id"})
+
+        def stall():
+            link.raw(update * 300)
+            link.recv()
+            node.freeze()
+            time.sleep(0.12)  # the fault, not a wait
+            node.thaw()
+            assert all(link.recv().type == wire.SUCCESS for _ in range(299))
+            return metric(node, "nexadb_event_loop_stalls_total") > 0
+
+        wait_until(stall)
+    assert any("event loop stalled" in line for line in take_stalls(-1))
+
+
+def test_tls_clients_are_served_by_the_epoll_loops(make_node, tmp_path):
+    authority = Authority(tmp_path)
+    certificate, key = authority.sign("node")
+    node = make_node("node", "--tls-cert", str(certificate), "--tls-key", str(key)).start()
+    big = "x" * (6 << 20)
+    with node.wire(tls=authority.context(), receive_buffer=4096) as slow, node.wire(tls=authority.context()) as other:
+        ask(other, wire.CREATE, data={"_id": "big", "text": big})
+        slow.raw(wire.request(wire.READ, {"collection": "c", "key": "big"}) * 2 + wire.request(wire.DISCONNECT, {}))
+        assert other.ask(wire.PING, {}).type == wire.PONG
+        assert [slow.recv().value["text"] == big for _ in range(2)] == [True, True]
+    assert metric(node, "nexadb_tls_handshakes_total") == 2
