@@ -78,6 +78,12 @@ static void add_leaves(nexa_skiplist *list, item *added, uint32_t count) {
     }
 }
 
+static bool is_leaf_of(const nexa_skiplist *list, uint32_t offset, const target *target) {
+    if (!begins_below(list, leaf_at(list, offset), target)) return false;
+    const uint32_t next = next_leaf(leaf_at(list, offset), 0);
+    return next == NIL || !begins_below(list, leaf_at(list, next), target);
+}
+
 /* Both the entries and the leaves are in order, so one walk over the two lists finds where each entry goes, without reading the
  * leaves: each is prefetched some entries before it is changed. `added` has room for `count` items. */
 static void link_sorted(nexa_skiplist *list, item *items, item *added, uint32_t count) {
@@ -91,9 +97,11 @@ static void link_sorted(nexa_skiplist *list, item *items, item *added, uint32_t 
             while (at < last && at[1].prefix < items[i].prefix) at++;
             items[i].leaf = at->leaf;
             if (at + 1 < last && at[2].prefix == items[i].prefix) {
-                /* Several leaves begin with this prefix: it does not tell which one. */
+                /* Several leaves begin with this prefix: it does not tell which one. Ascending
+                 * keys, such as generated ids, mostly go to the leaf of the one before. */
                 target target = target_of(list, items[i].offset);
-                items[i].leaf = nexa_skiplist_find_leaf(list, &target);
+                bool follows = i > 0 && items[i - 1].prefix == items[i].prefix && is_leaf_of(list, items[i - 1].leaf, &target);
+                items[i].leaf = follows ? items[i - 1].leaf : nexa_skiplist_find_leaf(list, &target);
             }
             fetch_leaf(list, items[i].leaf);
         }

@@ -234,3 +234,11 @@ def test_nodes_of_a_cluster_speak_tls(cluster, authority, identity):
         assert verified.returncode == 0, verified.stdout + verified.stderr
     finally:
         ClusterNode.wire = plain_wire
+
+
+def test_an_alert_just_before_a_reset_is_logged(make_node, identity, tmp_path):
+    node, context = make_node("node", *options(identity)).start(), Authority(tmp_path, "other").context()
+    for _ in range(100):
+        with pytest.raises(ssl.SSLCertVerificationError):
+            handshake(node.port, context)
+    wait_until(lambda: node.output().count("TLS handshake failed") == 100, within=20)

@@ -96,9 +96,11 @@ extension SocketConnection {
     private func continueHandshake(_ session: TLSSession, _ records: [UInt8]) {
         register(interests & ~NEXA_POLL_READABLE)
         let bound: NIOLoopBound<SocketConnection> = NIOLoopBound(self, eventLoop: loop)
+        // The costly first step is skipped if the connection closes while it is queued. Later ones
+        // run anyway, because they may bring the client's alert.
+        let kept: TLSSession? = hasReplied ? session : nil
         let isQueued: Bool? = handler.loop.pools.handshakes?.submit { [loop, weak session] _ in
-            // The connection may have closed while the step was queued.
-            guard let session else { return }
+            guard let session = kept ?? session else { return }
             let failure: TLSFailure? = records.withUnsafeBytes(session.failure(receiving:))
             loop.post { bound.value.handshakeStepped(session, failure) }
         }
@@ -106,12 +108,12 @@ extension SocketConnection {
     }
 
     private func handshakeStepped(_ session: TLSSession, _ failure: TLSFailure?) {
+        if let failure, !session.isEstablished { noteFailedHandshake("TLS handshake failed", ["reason": "\(failure)"]) }
         guard !isClosed else { return }
-        if let failure {
-            if !session.isEstablished { noteFailedHandshake("TLS handshake failed", ["reason": "\(failure)"]) }
-            return abort(session)
-        }
-        sendOutput(of: session)
+        guard failure == nil else { return abort(session) }
+        unsent.writeImmutableBuffer(session.takeOutput())
+        if hasUnsent { hasReplied = true }
+        sendUnsent()
         register(interests | NEXA_POLL_READABLE)
         if session.isEstablished, !isClosed {
             awaitsHandshake = false

@@ -33,6 +33,8 @@ final class SocketConnection: PolledDescriptor {
     var tls: TLSSession?
     /// Nothing can be sent to the client yet.
     var awaitsHandshake: Bool
+    /// The node has sent its part of the handshake.
+    var hasReplied: Bool = false
     /// Records that the socket has not taken yet.
     var unsent: ByteBuffer = ByteBuffer()
     var plaintextLease: ServerTLS.PlaintextLease?
@@ -56,7 +58,11 @@ final class SocketConnection: PolledDescriptor {
 
     func becameReady(_ ready: UInt32) {
         // The client is gone: nothing can be sent any more.
-        if ready & NEXA_POLL_FAILED != 0 { return close() }
+        if ready & NEXA_POLL_FAILED != 0 {
+            // An alert that says why may precede the reset.
+            if awaitsHandshake, hasReplied, !isHandshakeQueued { receiveEncrypted() }
+            return close()
+        }
         if ready & NEXA_POLL_WRITABLE != 0 {
             register(interests & ~NEXA_POLL_WRITABLE)
             sendUnsent()
