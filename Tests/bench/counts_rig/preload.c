@@ -54,6 +54,8 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 
 static pthread_mutex_t baton = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local __attribute__((tls_model("initial-exec"))) bool has_baton;
+/* Its destructor releases the baton of a thread that exits. */
+static pthread_key_t exit_key;
 
 /* callgrind.py subtracts the cost of this function. The time limit ends a deadlock with a thread
  * that blocks in a way that this file does not see. */
@@ -65,6 +67,12 @@ __attribute__((noinline)) void counts_hold_baton(bool holds) {
     system_call(SYS_clock_gettime, CLOCK_REALTIME, (long)&end, 0, 0, 0, 0);
     end.tv_sec += 5;
     has_baton = pthread_mutex_timedlock(&baton, &end) == 0;
+    pthread_setspecific(exit_key, &baton);
+}
+
+static void drop_baton(void *unused) {
+    (void)unused;
+    counts_hold_baton(false);
 }
 
 int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, const struct timespec *end) {
@@ -159,6 +167,7 @@ static void *serve_commands(void *argument) {
 __attribute__((constructor)) static void start(void) {
     /* Valgrind's launcher loads this library too. */
     if (!RUNNING_ON_VALGRIND) return;
+    pthread_key_create(&exit_key, drop_baton);
     if (getenv("COUNTS_STOPPED")) stop_clocks();
     /* The thread inherits the mask, and so takes none of the node's signals. */
     sigset_t all, before;
