@@ -73,6 +73,7 @@ package final class Scrubber: Sendable {
     }
 
     private func run() {
+        NexaThread.lowerPriority(to: .maintenance)
         var next = byteRate > 0 ? MonotonicClock.nanoseconds() : .max
         while sleep(until: next) {
             let start = MonotonicClock.nanoseconds()

@@ -52,7 +52,9 @@ package final class RequestPools: Sendable {
     package init(_ node: NodeContext, threadCount: Int) {
         // 16 with 256 MiB, 64 from 1 GiB on.
         let spareCount: Int = min(max(node.configuration.memory.value >> 24, 16), 64)
-        func makePool(_ name: String, spareCount: Int, isBulk: Bool = false) -> WorkPool<Executor> {
+        func makePool(
+            _ name: String, spareCount: Int, isBulk: Bool = false, isThrottled: @escaping @Sendable () -> Bool = { false }
+        ) -> WorkPool<Executor> {
             let started: Counter = Counter()
             return WorkPool(name: name, threadCount: threadCount, spareCount: spareCount, capacity: 65_536) {
                 if isBulk { NexaThread.lowerPriority(to: .bulk) }
@@ -61,11 +63,15 @@ package final class RequestPools: Sendable {
                 return Executor(node: node, mayBlock: true)
             } rest: {
                 $0.releaseViews()
+            } isThrottled: {
+                isThrottled()
             }
         }
         work = makePool("nexa-io", spareCount: spareCount, isBulk: true)
         handshakes = node.tls.map { _ in WorkPool(name: "nexa-tls", threadCount: threadCount, capacity: 16_384) {} }
-        largeWrites = makePool("nexa-batch", spareCount: 0, isBulk: true)
+        // Admission control: a point write waits for the batch ahead of it in the WAL, and a low
+        // priority only makes that batch slower. So batches leave cores free, also for their flush.
+        largeWrites = makePool("nexa-batch", spareCount: 0, isBulk: true) { node.engine.hasPointWriters }
         pointReads = makePool("nexa-read", spareCount: 4 * spareCount)
         pointWrites = makePool("nexa-write", spareCount: spareCount)
     }

@@ -63,6 +63,7 @@ package final class WorkPool<Worker>: Sendable {
     private let spareCount: Int
     private let makeWorker: @Sendable () -> Worker
     private let rest: @Sendable (Worker) -> Void
+    private let isThrottled: @Sendable () -> Bool
     private let largeBlocks: LargeBlockGate
     private let busy = Atomic<Int>(0)
     private let queued = Atomic<Int>(0)
@@ -73,9 +74,12 @@ package final class WorkPool<Worker>: Sendable {
     ///   - makeWorker: called once on each thread, before its first job.
     ///   - rest: called on a thread idle for `restNanoseconds`, to release what its worker holds.
     ///     A thread that never rests calls it between two jobs, once a second.
+    ///   - isThrottled: while it returns true, jobs start on half of the threads only. Called under
+    ///     the pool's lock.
     package init(
         name: String = "nexa-pool", threadCount: Int, spareCount: Int = 0, capacity: Int,
-        makeWorker: @escaping @Sendable () -> Worker, rest: @escaping @Sendable (Worker) -> Void = { _ in }
+        makeWorker: @escaping @Sendable () -> Worker, rest: @escaping @Sendable (Worker) -> Void = { _ in },
+        isThrottled: @escaping @Sendable () -> Bool = { false }
     ) {
         precondition(threadCount > 0 && capacity > 0)
         self.name = name
@@ -84,6 +88,7 @@ package final class WorkPool<Worker>: Sendable {
         self.spareCount = spareCount
         self.makeWorker = makeWorker
         self.rest = rest
+        self.isThrottled = isThrottled
         largeBlocks = LargeBlockGate(capacity: threadCount)
         lock.withLock {
             runningCount = threadCount
@@ -139,10 +144,12 @@ package final class WorkPool<Worker>: Sendable {
         for thread: NexaThread in all { thread.join() }
     }
 
+    private var runningCountMax: Int { isThrottled() ? max(1, threadCount / 2) : threadCount }
+
     /// Under the lock: finds a thread for a queued job if there is a place for one. The caller
     /// wakes the result; a new thread needs no wake-up.
     private func recruit() -> Member? {
-        guard queue.count > wakingCount, runningCount < threadCount, !isStopping else { return nil }
+        guard queue.count > wakingCount, runningCount < runningCountMax, !isStopping else { return nil }
         let member: Member? = idle.popLast()
         if member == nil {
             guard threads.count < threadCount + spareCount, let thread = NexaThread.startIfPossible(name: name, { self.run() })
@@ -193,12 +200,18 @@ package final class WorkPool<Worker>: Sendable {
     private func next(
         for member: Member, after last: (share: ClientShare?, nanoseconds: UInt64)?
     ) -> (job: Job, share: ClientShare?)? {
+        var recruited: Member?
         lock.lock()
-        defer { lock.unlock() }
+        defer {
+            lock.unlock()
+            recruited?.wake()
+        }
         if last == nil { wakingCount -= 1 }
         if let last, let share = last.share { queue.charge(share, nanoseconds: last.nanoseconds) }
-        if runningCount <= threadCount, let next = queue.take(now: MonotonicClock.nanoseconds()) {
+        if runningCount <= runningCountMax, let next = queue.take(now: MonotonicClock.nanoseconds()) {
             queued.store(queue.count, ordering: .relaxed)
+            // A throttle may have ended.
+            recruited = recruit()
             return next
         }
         runningCount -= 1

@@ -172,7 +172,7 @@ final class CommitPipeline: Sendable {
         state.pointee.delay.noteAssigned(lsn, at: MonotonicClock.nanoseconds())
         if isLarge {
             noteLargeRecord(lsn)
-        } else if durability == .disk {
+        } else if durability == .disk, batch.byteCount < LogSpeed.largeByteCount {
             state.pointee.hasPointWrite = true
         }
         state.pointee.activeRangeDeletes += batch.rangeDeleteCount

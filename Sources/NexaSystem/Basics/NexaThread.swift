@@ -51,7 +51,7 @@ package final class NexaThread: @unchecked Sendable {
     package enum Priority: Int32 {
         /// A quarter: scans, large batches and index builds.
         case bulk = 5
-        /// A tenth: compactions.
+        /// A tenth: compactions and scrubbing.
         case maintenance = 10
     }
 

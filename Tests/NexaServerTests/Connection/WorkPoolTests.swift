@@ -18,6 +18,31 @@ import Testing
         #expect(workers.load(ordering: .relaxed) == 3)
     }
 
+    @Test func aThrottledPoolStartsJobsOnHalfOfItsThreads() {
+        let isThrottled = Atomic<Bool>(true)
+        let gate = NexaLock()
+        let started = Atomic<Int>(0)
+        let pool = WorkPool<Void>(
+            threadCount: 4, capacity: 100, makeWorker: {}, isThrottled: { isThrottled.load(ordering: .relaxed) })
+        let job: WorkPool<Void>.Job = { _ in
+            if isThrottled.load(ordering: .relaxed) { #expect(pool.busyCount <= 2) }
+            started.add(1, ordering: .relaxed)
+            gate.withLock {}
+        }
+        for _ in 0..<100 { #expect(pool.submit(job)) }
+        while started.load(ordering: .relaxed) < 100 || pool.busyCount > 0 {}
+        gate.lock()
+        for _ in 0..<2 { #expect(pool.submit(job)) }
+        while started.load(ordering: .relaxed) < 102 {}
+        #expect(pool.submit(job))
+        #expect(pool.queuedCount == 1)
+        isThrottled.store(false, ordering: .relaxed)
+        #expect(pool.submit(job))
+        while started.load(ordering: .relaxed) < 104 {}
+        gate.unlock()
+        pool.stop()
+    }
+
     @Test func aFullQueueRefusesInsteadOfGrowing() {
         let pool = WorkPool<Void>(threadCount: 1, capacity: 2) {}
         let gate = NexaLock()
