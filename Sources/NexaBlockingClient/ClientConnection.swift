@@ -45,6 +45,12 @@ package final class ClientConnection {
         package var connectTimeout: Duration?
 
         package init() {}
+
+        /// Opens a socket, with TLS if these options have it.
+        package func connect(to endpoint: Endpoint, timeout: Duration) throws(ClientError) -> BlockingSocket {
+            guard let tls else { return try BlockingSocket.connect(to: endpoint, timeout: timeout) }
+            return try BlockingSocket.connect(to: endpoint, tls: tls, timeout: timeout)
+        }
     }
 
     private let socket: BlockingSocket
@@ -87,12 +93,7 @@ package final class ClientConnection {
     /// Connects and sends CONNECT.
     package static func open(_ endpoint: Endpoint, _ options: Options = Options()) throws(ClientError) -> ClientConnection {
         let connectTimeout: Duration = min(options.timeout, options.connectTimeout ?? options.timeout)
-        let socket =
-            if let tls = options.tls {
-                try BlockingSocket.connect(to: endpoint, tls: tls, timeout: connectTimeout)
-            } else {
-                try BlockingSocket.connect(to: endpoint, timeout: connectTimeout)
-            }
+        let socket: BlockingSocket = try options.connect(to: endpoint, timeout: connectTimeout)
         let connection = ClientConnection(socket: socket, timeout: connectTimeout)
         var hello: [MessagePackValue.Entry] = [
             .init("client", .string(options.clientName)), .init("version", "1"),

@@ -37,6 +37,7 @@ import peers
 import production_report
 import report
 from grid import thousands
+from rig.certificates import Authority
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WIRE_PARTS = [*grid.MIXES, "batch", "scan", "check"]
@@ -61,6 +62,11 @@ class Comparison:
         self.versions: list[str] = []
         self.production = None
         self.cleanup = contextlib.ExitStack()
+        self.identity: peers.Identity | None = None
+        self.tls: list[str] = []
+        if options.tls:
+            authority = Authority(pathlib.Path(self.cleanup.enter_context(tempfile.TemporaryDirectory())))
+            self.identity, self.tls = authority.sign("server"), ["--tls-ca", str(authority.ca)]
         self.programs = {"nexadb": (peers.Nexa, options.nexadb)}
         if not set(options.parts) & set(WIRE_PARTS):
             return
@@ -79,10 +85,10 @@ class Comparison:
             for name in names:
                 if name in self.programs:
                     start, program = self.programs[name]
-                    running.append(start(program, self.data / name))
+                    running.append(start(program, self.data / name, identity=self.identity))
             for server in running:
                 if isinstance(server, peers.Nexa):
-                    subprocess.run([self.options.nexadb, "ping", "--quiet", "--wait", "30", "--port", str(server.port)], check=True)
+                    subprocess.run([self.options.nexadb, "ping", "--quiet", "--wait", "30", "--port", str(server.port), *self.tls], check=True)
             yield running
         finally:
             for server in running:
@@ -100,7 +106,7 @@ class Comparison:
         if self.options.quick:
             limits = ["--duration", "60", "--warm-up", "0", "--requests", str(quick_requests)]
         form = ["--compact"] if self.options.compact and isinstance(peer, peers.Nexa) else []
-        command = [self.options.generator, "bench", *peer.bench_arguments(), *form, "--server-pid", str(peer.pid), "--json", "-",
+        command = [self.options.generator, "bench", *peer.bench_arguments(), *self.tls, *form, "--server-pid", str(peer.pid), "--json", "-",
                    *limits, *arguments]
         outcome = subprocess.run(command, capture_output=True, text=True)
         if outcome.returncode != 0:
@@ -116,7 +122,7 @@ class Comparison:
         program = pathlib.Path(self.options.nexadb).stat()
         return {"node": [program.st_size, program.st_mtime], "seconds": self.options.seconds, "records": self.options.records,
                 "compact": self.options.compact,
-                **{name: getattr(self.options, name) for name in ("baseline", "documents", "memory", "cap")}}
+                **{name: getattr(self.options, name) for name in ("baseline", "documents", "memory", "cap", "tls")}}
 
     def machine(self) -> list[str]:
         """With the versions of Redis and Valkey, also from a run that this one resumes."""
@@ -169,7 +175,8 @@ class Comparison:
             if mix != "create":
                 # Apart from the first cell, so that the flush of what was loaded does not fall into it.
                 for peer in servers:
-                    subprocess.run([self.options.generator, "bench", *peer.bench_arguments(), *space, "--load-only"], check=True, capture_output=True)
+                    subprocess.run([self.options.generator, "bench", *peer.bench_arguments(), *self.tls, *space, "--load-only"],
+                                   check=True, capture_output=True)
             for connections, depth in self.options.cells:
                 for peer in grid.in_turn(servers, piece.run):
                     result = self.measure(servers, peer, piece.part, *space, "-c", str(connections), "-d", str(depth), "--no-load")
@@ -209,7 +216,7 @@ class Comparison:
     def run_check(self) -> None:
         """The same cells by redis-benchmark: does our generator see what Redis's own sees?"""
         program = shutil.which("redis-benchmark")
-        if program is None:
+        if program is None or self.tls:
             return
         with self.servers("redis") as servers:
             redis = servers[0]
@@ -259,6 +266,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--depth", default="1,16", help="requests in flight on each connection")
     parser.add_argument("--compact", action="store_true", help="drive the node in the compact form, as the project's clients do")
+    parser.add_argument("--tls", action="store_true", help="on the wire, every server requires TLS")
     parser.add_argument("--resume", action="store_true", help="keep what .bench/compare.json has and do what is missing")
     parser.add_argument("--stop-after", type=float, metavar="SECONDS", help="begin no further piece after this time (a piece takes some 40 s)")
     parser.add_argument("--engine-keys", type=int, help="keys of the engine part (default: a million)")

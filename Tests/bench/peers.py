@@ -19,6 +19,8 @@ from rig import ports  # noqa: E402
 #: Its MongoDB 8 is a debug build; 7.0 is its latest release build.
 PACKAGES = {"valkey-server": "valkey-server=9.1.0", "mongod": "mongodb=8.3.7", "release-mongod": "mongodb=7.0.34", "fio": "fio=3.41",
             "rocksdb": "rocksdb=11.8.1"}
+#: A certificate and its key, with which a server requires TLS.
+Identity = tuple[pathlib.Path, pathlib.Path]
 
 
 def free_port() -> int:
@@ -171,13 +173,20 @@ class Redis(Peer):
 
     name = "redis"
 
-    def __init__(self, program: str, directory: pathlib.Path):
+    def __init__(self, program: str, directory: pathlib.Path, identity: Identity | None = None):
         self.port = free_port()
+        listening = ["--port", str(self.port)]
+        if identity:
+            listening = ["--port", "0", "--tls-port", str(self.port), "--tls-cert-file", str(identity[0]), "--tls-key-file", str(identity[1]),
+                         "--tls-auth-clients", "no"]
         super().__init__(
-            [program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(directory), "--daemonize", "no",
+            [program, *listening, "--bind", "127.0.0.1", "--dir", str(directory), "--daemonize", "no",
              "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--auto-aof-rewrite-percentage", "0"],
             directory)
-        self.wait_until_ready()
+        if identity:
+            self.wait_for_port()
+        else:
+            self.wait_until_ready()
 
     def wait_until_ready(self, limit: float = 30) -> None:
         """Returns when it answers PING, has ended, or the time is over; the first request then names what is wrong."""
@@ -218,8 +227,11 @@ class Nexa(Peer):
 
     name = "nexadb"
 
-    def __init__(self, program: str, directory: pathlib.Path, *settings: str, launcher: Sequence[str] = ()):
+    def __init__(self, program: str, directory: pathlib.Path, *settings: str, launcher: Sequence[str] = (),
+                 identity: Identity | None = None):
         self.port = free_port()
+        if identity:
+            settings += ("--tls-cert", str(identity[0]), "--tls-key", str(identity[1]))
         super().__init__(
             [*launcher, program, "serve", "--data-dir", str(directory), "--host", "127.0.0.1", "--port", str(self.port),
              "--admin-port", str(free_port()), *settings],

@@ -34,7 +34,7 @@ package struct LoadRun {
         let opened = try target.open(endpoint, count: plan.connections, timeout: .seconds(10))
         let text = RecordText(documentByteCount: plan.documentByteCount)
         switch target {
-        case .redis(let replicas):
+        case .redis(_, let replicas):
             return try drive(RespDialect(batchCount: Int(plan.batchCount), replicas: replicas, text: text), opened.descriptors)
         case .nexa(_, var requests, _):
             requests.handle = opened.handle

@@ -6,7 +6,7 @@ import NexaWire
 package enum LoadTarget: Sendable {
     case nexa(ClientConnection.Options, NexaRequestOptions, isCompact: Bool)
     /// A write counts as answered only after `replicas` replicas have it.
-    case redis(replicas: Int)
+    case redis(ClientConnection.Options, replicas: Int)
 
     /// Returns `count` connected, logged in and non-blocking descriptors, and the collection's handle, which is the same on all
     /// of them.
@@ -16,8 +16,8 @@ package enum LoadTarget: Sendable {
         var handle: UInt64?
         for _ in 0..<count {
             switch self {
-            case .redis:
-                descriptors.append(try BlockingSocket.connect(to: endpoint, timeout: timeout).releaseDescriptor())
+            case .redis(let options, _):
+                descriptors.append(try options.connect(to: endpoint, timeout: timeout).releaseDescriptor())
             case .nexa(var options, let requests, let isCompact):
                 if isCompact { options.features.append("compact") }
                 let connection = try ClientConnection.open(endpoint, options)

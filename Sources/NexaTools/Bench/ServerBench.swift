@@ -145,7 +145,10 @@ struct ServerBench: ParsableCommand {
 
     private func loadTarget() throws -> LoadTarget {
         switch target {
-        case .redis: return .redis(replicas: (writeConcern ?? 1) - 1)
+        case .redis:
+            // NEXADB_TLS describes a node, so only flags turn TLS on here.
+            let options = node.logIn.hasTLSFlag ? try node.clientOptions(name: "nexadb-bench") : ClientConnection.Options()
+            return .redis(options, replicas: (writeConcern ?? 1) - 1)
         case .nexa:
             var requests = NexaRequestOptions()
             requests.database = database

@@ -26,7 +26,7 @@ struct LogInOptions: ParsableArguments {
     var tlsInsecure = false
 
     func apply(to options: inout ClientConnection.Options) throws {
-        options.tls = try Self.tls(isWanted: tls || tlsCa != nil || tlsInsecure, authority: tlsCa, isInsecure: tlsInsecure)
+        options.tls = try Self.tls(isWanted: hasTLSFlag, authority: tlsCa, isInsecure: tlsInsecure)
         options.username = user ?? NodeOptions.environment("NEXADB_USER")
         options.password = try passwordFile.map(Self.firstLine) ?? NodeOptions.environment("NEXADB_PASSWORD")
         options.credentialsHint = "pass --user and --password-file, or set NEXADB_USER and NEXADB_PASSWORD"
@@ -54,6 +54,8 @@ struct LogInOptions: ParsableArguments {
             throw ValidationError(error.description)
         }
     }
+
+    var hasTLSFlag: Bool { tls || tlsCa != nil || tlsInsecure }
 
     static func firstLine(of path: String) throws -> String {
         do throws(ConfigurationError) {
