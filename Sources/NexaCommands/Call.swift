@@ -17,6 +17,9 @@ struct Call {
     var wait = WaitState()
     /// What the response must wait for besides the local WAL. Set by the command.
     var concern: PendingConcern?
-    /// Set by a command that throws `wouldBlock` to wait for an event instead of a thread.
-    var pendingWait: RequestWait?
+    /// Set by a command that throws `wouldBlock` to wait for an event instead of a thread. Not a
+    /// `RequestWait`, whose reference would cost every request a call to destroy it.
+    var pendingWait: (event: RequestWait.Event, deadline: UInt64)?
+
+    var requestWait: RequestWait? { pendingWait.map { RequestWait(event: $0.event, deadline: $0.deadline) } }
 }

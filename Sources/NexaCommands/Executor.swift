@@ -120,7 +120,7 @@ package final class Executor {
             }
             let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
             if error.isWouldBlock {
-                return call.pendingWait.map { .wait($0) } ?? .offload
+                return call.requestWait.map { .wait($0) } ?? .offload
             }
             return fail(error, call, session, output, &concern)
         }

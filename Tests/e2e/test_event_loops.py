@@ -1,7 +1,11 @@
 """No connection waits for another one's sync, patterns, pipeline or handshake."""
+import contextlib
+import os
 import random
 import select
+import signal
 import socket
+import struct
 import time
 
 import pytest
@@ -12,6 +16,7 @@ from rig.gray import STALL_SECONDS, gray_box
 from rig.node import metric, take_stalls
 from rig.pagecache import needs_compiler
 from rig.waiting import wait_until
+from test_host_environment import without_system_call
 
 COSTLY_PATTERN = "a[ab]{900}c"
 
@@ -132,3 +137,51 @@ def test_tls_clients_are_served_by_the_epoll_loops(make_node, tmp_path):
         assert other.ask(wire.PING, {}).type == wire.PONG
         assert [slow.recv().value["text"] == big for _ in range(2)] == [True, True]
     assert metric(node, "nexadb_tls_handshakes_total") == 2
+
+
+@pytest.mark.parametrize("case", ["plaintext", "tls", "io_uring_setup", "io_uring_enter", "threads"])
+def test_sockets_that_are_ready_together_get_every_response_in_order(make_node, tmp_path, case):
+    """The node is frozen while requests arrive, so that one turn reads them all."""
+    authority = Authority(tmp_path)
+    certificate, key = authority.sign("node")
+    flags = {"tls": ["--tls-cert", str(certificate), "--tls-key", str(key)], "threads": ["--disk-reads", "threads"]}.get(case, [])
+    node = make_node("node", "--threads", "1", *flags, wrapper=without_system_call(case) if "uring" in case else None).start()
+    tls = authority.context() if case == "tls" else None
+    text = "x" * 3_500
+    with contextlib.ExitStack() as stack:
+        probe, *links = (stack.enter_context(node.wire(tls=tls, receive_buffer=4096)) for _ in range(41))
+
+        def at_once(links, request):
+            os.kill(node.pid, signal.SIGSTOP)
+            for number, link in enumerate(links):
+                link.raw(request(number))
+            node.thaw()
+
+        # More sockets than a batch has, with more input than their share of the buffer, and one reset.
+        links[7].socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        at_once(links, lambda n: wire.request(wire.CREATE, {"collection": "c", "data": {"_id": str(n), "text": text}, "return": "id"}))
+        links.pop(7).close()
+        assert [link.recv().type for link in links] == [wire.SUCCESS] * 39
+        at_once(links, lambda n: wire.request(wire.CREATE, {"collection": "c", "data": {"_id": f"big{n}", "text": f"{n:5}" * 8_000}}))
+        assert [link.recv().value["text"] for link in links] == [f"{n:5}" * 8_000 for n in range(39)]
+
+        # Clients that reset their connections while a write and a request behind it are pending.
+        update = wire.request(wire.UPDATE, {"collection": "c", "key": "0", "updates": {"$inc": {"n": 1}}})
+        for _ in range(20):
+            leaving = [node.wire(tls=tls) for _ in range(8)]
+            at_once(leaving, lambda _: update + wire.request(wire.PING, {}) * 2_000)
+            for link in leaving:
+                link.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                link.close()
+
+        # Clients that read nothing until their sockets are full, and then disconnect.
+        slow, count, sent = links[:5], 1_500, metric(node, "nexadb_bytes_sent_total")
+        for turn in range(count):
+            at_once(slow, lambda n: wire.request(wire.READ, {"collection": "c", "key": str((n + turn) % 7)}))  # noqa: B023
+            assert probe.ask(wire.PING, {}).type == wire.PONG
+        at_once(slow, lambda _: wire.request(wire.DISCONNECT, {}))
+        assert metric(node, "nexadb_bytes_sent_total") - sent < len(slow) * count * len(text)
+        for n, link in enumerate(slow):
+            assert [link.recv().value["_id"] for _ in range(count)] == [str((n + turn) % 7) for turn in range(count)]
+    assert (metric(node, "nexadb_socket_batches_total") > 0) == ("disk_reads=io_uring" in node.output())
+    assert node.stop() == 0

@@ -115,7 +115,7 @@ struct ReadConcernCheck {
         guard node.replication != nil else { return }
         switch call.wait.index {
         case 0:
-            call.pendingWait = RequestWait(event: .readIndex, deadline: try waitDeadline(call))
+            call.pendingWait = (event: .readIndex, deadline: try waitDeadline(call))
             throw .wouldBlock
         case .max:
             node.replication?.counters.recordStaleRead(.leader)
@@ -136,7 +136,7 @@ struct ReadConcernCheck {
         if call.wait.deadline == 0, try waitMilliseconds() == 0 { return }
         let deadline = try waitDeadline(call)
         guard MonotonicClock.nanoseconds() < deadline else { return }
-        call.pendingWait = RequestWait(event: .visible(lsn), deadline: deadline)
+        call.pendingWait = (event: .visible(lsn), deadline: deadline)
         throw .wouldBlock
     }
 

@@ -14,13 +14,14 @@ package struct RequestWait: Equatable, Sendable {
         case gate(changes: UInt64)
         /// A write: the time is over.
         case time
-        /// A BEGIN: its turn on what it has conflicted on.
-        case claim(Claims.Request)
+        /// A BEGIN: its turn on what it has conflicted on, which is in `claim`.
+        case claim
     }
 
     package var event: Event
     /// In `MonotonicClock`.
     package var deadline: UInt64
+    package var claim: Claims.Request?
 }
 
 /// The state that a request keeps across its waits.

@@ -25,7 +25,7 @@ struct WriteAdmitter {
             guard try waitAtGate(&call, changes: changes, until: longest) else { throw node.replicationState.refusal }
         case .delay(let nanoseconds):
             node.replication?.counters.throttled(nanoseconds: nanoseconds)
-            call.pendingWait = RequestWait(event: .time, deadline: now &+ nanoseconds)
+            call.pendingWait = (event: .time, deadline: now &+ nanoseconds)
         }
         throw .wouldBlock
     }
@@ -34,7 +34,7 @@ struct WriteAdmitter {
     private func waitAtGate(_ call: inout Call, changes: UInt64, until longest: UInt64) throws(DocumentError) -> Bool {
         let deadline = min(longest, try fields.deadline(of: call, node) ?? .max)
         guard MonotonicClock.nanoseconds() < deadline else { return false }
-        call.pendingWait = RequestWait(event: .gate(changes: changes), deadline: deadline)
+        call.pendingWait = (event: .gate(changes: changes), deadline: deadline)
         return true
     }
 
@@ -56,7 +56,7 @@ struct WriteAdmitter {
             try admitWrite(&call)
             // The gate is open again: the write is executed once more after a millisecond.
             guard !call.wait.isDelayed else { return error }
-            call.pendingWait = RequestWait(event: .time, deadline: MonotonicClock.nanoseconds() &+ 1_000_000)
+            call.pendingWait = (event: .time, deadline: MonotonicClock.nanoseconds() &+ 1_000_000)
             return .wouldBlock
         } catch {
             return error

@@ -36,7 +36,7 @@ package enum LatencyClass: Int, CaseIterable, Sendable {
 /// Single-valued counters and gauges of one loop.
 package enum LoopCell: Int, CaseIterable, Sendable {
     case connectionsAccepted, connectionsRefused, connectionsClosed, connectionsTimedOut, connectionsMoved
-    case bytesReceived, bytesSent, flushes, durabilityWakes, inlineSyncs, syncTakeovers, stalls
+    case bytesReceived, bytesSent, flushes, socketBatches, durabilityWakes, inlineSyncs, syncTakeovers, stalls
     case jobs, streamsOpened, streamsClosed, readPauses
     case subscriptionsOpened, changeEvents, changeBytes
     case handshakes, handshakesFailed
@@ -52,6 +52,7 @@ package enum LoopCell: Int, CaseIterable, Sendable {
         case .bytesSent: "bytes_sent"
         case .flushes: "socket_flushes"
         case .durabilityWakes: "durability_wakes"
+        case .socketBatches: "socket_batches"
         case .inlineSyncs: "inline_syncs"
         case .syncTakeovers: "inline_sync_takeovers"
         case .stalls: "event_loop_stalls"
@@ -78,6 +79,7 @@ package enum LoopCell: Int, CaseIterable, Sendable {
         case .bytesSent: "Bytes written to client sockets."
         case .flushes: "Write calls on client sockets."
         case .durabilityWakes: "Event loop wakeups by the WAL writer."
+        case .socketBatches: "io_uring calls that received from or sent to several sockets."
         case .inlineSyncs: "WAL syncs performed by event loops."
         case .syncTakeovers: "Slow WAL syncs during which a standby thread took over the event loop."
         case .stalls: "Event loop turns of 100 ms or more."

@@ -280,7 +280,7 @@ package final class PoolTask: @unchecked Sendable {
             } catch {
                 output.truncate(to: frameStart)
                 if error.code == .cancelled, work?.respondsToCancellation == true { continue }
-                if error.isWouldBlock, let turn = suspend(call.pendingWait) { return turn }
+                if error.isWouldBlock, let turn = suspend(call.requestWait) { return turn }
                 // Earlier writes of this request, or the state that an error reveals, may not be
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0

@@ -101,7 +101,7 @@ extension ConnectionHandler {
                 home.eventLoop.execute { home.handler.value.unpark(task) }
             }
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
-        case .claim(let request): awaitClaim(request, for: task, until: wait.deadline)
+        case .claim: if let request = wait.claim { awaitClaim(request, for: task, until: wait.deadline) }
         case .time:
             task.wait.isDelayed = true
             let left = Int64(clamping: wait.deadline &- min(wait.deadline, MonotonicClock.nanoseconds()))

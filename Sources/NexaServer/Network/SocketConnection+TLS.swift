@@ -22,28 +22,36 @@ extension SocketConnection {
     /// Whether a step of the handshake is in the pool, so that the client waits for the node.
     var isHandshakeQueued: Bool { awaitsHandshake && interests & NEXA_POLL_READABLE == 0 }
 
-    /// Called when a socket on a TLS port is readable, unless its client was admitted without TLS.
-    func receiveEncrypted() {
-        guard let session: TLSSession = tls else { return beginHandshake() }
-        // The plaintext may include a record that began in an earlier read.
-        let space: UnsafeMutableRawBufferPointer = loop.inputSpace
-        let limit: Int = awaitsHandshake ? Self.stepByteCountMax : space.count - TLSSession.recordByteCountMax
-        guard let count: Int = noteRead(recv(descriptor, space.baseAddress, limit, 0)) else { return }
+    /// How much to read into a buffer that the plaintext replaces. That may include a record which
+    /// began in an earlier read.
+    func recordByteCountMax(in byteCount: Int) -> Int {
+        awaitsHandshake ? Self.stepByteCountMax : byteCount - TLSSession.recordByteCountMax
+    }
+
+    /// Replaces the first `count` bytes of `space` with their plaintext, and returns its length.
+    func decrypt(_ count: Int, in space: UnsafeMutableRawBufferPointer, _ session: TLSSession) -> Int {
         let records: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: space[..<count])
-        if awaitsHandshake { return continueHandshake(session, Array(records)) }
-        do { try session.receive(records) } catch { return abort(session) }
+        guard !awaitsHandshake else {
+            continueHandshake(session, Array(records))
+            return 0
+        }
+        guard session.failure(receiving: records) == nil else {
+            abort(session)
+            return 0
+        }
         let plaintext: ByteBuffer = session.takePlaintext()
         plaintext.withUnsafeReadableBytes { space.copyMemory(from: $0) }
-        if plaintext.readableBytes > 0 { deliver(plaintext.readableBytes) } else if session.hasInputEnded { endInput() }
+        if plaintext.readableBytes == 0, session.hasInputEnded { endInput() }
+        return plaintext.readableBytes
     }
 
     /// Encrypts and sends as much as the socket takes. Returns the number of plaintext bytes used.
-    func sendEncrypted(_ bytes: UnsafeRawBufferPointer, _ session: TLSSession) -> Int {
+    func sendEncrypted(_ bytes: UnsafeRawBufferPointer, _ session: TLSSession, corks: Bool) -> Int {
         var done: Int = 0
         while done < bytes.count, unsent.readableBytes == 0, !isClosed {
             let part: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: bytes[done...].prefix(Self.partByteCountMax))
             do { try session.encrypt(part) } catch { abort(session) }
-            sendOutput(of: session)
+            if corks, !isClosed { cork(session.takeOutput()) } else { sendOutput(of: session) }
             done += part.count
         }
         return isClosed ? bytes.count : done
@@ -56,13 +64,6 @@ extension SocketConnection {
         sendUnsent()
     }
 
-    func sendUnsent() {
-        guard unsent.readableBytes > 0 else { return }
-        var rest: ByteBuffer = exchange(&unsent, with: ByteBuffer())
-        rest.readWithUnsafeReadableBytes(write)
-        if rest.readableBytes > 0 { unsent = rest }
-    }
-
     /// Sends the session's alert and closes.
     private func abort(_ session: TLSSession) {
         tls = nil
@@ -72,14 +73,15 @@ extension SocketConnection {
 
     // MARK: Handshake
 
-    private func beginHandshake() {
+    /// Called when the client's first byte has arrived.
+    func beginHandshake() {
         var first: UInt8 = 0
         guard let server: ServerTLS = handler.loop.node.tls, recv(descriptor, &first, 1, Int32(MSG_PEEK)) == 1 else {
             return close()
         }
         if first == ServerTLS.handshakeRecord {
             tls = try? server.makeSession()
-            return tls == nil ? close() : receiveEncrypted()
+            return tls == nil ? close() : loop.receiveSoon(self)
         }
         plaintextLease = server.admitPlaintext()
         awaitsHandshake = plaintextLease == nil

@@ -1,9 +1,9 @@
 /// A connection over TCP on a `SocketLoop`; `+TLS` adds encryption.
 ///
-/// When the socket is ready, one recv reads into the loop's buffer. Whole requests are served there, together with those of a few
-/// more sockets. One send passes on all answers that may leave, without a copy. The socket stays registered for reading. Only if
-/// it can be read but must not be, because its client receives no answers or its request is away, one system call ends the
-/// registration and another one restores it. Confined to its loop.
+/// A ready socket is read into the loop's buffer, together with others, and whole requests are
+/// served there. One send passes on all responses that may leave. The socket stays registered for
+/// reading, except while it is readable and must not be read, because its client takes no responses
+/// or its request is offloaded. Confined to its loop.
 
 import CSupport
 import Glibc
@@ -35,8 +35,10 @@ final class SocketConnection: PolledDescriptor {
     var awaitsHandshake: Bool
     /// The node has sent its part of the handshake.
     var hasReplied: Bool = false
-    /// Records that the socket has not taken yet.
+    /// TLS records or corked responses that the socket has not taken yet.
     var unsent: ByteBuffer = ByteBuffer()
+    /// `unsent` waits for the loop's `CorkedSends`, and not for the socket.
+    var isCorked: Bool = false
     var plaintextLease: ServerTLS.PlaintextLease?
 
     /// Takes over the descriptor. Nil when it could not be registered; it is closed then.
@@ -60,7 +62,9 @@ final class SocketConnection: PolledDescriptor {
         // The client is gone: nothing can be sent any more.
         if ready & NEXA_POLL_FAILED != 0 {
             // An alert that says why may precede the reset.
-            if awaitsHandshake, hasReplied, !isHandshakeQueued { receiveEncrypted() }
+            if awaitsHandshake, hasReplied, !isHandshakeQueued {
+                received(recv(descriptor, loop.inputSpace.baseAddress, room(in: loop.inputSpace).count, 0), in: loop.inputSpace)
+            }
             return close()
         }
         if ready & NEXA_POLL_WRITABLE != 0 {
@@ -71,7 +75,8 @@ final class SocketConnection: PolledDescriptor {
         guard ready & NEXA_POLL_READABLE != 0, !isClosed else { return }
         guard wantsInput else { return register(interests & ~NEXA_POLL_READABLE) }
         if loop.balancer?.isMoving == true, moveAway() { return }
-        if tls == nil, !awaitsHandshake { receive() } else { receiveEncrypted() }
+        if tls == nil, awaitsHandshake { return beginHandshake() }
+        if tls == nil, handler.isGathering { gather() } else { loop.receiveSoon(self) }
     }
 
     /// Moves to another loop if the balancer says so and nothing of the connection is under way.
@@ -99,33 +104,39 @@ final class SocketConnection: PolledDescriptor {
         self.token = token
     }
 
-    private func receive() {
-        guard handler.isGathering else {
-            let space = loop.inputSpace
-            if let count = noteRead(recv(descriptor, space.baseAddress, space.count, 0)) { deliver(count) }
-            return
-        }
+    /// The part of `space` that a read may fill.
+    func room(in space: UnsafeMutableRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(start: space.baseAddress, count: tls == nil ? space.count : recordByteCountMax(in: space.count))
+    }
+
+    /// Takes the result of recv(2), and has the loop serve what it put into `space`.
+    func received(_ result: Int, in space: UnsafeMutableRawBufferPointer) {
+        guard !isClosed, var count: Int = noteRead(result) else { return }
+        if let tls { count = decrypt(count, in: space, tls) }
+        guard count > 0 else { return }
+        input = UnsafeRawBufferPointer(rebasing: space[..<count])
+        noteInput(byteCount: count)
+    }
+
+    /// Reads the next part of a large frame directly into the handler's buffer.
+    private func gather() {
         guard let count = noteRead(handler.gather { recv(descriptor, $0.baseAddress, $0.count, 0) }) else { return }
-        wantsInput = false
-        handler.loop.metrics.add(count, to: .bytesReceived)
-        loop.received(self, byteCount: 0)
+        noteInput(byteCount: count)
     }
 
     /// Takes the result of recv(2), and returns it if bytes have arrived.
     @inline(__always)
-    func noteRead(_ count: Int) -> Int? {
+    private func noteRead(_ count: Int) -> Int? {
         if count > 0 { return count }
         if count == 0 { endInput() } else if errno != EAGAIN && errno != EINTR { close() }
         return nil
     }
 
-    /// Has the loop serve the first `count` bytes of its `inputSpace`.
     @inline(__always)
-    func deliver(_ count: Int) {
+    private func noteInput(byteCount: Int) {
         wantsInput = false
-        handler.loop.metrics.add(count, to: .bytesReceived)
-        input = UnsafeRawBufferPointer(rebasing: loop.inputSpace[..<count])
-        loop.received(self, byteCount: count)
+        handler.loop.metrics.add(byteCount, to: .bytesReceived)
+        loop.received(self)
     }
 
     func endInput() {
@@ -177,26 +188,61 @@ final class SocketConnection: PolledDescriptor {
 
     /// Sends as much as the socket takes and answers how much that was. `becameWritable` follows if it was not all.
     func send(_ bytes: UnsafeRawBufferPointer) -> Int {
-        if awaitsHandshake { return bytes.count }
-        if let tls { return sendEncrypted(bytes, tls) }
-        return write(bytes)
+        uncork()
+        // The handler learns of a close later, when the descriptor may belong to another client.
+        if awaitsHandshake || isClosed { return bytes.count }
+        if hasUnsent { return 0 }
+        let corks: Bool = loop.sends.accepts(byteCount: bytes.count)
+        if let tls { return sendEncrypted(bytes, tls, corks: corks) }
+        guard corks else { return write(bytes) }
+        cork(loop.sends.copy(of: bytes))
+        return bytes.count
     }
 
-    var hasUnsent: Bool { unsent.readableBytes > 0 }
+    /// Whether `unsent` waits for the socket to become writable.
+    var hasUnsent: Bool { unsent.readableBytes > 0 && !isCorked }
+
+    func cork(_ bytes: consuming ByteBuffer) {
+        precondition(!isClosed)
+        loop.sends.add(self)
+        (unsent, isCorked) = (bytes, true)
+    }
+
+    /// Sends corked bytes ahead of their batch.
+    private func uncork() {
+        if exchange(&isCorked, with: false) { sendUnsent() }
+    }
+
+    /// Takes the result of send(2) for the corked bytes.
+    func sentCorked(_ result: Int) {
+        unsent.moveReaderIndex(forwardBy: noteWrite(result, of: unsent.readableBytes))
+        if hasUnsent { return handler.becameUnwritable() }
+        loop.sends.recycle(exchange(&unsent, with: ByteBuffer()))
+        handler.finishIfDone()
+    }
+
+    func sendUnsent() {
+        guard unsent.readableBytes > 0 else { return }
+        var rest: ByteBuffer = exchange(&unsent, with: ByteBuffer())
+        rest.readWithUnsafeReadableBytes(write)
+        if rest.readableBytes > 0 { unsent = rest }
+    }
 
     /// As `send`, for the bytes on the wire.
     func write(_ bytes: UnsafeRawBufferPointer) -> Int {
         guard !isClosed else { return bytes.count }
-        var count = Glibc.send(descriptor, bytes.baseAddress, bytes.count, Int32(MSG_NOSIGNAL))
-        if count < 0 {
-            guard errno == EAGAIN || errno == EINTR || errno == ENOBUFS else {
-                close()
-                return bytes.count
-            }
-            count = 0
+        return noteWrite(Glibc.send(descriptor, bytes.baseAddress, bytes.count, Int32(MSG_NOSIGNAL)), of: bytes.count)
+    }
+
+    /// Takes the result of send(2), and returns how many bytes were sent or dropped.
+    @inline(__always)
+    private func noteWrite(_ result: Int, of byteCount: Int) -> Int {
+        guard result >= 0 || errno == EAGAIN || errno == EINTR || errno == ENOBUFS else {
+            close()
+            return byteCount
         }
-        if count < bytes.count { register(interests | NEXA_POLL_WRITABLE) }
-        return count
+        if result < byteCount { register(interests | NEXA_POLL_WRITABLE) }
+        return max(result, 0)
     }
 
     var hasReceivedFIN: Bool {
@@ -210,6 +256,7 @@ final class SocketConnection: PolledDescriptor {
     /// Gives the socket and its TLS session to a new owner (`ConnectionHandler.handOver`), and
     /// closes.
     func takeSocket() -> AcceptedSocket? {
+        uncork()
         guard !isClosed, !hasUnsent, let copy = DescriptorCloser.duplicate(descriptor) else { return nil }
         // The copy keeps the socket open, and with it the loop's registration, if that is not taken back before the first one is closed.
         loop.remove(descriptor)
@@ -219,6 +266,7 @@ final class SocketConnection: PolledDescriptor {
 
     /// Closes the socket now. `ConnectionHandler.forget` runs in a later task, because the handler may be what calls this.
     func close() {
+        uncork()
         if let session = tls.take(), !awaitsHandshake, !hasUnsent {
             session.endOutput()
             sendOutput(of: session)

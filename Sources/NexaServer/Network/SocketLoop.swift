@@ -1,16 +1,18 @@
 /// An event loop that serves TCP sockets with epoll.
 ///
-///     wait ─► for each ready socket: one recv ─► requests served where they lie ─► for each of them: one send ─► timers, tasks ─► wait
-///                  ▲                                                                       │
-///                  └────────────────── in a turn that takes long, every millisecond ───────┘
+///     wait ─► receive from the ready sockets ─► serve in place ─► send ─► timers, tasks ─► wait
+///               ▲                                                  │
+///               └────────── in a long turn, every millisecond ─────┘
 ///
-/// It is an `EventLoop` of SwiftNIO without channels, so that what is confined to a loop (`LoopContext`, `ConnectionHandler`) runs on either
-/// kind. A turn costs one epoll_wait, a request without pipelining one recv and one send, and nothing is allocated for it.
+/// It is a SwiftNIO `EventLoop` without channels, so that `LoopContext` and `ConnectionHandler` run
+/// on either kind. A turn costs one epoll_wait, and one recv and one send for each socket or for
+/// each `SocketBatch` of them. It allocates nothing.
 
 import CSupport
 import Glibc
 import HeapModule
 import NIOCore
+import NexaCommands
 import NexaSettings
 import NexaSystem
 import Synchronization
@@ -34,9 +36,12 @@ package final class SocketLoop: @unchecked Sendable {
     private let isAsleep = Atomic<Bool>(false)
 
     // On the thread
-    private let input = UnsafeMutableRawBufferPointer.allocate(
-        byteCount: SocketLoop.readByteCountMax + SocketLoop.gatheredCountMax * SocketLoop.gatheredByteCountMax, alignment: 4096)
-    private var inputByteCount = 0
+    /// Shared out among the sockets of a batch.
+    private let input = UnsafeMutableRawBufferPointer.allocate(byteCount: 8 * SocketLoop.readByteCountMax, alignment: 4096)
+    private let batch: SocketBatch
+    let sends: CorkedSends
+    /// Sockets that the next batch reads.
+    private var readable: [SocketConnection] = []
     private let events = UnsafeMutablePointer<nexa_poll_event>.allocate(capacity: SocketLoop.eventCountMax)
     private var tasks: [() -> Void] = []
     private var timers = Heap<LoopTimer>()
@@ -80,8 +85,10 @@ package final class SocketLoop: @unchecked Sendable {
     var mustBlock: Bool = false
 
     /// Starts the thread. Throws when the system gives no descriptor.
-    init(name: String, _ stalls: StallMonitor) throws(StartError) {
+    init(name: String, _ stalls: StallMonitor, allowsIOUring: Bool) throws(StartError) {
         self.stalls = stalls
+        batch = SocketBatch(allowsIOUring: allowsIOUring)
+        sends = CorkedSends(batch)
         pollDescriptor = nexa_poll_create()
         wakeDescriptor = nexa_poll_create_wake()
         guard pollDescriptor >= 0, wakeDescriptor >= 0, nexa_poll_watch(pollDescriptor, wakeDescriptor, 0, false, false) == 0
@@ -218,24 +225,35 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: Input
 
-    /// Up to `gatheredCountMax` reads of at most this size are served together: the documents that they look up are loaded from
-    /// memory in parallel.
-    private static let gatheredByteCountMax = 2 << 10
-    private static let gatheredCountMax = 16
+    /// So many sockets are read and served together: the documents that they look up are loaded
+    /// from memory in parallel.
+    private static let gatheredCountMax: Int = 16
 
-    /// Where the next read goes.
-    var inputSpace: UnsafeMutableRawBufferPointer {
-        UnsafeMutableRawBufferPointer(rebasing: input[inputByteCount..<inputByteCount + Self.readByteCountMax])
+    /// Room for a read outside a batch.
+    var inputSpace: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: input[..<Self.readByteCountMax]) }
+
+    /// Reads the connection's socket in this turn, and passes the result to its `received`.
+    func receiveSoon(_ connection: SocketConnection) {
+        readable.append(connection)
+        if readable.count == Self.gatheredCountMax { serveInput() }
     }
 
-    /// The connection has read so many bytes into `inputSpace`, or 0 when it has served its requests already.
-    func received(_ connection: SocketConnection, byteCount: Int) {
-        read.append(connection)
-        inputByteCount += byteCount
-        if byteCount > Self.gatheredByteCountMax || read.count - servedCount == Self.gatheredCountMax { serveInput() }
+    /// The connection has input to serve, or has served it already.
+    func received(_ connection: SocketConnection) { read.append(connection) }
+
+    private func receive() {
+        // The descriptor of a closed connection may belong to a new one.
+        readable.removeAll(where: \.isClosed)
+        let share: Int = readable.count <= Self.gatheredCountMax / 2 ? Self.readByteCountMax : Self.readByteCountMax / 2
+        func space(_ place: Int) -> UnsafeMutableRawBufferPointer { .init(rebasing: input[place * share..<(place + 1) * share]) }
+        for place: Int in readable.indices { batch.add(readable[place].descriptor, readable[place].room(in: space(place))) }
+        if batch.run(.receive) { readable[0].handler.loop.metrics.add(to: .socketBatches) }
+        for place: Int in readable.indices { readable[place].received(batch.result(at: place), in: space(place)) }
+        readable.removeAll(keepingCapacity: true)
     }
 
     private func serveInput() {
+        if !readable.isEmpty { receive() }
         let first = servedCount
         servedCount = read.count
         if servedCount - first > 1 {
@@ -246,7 +264,6 @@ package final class SocketLoop: @unchecked Sendable {
             let time = read[index].serveInput()
             if let time, index + 1 < servedCount || eventsLeft > 0 { pauseIfLong(time, after: index) }
         }
-        inputByteCount = 0
     }
 
     /// After some time the turn pauses behind the connection at `index`, whose requests were served at `time`: answers leave and the log thread
@@ -271,7 +288,7 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     private func finishPart(upTo count: Int) {
-        for index in finishedCount..<count { read[index].finishTurn() }
+        sends.batching(count - finishedCount) { for index in finishedCount..<count { read[index].finishTurn() } }
         finishedCount = count
         partStart = 0
     }

@@ -8,8 +8,10 @@ final class SocketLoops: @unchecked Sendable {
     private(set) var loops: [SocketLoop] = []
     var contexts: [NIOLoopBound<LoopContext>] = []
 
-    func start(count: Int, _ stalls: StallMonitor) throws(StartError) {
-        for index in 0..<count { loops.append(try SocketLoop(name: "nexa-net-\(index)", stalls)) }
+    func start(count: Int, _ stalls: StallMonitor, allowsIOUring: Bool) throws(StartError) {
+        for index in 0..<count {
+            loops.append(try SocketLoop(name: "nexa-net-\(index)", stalls, allowsIOUring: allowsIOUring))
+        }
     }
 
     /// Accepts clients on the first loop. `contexts` has to be complete.

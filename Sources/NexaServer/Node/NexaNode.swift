@@ -92,7 +92,7 @@ package final class NexaNode: Sendable {
         do {
             let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
             if !configuration.isRestart { try await memberCheck?.refuseLockout() }
-            try sockets.start(count: loopCount, stalls)
+            try sockets.start(count: loopCount, stalls, allowsIOUring: configuration.diskReads == .auto)
             var ports: [LoopPort] = []
             func makeContexts(_ eventLoops: [any EventLoop]) async throws -> [NIOLoopBound<LoopContext>] {
                 var contexts: [NIOLoopBound<LoopContext>] = []

@@ -37,7 +37,8 @@ package enum HTTPPort: Equatable, Sendable {
 /// What serves plain TCP connections: the node's own loop, or SwiftNIO's, which serves TLS and HTTP anyway.
 package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 
-/// How batches of blocks are read: by io_uring where it is available, or always by threads.
+/// How batches of blocks are read: by io_uring where it is available, or always by threads. The
+/// latter also keeps sockets off io_uring.
 package enum DiskReadsKind: String, CaseIterable, Sendable { case auto, threads }
 
 /// Whether a port with a certificate also serves clients that do not use TLS.

@@ -75,7 +75,7 @@ extension Executor {
         guard try now < fields.deadline(of: call, node) ?? .max else {
             throw DocumentError(.timeout, "The rename of the collection has not become visible in time")
         }
-        call.pendingWait = RequestWait(event: .time, deadline: now + 1_000_000)
+        call.pendingWait = (event: .time, deadline: now + 1_000_000)
         throw .wouldBlock
     }
 }

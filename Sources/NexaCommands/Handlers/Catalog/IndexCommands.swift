@@ -156,7 +156,7 @@ extension Executor {
     }
 
     private func wait(for index: UInt32, _ awaited: AwaitedIndex, _ call: inout Call) throws(DocumentError) {
-        call.pendingWait = RequestWait(event: .indexBuilt(index), deadline: awaited.deadline)
+        call.pendingWait = (event: .indexBuilt(index), deadline: awaited.deadline)
         throw .wouldBlock
     }
 

@@ -115,7 +115,7 @@ extension Executor {
                 && (key.flatMap { target.key?.bytes.elementsEqual($0) } ?? true)
         }
         guard let claim else { return }
-        call.pendingWait = RequestWait(event: .time, deadline: claim.end)
+        call.pendingWait = (event: .time, deadline: claim.end)
         throw .wouldBlock
     }
 }

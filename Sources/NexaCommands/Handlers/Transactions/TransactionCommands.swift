@@ -48,8 +48,8 @@ extension Executor {
         if !targets.isEmpty, call.wait.claimOwner == nil {
             let request: Claims.Request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
             if claims.mustWait(request, claimsIfFree: options.retry.isStarving) {
-                call.pendingWait = RequestWait(event: .claim(request), deadline: deadline)
-                throw .wouldBlock
+                call.concern = nil
+                return .wait(RequestWait(event: .claim, deadline: deadline, claim: request))
             }
         }
         do throws(DocumentError) {
