@@ -223,7 +223,7 @@ package final class Executor {
     /// On an event loop, sends a write to the work pool when the engine would make it wait.
     @inline(__always)
     func checkPressure() throws(DocumentError) {
-        if !mayBlock && engine.delaysWrites { throw .wouldBlock }
+        if !mayBlock, engine.pressure > Self.pressureMax, engine.delaysWrites { throw .wouldBlock }
     }
 
     private func pong(_ call: Call, _ output: OutputBytes) {

@@ -265,18 +265,17 @@ final class LoopContext {
         swap(&released, &waiting)
         // Under load several groups are in flight, and most connections wait for a later one.
         let acknowledged = node.logHasFailed ? .max : node.engine.acknowledgedLSN
-        func release() {
-            for connection in released {
-                guard !connection.isBlocked(at: acknowledged) else {
-                    waiting.append(connection)
-                    continue
-                }
-                // Corked responses must not wait for the requests that this one has buffered.
-                if connection.inbound != nil { socketLoop?.sends.flush() }
-                connection.logMoved()
+        let isCorking: Bool = socketLoop?.sends.open(count: released.count) == true
+        for connection in released {
+            guard !connection.isBlocked(at: acknowledged) else {
+                waiting.append(connection)
+                continue
             }
+            // Corked responses must not wait for the requests that this one has buffered.
+            if isCorking, connection.inbound != nil { socketLoop?.sends.flush() }
+            connection.logMoved()
         }
-        if let socketLoop { socketLoop.sends.batching(released.count, release) } else { release() }
+        if isCorking { socketLoop?.sends.close() }
         released.removeAll(keepingCapacity: true)
         spare = released
         if isIdle { port.endWaiting() }

@@ -6,7 +6,7 @@ import NexaSystem
 /// call. Each stays in its connection's `unsent` until then, so a socket that takes only a part is
 /// treated like any other full socket.
 ///
-/// Invariant: no connection is corked outside `batching`.
+/// Invariant: a connection is corked only between `open` and `close`.
 final class CorkedSends {
     /// For more bytes, the copy costs more than the batch saves.
     private static let byteCountMax: Int = 4 << 10
@@ -19,12 +19,15 @@ final class CorkedSends {
 
     init(_ batch: SocketBatch) { self.batch = batch }
 
-    /// Runs `body`, which may send on `count` connections, and then sends what it has corked.
+    /// Begins to cork, if `count` connections are worth it. Returns true if the caller must `close`.
     @inline(__always)
-    func batching(_ count: Int, _ body: () -> Void) {
-        guard count >= SocketBatch.countMin, !isOpen, batch.usesIOUring else { return body() }
+    func open(count: Int) -> Bool {
+        guard count >= SocketBatch.countMin, !isOpen, batch.usesIOUring else { return false }
         isOpen = true
-        body()
+        return true
+    }
+
+    func close() {
         isOpen = false
         flush()
     }

@@ -62,9 +62,7 @@ final class SocketConnection: PolledDescriptor {
         // The client is gone: nothing can be sent any more.
         if ready & NEXA_POLL_FAILED != 0 {
             // An alert that says why may precede the reset.
-            if awaitsHandshake, hasReplied, !isHandshakeQueued {
-                received(recv(descriptor, loop.inputSpace.baseAddress, room(in: loop.inputSpace).count, 0), in: loop.inputSpace)
-            }
+            if awaitsHandshake, hasReplied, !isHandshakeQueued { receive(in: loop.inputSpace) }
             return close()
         }
         if ready & NEXA_POLL_WRITABLE != 0 {
@@ -105,11 +103,19 @@ final class SocketConnection: PolledDescriptor {
     }
 
     /// The part of `space` that a read may fill.
+    @inline(__always)
     func room(in space: UnsafeMutableRawBufferPointer) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: space.baseAddress, count: tls == nil ? space.count : recordByteCountMax(in: space.count))
     }
 
+    /// Reads the socket outside a batch.
+    @inline(__always)
+    func receive(in space: UnsafeMutableRawBufferPointer) {
+        received(recv(descriptor, space.baseAddress, room(in: space).count, 0), in: space)
+    }
+
     /// Takes the result of recv(2), and has the loop serve what it put into `space`.
+    @inline(__always)
     func received(_ result: Int, in space: UnsafeMutableRawBufferPointer) {
         guard !isClosed, var count: Int = noteRead(result) else { return }
         if let tls { count = decrypt(count, in: space, tls) }
@@ -229,6 +235,7 @@ final class SocketConnection: PolledDescriptor {
     }
 
     /// As `send`, for the bytes on the wire.
+    @inline(__always)
     func write(_ bytes: UnsafeRawBufferPointer) -> Int {
         guard !isClosed else { return bytes.count }
         return noteWrite(Glibc.send(descriptor, bytes.baseAddress, bytes.count, Int32(MSG_NOSIGNAL)), of: bytes.count)

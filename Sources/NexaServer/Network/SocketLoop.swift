@@ -233,7 +233,9 @@ package final class SocketLoop: @unchecked Sendable {
     var inputSpace: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: input[..<Self.readByteCountMax]) }
 
     /// Reads the connection's socket in this turn, and passes the result to its `received`.
+    @inline(__always)
     func receiveSoon(_ connection: SocketConnection) {
+        if eventsLeft == 0, readable.isEmpty { return connection.receive(in: inputSpace) }
         readable.append(connection)
         if readable.count == Self.gatheredCountMax { serveInput() }
     }
@@ -288,7 +290,9 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     private func finishPart(upTo count: Int) {
-        sends.batching(count - finishedCount) { for index in finishedCount..<count { read[index].finishTurn() } }
+        let isCorking: Bool = sends.open(count: count - finishedCount)
+        for index in finishedCount..<count { read[index].finishTurn() }
+        if isCorking { sends.close() }
         finishedCount = count
         partStart = 0
     }
