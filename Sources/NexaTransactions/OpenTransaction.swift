@@ -24,6 +24,7 @@ package final class OpenTransaction: Sendable {
     package let id: UInt64
     /// The leadership under which it began; nil on a follower or a standalone node.
     package let leadership: UInt64?
+    package let isReadOnly: Bool
     /// Has its work memory and deadline.
     package let context: WorkContext
     /// What it has had its turn for. Later claims on these targets do not stop its commit, or else
@@ -45,7 +46,7 @@ package final class OpenTransaction: Sendable {
     ) throws(DocumentError) {
         try manager.admit()
         (self.id, self.leadership, self.retry, self.manager, self.didEnd) = (id, leadership, retry, manager, didEnd)
-        self.claimed = claimed
+        (self.claimed, isReadOnly) = (claimed, transaction.isReadOnly)
         context = WorkContext(accountant, .committed, allowanceByteCount: Self.allowanceByteCount)
         context.deadline = deadline
         memory = MemoryReservation(context, for: "The transaction", code: .transactionTooLarge)

@@ -107,7 +107,7 @@ extension ConnectionHandler {
                 execute(frame, of: rest, on: executor, into: output)
                 offset += frame.byteCount
                 executedCount += 1
-                if executedCount % 32 == 0, offset < bytes.count,
+                if executedCount % 8 == 0, offset < bytes.count,
                     MonotonicClock.nanoseconds() &- arrival > Self.burstNanosecondsMax
                 {
                     hasYielded = true
@@ -184,7 +184,10 @@ extension ConnectionHandler {
             let isHeld = self.hold(
                 from: start, until: hold, commitCount: count, concern: concern, requestID: frame.requestID,
                 arrival: arrival, executor.messages.isWrite(type) ? .write : .read, tag: tag)
-            if !isHeld { (respondedCount, respondedTag) = (respondedCount + 1, tag) }
+            if !isHeld {
+                (respondedCount, respondedTag) = (respondedCount + 1, tag)
+                if let number = executor.transactionNumber, frame.requestID != nil { passHeld(from: start, in: number) }
+            }
             executor.load.count(type, of: tag.collectionID)
             if startedAt != 0 || executor.fields.has(.traceparent) { observe(type, executor, start: startedAt, isHeld: isHeld) }
             if type == .connect { connected() }

@@ -58,6 +58,9 @@ extension ConnectionHandler {
             from: start, until: lsn, commitCount: count, concern: concern, requestID: task.requestID, arrival: task.arrival,
             timing, tag: RequestTag(type: task.type, collectionID: task.meter.collectionID))
         guard isLast else { return }
+        if !isHeld, !task.isStream, task.requestID != nil, let number = task.transactionNumber {
+            passHeld(from: start, in: number)
+        }
         if !isHeld { recordLatency(since: task.arrival) }
         observe(task, isHeld: isHeld)
     }

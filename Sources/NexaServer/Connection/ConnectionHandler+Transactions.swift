@@ -67,6 +67,13 @@ extension ConnectionHandler {
 
     // MARK: Order
 
+    /// Lets the response at `start`, which has a request id and is not held, overtake held ones if
+    /// it belongs to a transaction that may write. Those read undurable writes anyway, and
+    /// transactions that share a connection would otherwise wait for each other's syncs.
+    func passHeld(from start: Int, in number: UInt64) {
+        if session.transactions?[number]?.isReadOnly == false { machine.responses.passHeld(from: start) }
+    }
+
     func waitsForItsTransaction(_ task: PoolTask) -> Bool {
         guard task.transactionNumber != nil || task.mayBeInTransaction else { return false }
         return tasks.prefix { $0 !== task }.contains { earlier in

@@ -94,6 +94,20 @@ package struct ResponseQueue: ~Copyable {
                 end: start + UInt64(bytes.byteCount)))
     }
 
+    /// Moves the last response, which begins at `byteOffset` and has no mark, ahead of the held
+    /// ones. That copies them, so it stays behind more than 64 KiB.
+    package mutating func passHeld(from byteOffset: Int) {
+        guard isHeld, case let first = Int(marks[firstMark].offset - start), bytes.byteCount - first <= 64 << 10 else { return }
+        let moved: [UInt8] = Array(bytes.bytes[byteOffset...]) + bytes.bytes[first..<byteOffset]
+        let shift: UInt64 = UInt64(bytes.byteCount - byteOffset)
+        bytes.truncate(to: first)
+        bytes.append(moved)
+        for index: Int in firstMark..<marks.count {
+            marks[index].offset += shift
+            marks[index].end += shift
+        }
+    }
+
     /// Oldest first.
     var heldRequests: [HeldRequests] { marks[firstMark...].map(\.requests) }
 
