@@ -37,6 +37,7 @@ import peers
 import production_report
 import report
 from grid import thousands
+
 from rig.certificates import Authority
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]

@@ -9,6 +9,7 @@ import struct
 import time
 
 import pytest
+from test_host_environment import without_system_call
 
 from rig import wire
 from rig.certificates import Authority
@@ -16,7 +17,6 @@ from rig.gray import STALL_SECONDS, gray_box
 from rig.node import metric, take_stalls
 from rig.pagecache import needs_compiler
 from rig.waiting import wait_until
-from test_host_environment import without_system_call
 
 COSTLY_PATTERN = "a[ab]{900}c"
 
@@ -25,6 +25,11 @@ def ask(link, kind, **fields):
     response = link.ask(kind, {"collection": "c", **fields})
     assert response.type == wire.SUCCESS, response
     return response.value
+
+
+def reset(link):
+    link.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    link.close()
 
 
 def has_response(link):
@@ -96,6 +101,44 @@ def test_a_costly_validator_leaves_the_event_loop_and_times_out(node, name, sche
             assert refused.code == "TOO_LARGE" and "validator" in refused.value["error"]
 
 
+def test_costly_validators_do_not_occupy_the_threads_of_large_writes(make_node):
+    node = make_node("node", "--workers", "1").start()
+    text = "".join(random.Random(1).choices("ab", k=15_000))
+    with node.wire() as costly, node.wire() as other:
+        ask(costly, wire.CREATE_COLLECTION, collection="v",
+            validator={"$jsonSchema": {"properties": {"a": {"allOf": [{"not": {"pattern": COSTLY_PATTERN}}] * 500}}}})
+        jobs = metric(node, "nexadb_pool_jobs_total")
+        costly.send(wire.BATCH_WRITE, {"collection": "v", "documents": [{"a": text}] * 20})
+        wait_until(lambda: metric(node, "nexadb_pool_jobs_total") > jobs)
+        assert ask(other, wire.BATCH_WRITE, documents=[{"n": 1}] * 5_000)["count"] == 5_000
+        assert not has_response(costly)
+        reset(costly)
+        # A write that starts again is applied once.
+        ask(other, wire.CREATE_COLLECTION, collection="w", validator={"$jsonSchema": {"properties": {"a": {"pattern": "^(x{40})*$"}}}})
+        assert ask(other, wire.BATCH_WRITE, collection="w", documents=[{"a": ""}] * 99 + [{"a": "x" * 400_000}])["count"] == 100
+        assert ask(other, wire.COUNT, collection="w")["count"] == 100
+
+
+@needs_compiler
+def test_a_transaction_does_not_wait_for_the_sync_of_another_on_its_connection(make_node, tmp_path):
+    env, knobs = gray_box(tmp_path, "node")
+    node = make_node("node", env=env).start()
+    with node.wire() as link:
+        link.connect(dialect="plain", features=["transactions", "request_id"])
+        ask(link, wire.CREATE, data={"_id": "a", "n": 0})
+        knobs[0] = STALL_SECONDS * 1000
+        update = {"collection": "c", "key": "a", "updates": {"$inc": {"n": 1}}}
+        requests = [(wire.BEGIN, {"txn": 1}), (wire.UPDATE, {**update, "txn": 1}), (wire.COMMIT, {"txn": 1}),
+                    (wire.READ, {"collection": "c", "key": "a"}), (wire.BEGIN, {"txn": 2, "read_only": True}),
+                    (wire.BEGIN, {"txn": 3}), (wire.READ, {"collection": "c", "key": "a", "txn": 3})]
+        link.raw(b"".join(wire.request(*request, request_id=number) for number, request in enumerate(requests)))
+        early = {response.request_id: response for response in (link.recv() for _ in range(4))}
+        assert set(early) == {0, 1, 5, 6} and early[6].value["n"] == 1
+        assert not has_response(link)
+        knobs[0] = 0
+        assert [(response.request_id, response.type) for response in (link.recv() for _ in range(3))] == [(n, wire.SUCCESS) for n in (2, 3, 4)]
+
+
 def test_a_pipeline_of_costly_requests_yields_and_keeps_its_order(node, name):
     """The bound on a loop's CPU time (conftest.py) fails this test if the pipeline runs in one turn."""
     with node.wire(timeout=60) as link:
@@ -157,10 +200,9 @@ def test_sockets_that_are_ready_together_get_every_response_in_order(make_node, 
                 link.raw(request(number))
             node.thaw()
 
-        # More sockets than a batch has, with more input than their share of the buffer, and one reset.
-        links[7].socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        # More sockets than a batch has, one reset, and more input than a share of the buffer.
         at_once(links, lambda n: wire.request(wire.CREATE, {"collection": "c", "data": {"_id": str(n), "text": text}, "return": "id"}))
-        links.pop(7).close()
+        reset(links.pop(7))
         assert [link.recv().type for link in links] == [wire.SUCCESS] * 39
         at_once(links, lambda n: wire.request(wire.CREATE, {"collection": "c", "data": {"_id": f"big{n}", "text": f"{n:5}" * 8_000}}))
         assert [link.recv().value["text"] for link in links] == [f"{n:5}" * 8_000 for n in range(39)]
@@ -171,8 +213,7 @@ def test_sockets_that_are_ready_together_get_every_response_in_order(make_node, 
             leaving = [node.wire(tls=tls) for _ in range(8)]
             at_once(leaving, lambda _: update + wire.request(wire.PING, {}) * 2_000)
             for link in leaving:
-                link.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-                link.close()
+                reset(link)
 
         # Clients that read nothing until their sockets are full, and then disconnect.
         slow, count, sent = links[:5], 1_500, metric(node, "nexadb_bytes_sent_total")

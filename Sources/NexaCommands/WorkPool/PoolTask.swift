@@ -30,7 +30,7 @@ package final class PoolTask: @unchecked Sendable {
         case waiting(RequestWait)
         /// It waits for the grant that its `context` wants.
         case waitingForMemory
-        /// A point request needs work memory: it is executed again in another lane.
+        /// A point request needs work memory, or a large write is costly: it is executed again in another lane.
         case outgrown
         /// The rest of the stream is in a temporary file now.
         case spooled
@@ -171,8 +171,8 @@ package final class PoolTask: @unchecked Sendable {
     package let payloadByteCount: Int
 
     /// After `Turn.outgrown`.
-    package func leavePointLane() {
-        lane = lane == .pointWrite ? .largeWrite : .work
+    package func leaveLane() {
+        lane = lane == .pointRead ? .work : context.isCostly ? .costlyWrite : .largeWrite
         context.mode = .restartable
     }
 
@@ -214,6 +214,8 @@ package final class PoolTask: @unchecked Sendable {
     package func turn(_ executor: Executor, othersWait: () -> Bool) -> Turn {
         let (start, diskStart): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), DiskWait.nanoseconds)
         executor.errorCode = nil
+        // Long work may have made progress, and cannot start again.
+        context.defersCostlyPatterns = lane == .largeWrite && work == nil && type != .importToon
         let own = executor.worker.context
         executor.worker.context = context
         defer { executor.worker.context = own }
@@ -231,8 +233,8 @@ package final class PoolTask: @unchecked Sendable {
         if turn != .chunk || othersWait() { releasePins(executor) }
         switch turn {
         case .chunk, .spooled: context.deadline = .max
-        case .finished: context.finish()
-        case .again, .waiting, .waitingForMemory, .outgrown: break
+        case .finished, .outgrown: context.finish()
+        case .again, .waiting, .waitingForMemory: break
         }
         return turn
     }
@@ -345,7 +347,7 @@ package final class PoolTask: @unchecked Sendable {
     /// Returns what a request that threw `wouldBlock` waits for, or nil.
     private func suspend(_ wait: RequestWait?) -> Turn? {
         if let wait { return .waiting(wait) }
-        if context.mode == .inline { return .outgrown }
+        if context.mode == .inline || (context.isCostly && lane == .largeWrite) { return .outgrown }
         guard context.mustWait else { return nil }
         // A read restarts, so that it pins nothing while it waits. A change by filter keeps its
         // progress.
@@ -382,7 +384,7 @@ package final class PoolTask: @unchecked Sendable {
         switch outcome {
         case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
         case .work(let work):
-            self.work = work
+            (self.work, context.defersCostlyPatterns) = (work, false)
             transaction = executor.statementTransaction.take()
             return nil
         case .wait(let wait): return .waiting(wait)

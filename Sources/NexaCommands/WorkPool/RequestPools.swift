@@ -15,6 +15,8 @@ package final class RequestPools: Sendable {
         case pointRead
         case pointWrite
         case largeWrite
+        /// A large write whose validator or update has costly patterns.
+        case costlyWrite
         case work
 
         package var isPoint: Bool { self == .pointRead || self == .pointWrite }
@@ -46,6 +48,7 @@ package final class RequestPools: Sendable {
     /// For the steps of TLS handshakes; nil without TLS.
     package let handshakes: WorkPool<Void>?
     private let largeWrites: WorkPool<Executor>
+    private let costlyWrites: WorkPool<Executor>
     private let pointReads: WorkPool<Executor>
     private let pointWrites: WorkPool<Executor>
 
@@ -72,6 +75,7 @@ package final class RequestPools: Sendable {
         // Admission control: a point write waits for the batch ahead of it in the WAL, and a low
         // priority only makes that batch slower. So batches leave cores free, also for their flush.
         largeWrites = makePool("nexa-batch", spareCount: 0, isBulk: true) { node.engine.hasPointWriters }
+        costlyWrites = makePool("nexa-pattern", spareCount: 0, isBulk: true) { node.engine.hasPointWriters }
         pointReads = makePool("nexa-read", spareCount: 4 * spareCount)
         pointWrites = makePool("nexa-write", spareCount: spareCount)
     }
@@ -81,12 +85,13 @@ package final class RequestPools: Sendable {
         case .pointRead: pointReads
         case .pointWrite: pointWrites
         case .largeWrite: largeWrites
+        case .costlyWrite: costlyWrites
         case .work: work
         }
     }
 
     package func stop() {
-        for pool in [pointReads, pointWrites, largeWrites, work] { pool.stop() }
+        for pool in [pointReads, pointWrites, largeWrites, costlyWrites, work] { pool.stop() }
         handshakes?.stop()
     }
 }

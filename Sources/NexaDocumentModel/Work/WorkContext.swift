@@ -28,6 +28,10 @@ package final class WorkContext: @unchecked Sendable {
 
     package let accountant: MemoryAccountant
     package var mode: Mode
+    /// A write whose patterns turn out costly throws `wouldBlock` and sets `isCostly`, so that it
+    /// can start again on another thread.
+    package var defersCostlyPatterns: Bool = false
+    package internal(set) var isCostly: Bool = false
     /// Nil: its scans use one thread.
     package var parallelism: Parallelism?
     /// Makes the evaluator for the `$expr` of a filter; nil: such a request moves to the work pool.

@@ -1,3 +1,4 @@
+import NexaSystem
 import NexaWire
 
 /// The memory and time of one write, shared by all parts of a worker that build it.
@@ -21,6 +22,9 @@ package final class WriteBudget {
     private static let checkUnitCount: Int = 2048
     /// Checks after which a point write moves to the work pool.
     private static let inlineCheckCountMax: Int = 16
+    /// Pattern instructions times bytes that take `costlyNanoseconds` at worst.
+    private static let costlyPatternWork: Int = 1 << 23
+    private static let costlyNanoseconds: UInt64 = 300_000_000
 
     /// Nil: only the size of the record is limited.
     package var context: WorkContext?
@@ -36,6 +40,9 @@ package final class WriteBudget {
     private var reservation: MemoryReservation?
     private var credit: Int = WriteBudget.checkUnitCount
     private var checkCount: Int = 0
+    private var patternWork: Int = 0
+    /// Set when `patternWork` exceeds `costlyPatternWork`.
+    private var costlyAt: UInt64 = 0
 
     package init(recordByteCountMax: Int = .max) { self.recordByteCountMax = recordByteCountMax }
 
@@ -52,7 +59,7 @@ package final class WriteBudget {
         parts = .init(repeating: 0)
         total = 0
         credit = Self.checkUnitCount
-        checkCount = 0
+        (checkCount, patternWork) = (0, 0)
         hasDeadline = true
         hasFailed = false
     }
@@ -133,8 +140,20 @@ package final class WriteBudget {
 
     /// Counts a search of `byteCount` bytes with patterns of `size` instructions, at its worst
     /// case. Call it before the search, which cannot be interrupted.
-    @inline(__always)
-    package func spend(patternSize size: Int, byteCount: Int) throws(DocumentError) { try spend((size * byteCount) >> 3) }
+    package func spend(patternSize size: Int, byteCount: Int) throws(DocumentError) {
+        let work: Int = size * byteCount
+        patternWork += work
+        if patternWork > Self.costlyPatternWork, let context, context.defersCostlyPatterns {
+            // Most searches are far from their worst case, so many small ones are judged by time.
+            let now: UInt64 = MonotonicClock.nanoseconds()
+            if patternWork - work <= Self.costlyPatternWork { costlyAt = now + Self.costlyNanoseconds }
+            if work > Self.costlyPatternWork || now > costlyAt {
+                (context.isCostly, hasFailed) = (true, true)
+                throw .wouldBlock
+            }
+        }
+        try spend(work >> 3)
+    }
 
     @inline(never)
     private func check() throws(DocumentError) {

@@ -219,8 +219,8 @@ extension ConnectionHandler {
             park(task, wait)
         case .waitingForMemory: awaitMemory(task)
         case .outgrown:
-            task.leavePointLane()
-            register(task)
+            if task.lane.isPoint { register(task) }
+            task.leaveLane()
             submit(task)
         case .spooled:
             task.spools = false

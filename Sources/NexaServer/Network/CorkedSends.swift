@@ -19,7 +19,7 @@ final class CorkedSends {
 
     init(_ batch: SocketBatch) { self.batch = batch }
 
-    /// Begins to cork, if `count` connections are worth it. Returns true if the caller must `close`.
+    /// Begins to cork if `count` connections are enough. Returns whether the caller must `close`.
     @inline(__always)
     func open(count: Int) -> Bool {
         guard count >= SocketBatch.countMin, !isOpen, batch.usesIOUring else { return false }

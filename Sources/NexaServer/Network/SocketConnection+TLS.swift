@@ -89,7 +89,8 @@ extension SocketConnection {
         // Unread input would turn the close into a reset, which discards the response.
         _ = recv(descriptor, loop.inputSpace.baseAddress, loop.inputSpace.count, 0)
         let output: OutputBytes = OutputBytes(capacity: 256)
-        output.writeErrorFrame(WireError(.unsupported, "This node requires TLS on this port: connect with nexadbs://"))
+        output.writeErrorFrame(
+            WireError(.unsupported, "This node requires TLS on this port: connect with nexadbs://, or pass --tls to a tool"))
         noteFailedHandshake("plaintext on the TLS port")
         _ = write(UnsafeRawBufferPointer(output.bytes))
         withExtendedLifetime(output, close)
