@@ -30,7 +30,8 @@ package final class PoolTask: @unchecked Sendable {
         case waiting(RequestWait)
         /// It waits for the grant that its `context` wants.
         case waitingForMemory
-        /// A point request needs work memory, or a large write is costly: it is executed again in another lane.
+        /// A point request needs work memory, or a large write is costly: it is executed again in
+        /// another lane.
         case outgrown
         /// The rest of the stream is in a temporary file now.
         case spooled
