@@ -3,6 +3,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 import NexaWorkspace
+import Synchronization
 
 /// A transaction as the document layer sees it (docs/internals/transactions.md). While it is a
 /// worker's `transaction`, the ordinary write path buffers documents and their secondary index
@@ -21,8 +22,10 @@ package final class Transaction: @unchecked Sendable {
     private var used: [ObjectIdentifier: Collection] = [:]
     /// One of `used`. Most statements name the same collection as the one before.
     private var lastUsed: ObjectIdentifier?
-    private var missingNames: Set<CollectionName> = []
-    private var droppedName: CollectionName?
+    private var missingNames: Set<CollectionName> = [] { didSet { hasNames.store(true, ordering: .releasing) } }
+    private var droppedName: CollectionName? { didSet { hasNames.store(true, ordering: .releasing) } }
+    /// Whether either is set, so that the checks of every statement need no lock.
+    private let hasNames: Atomic<Bool> = Atomic(false)
     /// Indexes that were not ready at the snapshot, and so have no entries in the workspace.
     private(set) var skippedIndexIDs: Set<UInt32> = []
     /// The `UpsertLatches` of its upserts that have inserted.
@@ -46,12 +49,14 @@ package final class Transaction: @unchecked Sendable {
     package var isReadOnly: Bool { workspace.reads == nil }
     /// Collections that it has read as empty because they did not exist.
     var missing: Set<CollectionName> { lock.withLock { missingNames } }
-    package var readByteCount: Int { (workspace.reads?.byteCount ?? 0) + 320 * lock.withLock { missingNames.count } }
+    package var readByteCount: Int {
+        (workspace.reads?.byteCount ?? 0) + (hasNames.load(ordering: .acquiring) ? 320 * lock.withLock { missingNames.count } : 0)
+    }
 
     /// A collection that it has used and cannot read as of its snapshot: the name means another
     /// one now, or queries see other documents.
     package var invalidated: CollectionName? {
-        guard isCatalogChanged else { return lock.withLock { droppedName } }
+        guard isCatalogChanged else { return hasNames.load(ordering: .acquiring) ? lock.withLock { droppedName } : nil }
         return lock.withLock {
             droppedName ?? used.values.first { $0.versions.semantics > catalogVersion }.map(CollectionName.init)
         }

@@ -3,6 +3,7 @@
 package enum PercentCoding {
     /// The decoded text; nil when a `%` is not followed by two hexadecimal digits or the bytes are not UTF-8.
     package static func decode(_ encoded: Substring.UTF8View, plusIsSpace: Bool = false) -> String? {
+        guard encoded.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }) else { return String(encoded) }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(encoded.count)
         var index = encoded.startIndex
@@ -21,7 +22,9 @@ package enum PercentCoding {
     }
 
     /// `text` as one segment of a path.
-    package static func encode(_ text: String) -> String { encode(text.utf8, keeping: isUnreserved) }
+    package static func encode(_ text: String) -> String {
+        text.utf8.allSatisfy(isUnreserved) ? text : encode(text.utf8, keeping: isUnreserved)
+    }
 
     /// Encodes only the characters that are not allowed in a URL, such as quotes, brackets and non-ASCII letters, which some
     /// clients send unencoded. Existing escapes are kept.

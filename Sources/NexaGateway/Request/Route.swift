@@ -71,8 +71,8 @@ package enum Route: Equatable, Sendable {
     /// `method` decides whether a name like `query` is an action or the key of a document.
     package init(path: String, method: HTTPRequest.Method) throws(Failure) {
         var segments: [String] = []
-        for part in path.dropFirst().split(separator: "/", omittingEmptySubsequences: false) {
-            guard let text = PercentCoding.decode(part.utf8) else { throw .badEncoding }
+        for part in path.utf8.dropFirst().split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false) {
+            guard let text = PercentCoding.decode(part) else { throw .badEncoding }
             segments.append(text)
         }
         if segments.count > 1, segments.last == "", Self.methodsWithSlash.contains(method) { segments.removeLast() }

@@ -55,6 +55,7 @@ package enum MediaType {
 
     /// The type without its parameters, in lower case.
     package static func essence(_ field: String) -> String {
+        if field == json { return json }
         var essence = field.prefix { $0 != ";" }
         while essence.last == " " || essence.last == "\t" { essence.removeLast() }
         while essence.first == " " || essence.first == "\t" { essence.removeFirst() }

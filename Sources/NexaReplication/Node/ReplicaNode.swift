@@ -79,6 +79,8 @@ package struct ReplicaNode: Sendable {
     var now: Microseconds
     var marks: LagMarks
     var state = RoleState.follower
+    /// Of `state`, which a `switch` would copy.
+    package internal(set) var role = NodeRole.follower
     var following = FollowerState()
     var election = ElectionTimer()
     var pendingVote: PendingVote?
@@ -243,7 +245,7 @@ package struct ReplicaNode: Sendable {
         closeDownstreams(stop, into: &effects)
         effects.append(.gate(.closed(leader: nil, address: nil, epoch: vote.epoch)))
         // A shutdown is not logged as a failure.
-        if stop.code == .shutdown { state = .failed } else { become(.failed, into: &effects) }
+        if stop.code == .shutdown { (state, role) = (.failed, .failed) } else { become(.failed, into: &effects) }
     }
 
     /// A failed node only rejects requests.

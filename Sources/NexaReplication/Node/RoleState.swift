@@ -32,11 +32,9 @@ enum RoleState: Sendable {
     case modifyingLeader
     case fenced
     case failed
-}
 
-extension ReplicaNode {
-    package var role: NodeRole {
-        switch state {
+    var role: NodeRole {
+        switch self {
         case .follower: .follower
         case .preCandidate, .candidate: .candidate
         case .leader, .modifyingLeader: .leader
@@ -44,10 +42,12 @@ extension ReplicaNode {
         case .failed: .failed
         }
     }
+}
 
+extension ReplicaNode {
     mutating func become(_ next: RoleState, into effects: inout [NodeEffect]) {
         let previous = role
-        state = next
+        (state, role) = (next, next.role)
         if role != previous { effects.append(.note(.roleChanged(role, epoch: vote.epoch))) }
     }
 

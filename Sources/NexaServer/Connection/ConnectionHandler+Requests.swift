@@ -156,9 +156,9 @@ extension ConnectionHandler {
             if type.place == .connection { return respond(frame.requestID, with: Self.tooLarge(type)) }
             return offload(type, frame, frame.payload, wantsToken: wantsToken, inflatedByteCount: count, isValidated: false)
         }
-        let payload: UnsafeRawBufferPointer
+        var payload: UnsafeRawBufferPointer = frame.payload
         do throws(WireError) {
-            payload = try executor.inflater.payload(of: frame)
+            if frame.inflatedByteCount != nil { payload = try executor.inflater.payload(of: frame) }
         } catch {
             respond(frame.requestID, with: DocumentError(error))
             drain()

@@ -33,6 +33,8 @@ package final class SocketLoop: @unchecked Sendable {
     // From other threads
     private let lock = NexaLock()
     private var posted: [() -> Void] = []
+    /// Whether `posted` has tasks, so that a turn without any takes no lock.
+    private let hasPosted = Atomic<Bool>(false)
     private let isAsleep = Atomic<Bool>(false)
 
     // On the thread
@@ -125,7 +127,8 @@ package final class SocketLoop: @unchecked Sendable {
             }
             serveInput()
             finishPart(upTo: read.count)
-            read.removeAll(keepingCapacity: true)
+            // `removeAll` costs 120 instructions more.
+            while read.popLast() != nil {}
             servedCount = 0
             finishedCount = 0
             runTimers()
@@ -185,7 +188,7 @@ package final class SocketLoop: @unchecked Sendable {
         if !tasks.isEmpty || mustBlock { return 0 }
         // `post` reads this flag after it has added its task: either the task is seen here, or `post` wakes the loop.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
-        guard lock.withLock({ posted.isEmpty }) else { return 0 }
+        if hasPosted.load(ordering: .sequentiallyConsistent) { return 0 }
         guard let next = timers.min else { return -1 }
         return max(0, (next.deadline - .now()).nanoseconds)
     }
@@ -193,8 +196,9 @@ package final class SocketLoop: @unchecked Sendable {
     private func runTasks() {
         var due: [() -> Void] = []
         for _ in 0..<Self.passCountMax {
-            lock.withLock {
-                if !posted.isEmpty {
+            if hasPosted.load(ordering: .relaxed) {
+                lock.withLock {
+                    hasPosted.store(false, ordering: .relaxed)
                     tasks.append(contentsOf: posted)
                     posted.removeAll(keepingCapacity: true)
                 }
@@ -337,7 +341,10 @@ package final class SocketLoop: @unchecked Sendable {
 
     func post(_ task: @escaping () -> Void) {
         if inEventLoop { return tasks.append(task) }
-        lock.withLock { posted.append(task) }
+        lock.withLock {
+            posted.append(task)
+            hasPosted.store(true, ordering: .sequentiallyConsistent)
+        }
         if isAsleep.exchange(false, ordering: .sequentiallyConsistent) { nexa_poll_wake(wakeDescriptor) }
     }
 

@@ -35,7 +35,7 @@ final class CommitPipeline: Sendable {
     let syncNanoseconds: Atomic<UInt64> = Atomic(0)
     /// Until when large records yield to point writes, in `MonotonicClock`. Written under the gate.
     let yieldsUntil: Atomic<UInt64> = Atomic(0)
-    /// Are given the payload of each batch while there is a `KeyWatch`.
+    /// See `watch`.
     let watches = LogObservers<UnsafeRawBufferPointer>()
 
     /// Guarded by `gate`. Behind a pointer, so that Swift does not check each access for exclusivity at run time.
@@ -64,8 +64,9 @@ final class CommitPipeline: Sendable {
         var largeLSN: LSN = 0
         /// The next large record waits until this is acknowledged.
         var turnLSN: LSN = 0
-        /// Of `KeyWatch`es.
-        var watchCount = 0
+        var watchMasks: [(token: ObserverToken, prefixes: PrefixMask)] = []
+        /// The union of `watchMasks`.
+        var watched: PrefixMask = []
         var batchCount: UInt64 = 0
         var operationCount: UInt64 = 0
         var batchByteCount: UInt64 = 0
@@ -167,7 +168,7 @@ final class CommitPipeline: Sendable {
         }
         let lsn = state.pointee.nextLSN
         let epoch = epoch
-        let isWatched = state.pointee.watchCount > 0
+        let watched = state.pointee.watched
         state.pointee.nextLSN = lsn + 1
         state.pointee.delay.noteAssigned(lsn, at: MonotonicClock.nanoseconds())
         if isLarge {
@@ -192,22 +193,25 @@ final class CommitPipeline: Sendable {
             storedByteCount: record.stored.count, rawByteCount: batch.byteCount, payloadHash: record.hash)
         buffer._withUnsafeGuaranteedRef { $0.markFilled(recordByteCount) }
         if durability == .disk, batch.count >= Self.overlappedOperationCountMin { hooks.wakeLog() }
-        slot._withUnsafeGuaranteedRef { slot in
-            Self.apply(batch.bytes, to: slot.table, lsn: lsn)
-            slot.settle(tableByteCount)
+        let written = slot._withUnsafeGuaranteedRef { slot in
+            defer { slot.settle(tableByteCount) }
+            return Self.apply(batch.bytes, to: slot.table, lsn: lsn)
         }
-        if isWatched { watches.notify(lsn, batch.bytes) }
+        if !written.isDisjoint(with: watched) { watches.notify(lsn, batch.bytes) }
         ring.publish(lsn)
         return lsn
     }
 
-    /// Inserts every operation; the space was reserved, so it is there.
-    static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
+    /// Inserts every operation into reserved space, and returns the prefixes that were written.
+    @discardableResult
+    static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         if payload.count >= runPayloadByteCountMin { return applyInRuns(payload, to: table, lsn: lsn) }
         let tally = table.tally
         var counter = BatchCounter()
         var cursor = BatchCursor(payload)
+        var written: PrefixMask = []
         while let operation = try! cursor.next() {
+            written.formUnion(PrefixMask(operation))
             let inserted =
                 operation.kind == .rangeDelete
                 ? table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
@@ -216,6 +220,7 @@ final class CommitPipeline: Sendable {
             if let tally { counter.take(operation, tally) }
         }
         if let tally { counter.finish(lsn, tally) }
+        return written
     }
 
     /// Inserting so many entries takes longer than waking the log thread.
@@ -225,13 +230,15 @@ final class CommitPipeline: Sendable {
     private static let runPayloadByteCountMin: Int = 2 << 10
 
     @inline(never)
-    private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) {
+    private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         withUnsafeTemporaryAllocation(of: nexa_entry.self, capacity: MemTable.runCountMax) { run in
             let tally: EntryTally? = table.tally
             var counter: BatchCounter = BatchCounter()
             var cursor: BatchCursor = BatchCursor(payload)
             var count: Int = 0
+            var written: PrefixMask = []
             while let operation: BatchOperation = try! cursor.next() {
+                written.formUnion(PrefixMask(operation))
                 var inserted: Bool = true
                 if operation.kind == .rangeDelete {
                     inserted = table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
@@ -250,6 +257,7 @@ final class CommitPipeline: Sendable {
                 if let tally { counter.take(operation, tally) }
             }
             if let tally { counter.finish(lsn, tally) }
+            return written
         }
     }
 

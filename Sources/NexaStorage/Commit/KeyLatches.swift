@@ -143,18 +143,24 @@ package final class KeyLatches: Sendable {
 /// A bitmap of stripes.
 private struct Stripes {
     private var words: InlineArray<16, UInt64> = .init(repeating: 0)
+    /// One bit for each word that is not zero.
+    private var used: UInt16 = 0
 
     init(_ keyHashes: [UInt64]) {
         for hash: UInt64 in keyHashes {
             let stripe: Int = KeyLatches.stripe(of: hash)
             words[stripe / 64] |= 1 << UInt64(stripe % 64)
+            used |= 1 << UInt16(stripe / 64)
         }
     }
 
     /// In ascending order.
     @inline(__always)
     func each(_ body: (Int) -> Void) {
-        for word: Int in words.indices {
+        var rest: UInt16 = used
+        while rest != 0 {
+            let word: Int = rest.trailingZeroBitCount
+            rest &= rest - 1
             var bits: UInt64 = words[word]
             while bits != 0 {
                 body(word * 64 + bits.trailingZeroBitCount)

@@ -18,17 +18,10 @@ package final class KeyWatch: Sendable {
 
     fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping @Sendable (BatchOperation, LSN) -> Void) {
         self.pipeline = pipeline
-        token = pipeline.watches.add { lsn, payload in Self.tell(body, of: payload, under: prefix, at: lsn) }
-        start = pipeline.gate.withLock {
-            pipeline.state.pointee.watchCount += 1
-            return pipeline.state.pointee.nextLSN - 1
-        }
+        (token, start) = pipeline.watch(PrefixMask(prefix)) { Self.tell(body, of: $1, under: prefix, at: $0) }
     }
 
-    deinit {
-        pipeline.gate.withLock { pipeline.state.pointee.watchCount -= 1 }
-        pipeline.watches.remove(token)
-    }
+    deinit { pipeline.unwatch(token) }
 
     private static func tell(
         _ body: (BatchOperation, LSN) -> Void, of payload: UnsafeRawBufferPointer, under prefix: UInt32, at lsn: LSN
@@ -43,6 +36,44 @@ package final class KeyWatch: Sendable {
                 body(operation, lsn)
             }
         }
+    }
+}
+
+/// A superset of some key prefixes: one bit for each residue modulo 64.
+struct PrefixMask: OptionSet {
+    var rawValue: UInt64
+
+    static var all: PrefixMask { PrefixMask(rawValue: .max) }
+}
+
+extension PrefixMask {
+    init(_ prefix: UInt32) { rawValue = 1 &<< UInt64(prefix) }
+
+    @inline(__always)
+    init(_ operation: BatchOperation) {
+        self = operation.kind == .rangeDelete ? .all : PrefixMask(EntryCounting.prefix(of: operation.key) ?? 0)
+    }
+}
+
+extension CommitPipeline {
+    /// Passes `body` every batch after `start` that writes under one of `prefixes`, and maybe others.
+    func watch(
+        _ prefixes: PrefixMask = .all, _ body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void
+    ) -> (token: ObserverToken, start: LSN) {
+        let token: ObserverToken = watches.add(body)
+        return gate.withLock {
+            state.pointee.watchMasks.append((token, prefixes))
+            state.pointee.watched.formUnion(prefixes)
+            return (token, state.pointee.nextLSN - 1)
+        }
+    }
+
+    func unwatch(_ token: ObserverToken) {
+        gate.withLock {
+            state.pointee.watchMasks.removeAll { $0.token == token }
+            state.pointee.watched = state.pointee.watchMasks.reduce([]) { $0.union($1.prefixes) }
+        }
+        watches.remove(token)
     }
 }
 

@@ -182,20 +182,15 @@ final class EmptyRanges: Sendable {
     private func observe(from lower: [UInt8], below upper: [UInt8]) -> LSN {
         prefixBits.bitwiseOr(Self.bits(from: lower, through: upper), ordering: .relaxed)
         guard let pipeline else { return bufferedLSN }
-        let isFirst: Bool = observer == nil
-        if isFirst { observer = pipeline.watches.add { [unowned self] _, payload in split(byPutsOf: payload) } }
+        if observer == nil { observer = pipeline.watch { [unowned self] _, payload in split(byPutsOf: payload) }.token }
         // A batch that passes the gate later sees the bits and the observer.
-        return pipeline.gate.withLock {
-            if isFirst { pipeline.state.pointee.watchCount += 1 }
-            return pipeline.state.pointee.nextLSN - 1
-        }
+        return pipeline.gate.withLock { pipeline.state.pointee.nextLSN - 1 }
     }
 
     private func stopObserving() {
         guard let token = observer, let pipeline else { return }
         observer = nil
-        pipeline.gate.withLock { pipeline.state.pointee.watchCount -= 1 }
-        pipeline.watches.remove(token)
+        pipeline.unwatch(token)
     }
 
     private func split(byPutsOf payload: UnsafeRawBufferPointer) {

@@ -126,7 +126,7 @@ extension CommitPipeline {
             currentEpoch.store(record.header.epoch, ordering: .releasing)
             history.append(EpochStart(epoch: record.header.epoch, firstLSN: record.header.lsn))
         }
-        let isWatched = state.pointee.watchCount > 0
+        let watched = state.pointee.watched
         let slot = state.pointee.active
         slot.promise(chunk.tableByteCount)
         let (buffer, place) = state.pointee.buffers.reserve(chunk.recordByteCount, lsn: lastLSN, needsSync: true)
@@ -140,8 +140,8 @@ extension CommitPipeline {
         }
         buffer.takeUnretainedValue().markFilled(chunk.recordByteCount)
         for (record, payload) in zip(records, input.payloads) where record.header.type != .epochStart {
-            Self.apply(payload, to: slot.table, lsn: record.header.lsn)
-            if isWatched { watches.notify(record.header.lsn, payload) }
+            let written = Self.apply(payload, to: slot.table, lsn: record.header.lsn)
+            if !written.isDisjoint(with: watched) { watches.notify(record.header.lsn, payload) }
             if record.header.type == .ddl { catalogObservers.notify(record.header.lsn, payload) }
         }
         slot.settle(chunk.tableByteCount)

@@ -60,11 +60,8 @@ package final class Validation: Sendable {
     package init(_ engine: Engine, _ reads: KeyIntervals, after lsn: LSN, mayBlock: Bool) throws(StorageError) {
         let findings: Findings = Findings(reads)
         (self.findings, pipeline) = (findings, engine.pipeline)
-        token = pipeline.watches.add { findings.check($1) }
-        let watchedAfter: LSN = pipeline.gate.withLock { [pipeline] in
-            pipeline.state.pointee.watchCount += 1
-            return pipeline.state.pointee.nextLSN - 1
-        }
+        let watchedAfter: LSN
+        (token, watchedAfter) = pipeline.watch { findings.check($1) }
         guard watchedAfter > lsn else { return }
         guard awaitApplied(watchedAfter, nanoseconds: mayBlock ? .max : Self.inlineWaitNanoseconds) else { throw .wouldBlock }
         var stepsLeft: Int = mayBlock ? .max : Self.inlineStepCountMax
@@ -84,10 +81,7 @@ package final class Validation: Sendable {
         withExtendedLifetime(view) {}
     }
 
-    deinit {
-        pipeline.gate.withLock { pipeline.state.pointee.watchCount -= 1 }
-        pipeline.watches.remove(token)
-    }
+    deinit { pipeline.unwatch(token) }
 
     /// Called, and returns, under the commit gate with all earlier batches applied and checked.
     ///
