@@ -18,9 +18,8 @@ enum {
     CURLOPT_TCP_KEEPALIVE = 213, CURLOPT_SUPPRESS_CONNECT_HEADERS = 265, CURLOPT_QUICK_EXIT = 322,
     CURLOPT_WRITEDATA = 10001, CURLOPT_URL = 10002, CURLOPT_ERRORBUFFER = 10010, CURLOPT_POSTFIELDS = 10015,
     CURLOPT_USERAGENT = 10018, CURLOPT_HTTPHEADER = 10023, CURLOPT_HEADERDATA = 10029, CURLOPT_CUSTOMREQUEST = 10036,
-    CURLOPT_XFERINFODATA = 10057, CURLOPT_CAINFO = 10065, CURLOPT_CAPATH = 10097, CURLOPT_USERNAME = 10173,
-    CURLOPT_PASSWORD = 10174, CURLOPT_AWS_SIGV4 = 10305, CURLOPT_WRITEFUNCTION = 20011, CURLOPT_HEADERFUNCTION = 20079,
-    CURLOPT_XFERINFOFUNCTION = 20219, CURLOPT_POSTFIELDSIZE_LARGE = 30120,
+    CURLOPT_XFERINFODATA = 10057, CURLOPT_CAINFO = 10065, CURLOPT_CAPATH = 10097, CURLOPT_WRITEFUNCTION = 20011,
+    CURLOPT_HEADERFUNCTION = 20079, CURLOPT_XFERINFOFUNCTION = 20219, CURLOPT_POSTFIELDSIZE_LARGE = 30120,
 };
 enum {
     CURLE_OK = 0, CURLE_COULDNT_RESOLVE_PROXY = 5, CURLE_COULDNT_RESOLVE_HOST = 6, CURLE_COULDNT_CONNECT = 7,
@@ -29,9 +28,8 @@ enum {
     CURLE_SEND_ERROR = 55, CURLE_RECV_ERROR = 56, CURLE_SEND_FAIL_REWIND = 65,
 };
 
-/* The oldest version that is tested. Those of 2022 sign neither x-amz-* headers nor a given
- * payload hash, both of which S3 requires. */
-enum { VERSION_MIN = 0x075800 };
+/* 7.54 added CURLOPT_SUPPRESS_CONNECT_HEADERS. */
+enum { VERSION_MIN = 0x073600 };
 
 static struct {
     CURL *(*easy_init)(void);
@@ -116,16 +114,13 @@ static int configure(nexa_http *http, const nexa_http_request *request, struct c
 #define SET(option, value) (code = code != CURLE_OK ? code : curl.easy_setopt(http->easy, CURLOPT_##option, value))
     SET(ERRORBUFFER, http->error);
     SET(NOSIGNAL, 1L);
-    /* Without this, a timeout or a cancellation waits for a hanging name lookup. */
-    SET(QUICK_EXIT, 1L);
+    /* Without this, a timeout or a cancellation waits for a hanging name lookup. Since 7.87. */
+    curl.easy_setopt(http->easy, CURLOPT_QUICK_EXIT, 1L);
     SET(URL, request->url);
     SET(CUSTOMREQUEST, request->method);
     SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(HTTPHEADER, headers);
     SET(USERAGENT, "nexadb");
-    SET(AWS_SIGV4, request->scope);
-    SET(USERNAME, request->access_key);
-    SET(PASSWORD, request->secret_key);
     if (request->ca_file != NULL) {
         SET(CAINFO, request->ca_file);
         /* Fails only with a TLS backend that has no such directory to turn off. */

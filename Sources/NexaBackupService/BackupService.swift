@@ -1,6 +1,6 @@
 // Continuous archiving and scheduled backups inside a node.
 //
-//     ArchiveMonitor   measures the archive's lag, retains the WAL, enforces the limit, publishes the status
+//     ArchiveMonitor   retains the WAL within its limit, and watches the clock and the schedule
 //     ArchiveWorker    follows and extends the archive
 //     BackupScheduler  takes and verifies backups, and applies the retention
 //
@@ -50,7 +50,9 @@ package final class BackupService: NodeBackups {
         var location: String = configuration.backupRepository ?? ""
         while location.count > 1, location.hasSuffix("/") { location.removeLast() }
         do throws(BackupError) {
-            return try BackupRepository.store(at: location, ObjectStores.Options(keyFile: configuration.backupKeyFile))
+            return try BackupRepository.store(
+                at: location,
+                ObjectStores.Options(keyFile: configuration.backupKeyFile, spareDirectory: configuration.dataDirectory))
         } catch {
             throw StartError("backup-repository: \(error)")
         }

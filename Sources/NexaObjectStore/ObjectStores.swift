@@ -6,12 +6,13 @@ package enum ObjectStores {
     package struct Options: Sendable {
         /// The file with the encryption key; nil for a store without encryption.
         package var keyFile: String?
-        /// The directory in which a remote store creates its staging directory; nil: `$TMPDIR` or `/var/tmp`.
-        package var temporaryDirectory: String?
+        /// The parent of the staging directory if `$TMPDIR` is unset and `/var/tmp` is not
+        /// writable.
+        package var spareDirectory: String?
 
-        package init(keyFile: String? = nil, temporaryDirectory: String? = nil) {
+        package init(keyFile: String? = nil, spareDirectory: String? = nil) {
             self.keyFile = keyFile
-            self.temporaryDirectory = temporaryDirectory
+            self.spareDirectory = spareDirectory
         }
     }
 
@@ -28,7 +29,8 @@ package enum ObjectStores {
     /// Reads the credentials and the key, but sends no request and creates nothing.
     package static func open(_ location: String, _ options: Options) throws(Misconfiguration) -> any ObjectStore {
         let environment: ProcessEnvironment = ProcessEnvironment()
-        let temporaryDirectory: String = options.temporaryDirectory ?? environment.variable("TMPDIR") ?? "/var/tmp"
+        let temporaryDirectory: String =
+            environment.variable("TMPDIR") ?? (access("/var/tmp", W_OK) == 0 ? nil : options.spareDirectory) ?? "/var/tmp"
         let store: any ObjectStore
         let staging: PrivateStaging
         if isRemote(location) {

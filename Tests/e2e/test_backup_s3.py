@@ -14,6 +14,7 @@ from rig.certificates import Authority
 from rig.node import BINARY, Node, environment
 from rig.ports import free_ports
 from rig.s3.messages import Refusal
+from rig.s3.sts import ROLE, SecurityTokenService
 from rig.scale import scaled
 from rig.waiting import wait_until
 
@@ -257,10 +258,48 @@ def test_a_lease_expires_by_the_clock_of_the_server(source, own_server, tmp_path
     assert succeeds("delete", bucket.url(), "b", env=env)["removed"] == ["b"]
 
 
-def test_a_server_that_ignores_conditions_needs_consent(source, own_server, tmp_path):
+@pytest.mark.parametrize("honoured", [[], ["if-match"], ["if-none-match"]])
+def test_a_server_that_ignores_conditions_needs_consent(source, own_server, tmp_path, honoured):
     bucket, env = own_server.bucket(), s3.environment(own_server, tmp_path)
-    own_server.checks_conditions = False
+    own_server.conditions = set(honoured)
     assert "conditional-writes=false" in fails("create", bucket.url(), "--port", source.port, env=env)
     made(bucket.url("?conditional-writes=false"), source, "--name", "b", env=env)
     bucket.put("LOCK", FOREIGN_LEASE)
     assert backup("delete", bucket.url("?conditional-writes=false"), "b", env=env).returncode == 4
+
+
+def test_object_lock_unquoted_etags_and_a_wrong_clock_do_not_stop_backups(large_source, own_server, tmp_path):
+    bucket, env = own_server.bucket(), s3.environment(own_server, tmp_path)
+    own_server.has_object_lock, own_server.unquotes_etags, own_server.clock_offset = True, True, 7200
+    for name in "ab":
+        made(bucket.url(), large_source, "--name", name, env=env)
+    assert succeeds("delete", bucket.url(), "--keep", "1", env=env)["removed"] == ["a"]
+    assert succeeds("verify", bucket.url(), env=env)["ok"]
+
+
+def test_a_web_identity_is_exchanged_for_keys_and_read_again(source, own_server, tmp_path):
+    url, file = own_server.bucket().url(), tmp_path / "token"
+    with SecurityTokenService(own_server, "first.jwt+/=") as sts, s3.FaultProxy(own_server) as proxy:
+        env = s3.environment(proxy, tmp_path, AWS_ACCESS_KEY_ID="", AWS_SECRET_ACCESS_KEY="", AWS_ENDPOINT_URL_STS=sts.url,
+                             AWS_WEB_IDENTITY_TOKEN_FILE=str(file), AWS_ROLE_ARN=ROLE)
+        assert "is missing or empty" in fails("list", url, env=env)
+        assert "no AWS_ROLE_ARN" in fails("list", url, env=env | {"AWS_ROLE_ARN": ""})
+        file.write_text("mistaken")
+        assert "InvalidIdentityToken: [redacted] is not valid" in fails("list", url, env=env)
+        file.write_text(sts.token + "\n")
+        made(url, source, "--name", "b", env=env)
+        assert sts.session_count == 1
+
+        (tmp_path / "aws-config").write_text(f"[profile pod]\nrole_arn = {ROLE}\nweb_identity_token_file = {file}\n")
+        assert succeeds("delete", url + "?profile=pod", "b", env=env | {"AWS_WEB_IDENTITY_TOKEN_FILE": ""})["removed"] == ["b"]
+
+        sts.lifetime = 2
+        with stalled_backup(url, source, proxy, env) as (process, rule):
+            count = sts.session_count
+            wait_until(lambda: sts.session_count > count, "a session before the last one expires")
+            (tmp_path / "next").write_text("second")
+            with sts.lock:
+                (tmp_path / "next").rename(file)
+                sts.token, sts.lifetime, own_server.session_token = "second", 3600, "revoked"
+            rule.count = 0
+            assert process.wait(60) == 0, process.stderr.read()

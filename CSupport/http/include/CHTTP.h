@@ -1,5 +1,5 @@
-/* Blocking HTTP requests with AWS Signature Version 4, by libcurl. The library is loaded at first
- * use, so the program starts without it. */
+/* Blocking HTTP requests by libcurl, which is loaded at first use so that the program starts
+ * without it. */
 #ifndef CHTTP_H
 #define CHTTP_H
 
@@ -24,16 +24,9 @@ typedef enum __attribute__((enum_extensibility(closed))) {
 
 typedef struct {
     const char *method;
-    /* The path and the query must be in the canonical form of SigV4: libcurl 7.88 signs them as
-     * they are, and later versions leave that form unchanged. */
     const char *url;
-    /* "Name: value" lines, then NULL. All are signed. None may have an empty value, which
-     * libcurl 7.88 signs but does not send. */
+    /* "Name: value" lines, then NULL. libcurl does not send one with an empty value. */
     const char *const *headers;
-    /* "aws:amz:REGION:SERVICE". */
-    const char *scope;
-    const char *access_key;
-    const char *secret_key;
     /* NULL for the system's certificate authorities. */
     const char *ca_file;
     /* Sent with PUT and POST. */

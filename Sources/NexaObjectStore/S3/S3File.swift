@@ -62,8 +62,7 @@ final class S3File: ReadableFile, @unchecked Sendable {
         window = []
         var request: S3Request = S3Request("GET", key: key)
         request.headers["range"] = "bytes=\(offset)-\(min(offset + UInt64(count), version?.byteCount ?? .max) - 1)"
-        request.headers["if-match"] = version?.etag
-        request.expectedCodes = ["NoSuchKey", "InvalidRange", "PreconditionFailed"]
+        request.expectedCodes = ["NoSuchKey", "InvalidRange"]
         request.responseByteCountMax = Self.windowByteCountMax
         let reply: S3Reply = try client.send(request)
         let location: String = client.location(of: key)

@@ -8,8 +8,8 @@ import NexaSystem
 /// before its last confirmed write. A release is a write too, because many servers ignore the
 /// condition of a DELETE, which could then remove a successor's lease.
 ///
-/// `@unchecked Sendable`: `validUntil` and `isTakenOver` are behind `lock`. `etag` passes from the
-/// acquiring thread to the renewing one, and after its end to the releasing one.
+/// `@unchecked Sendable`: `validUntil` and `isTakenOver` are behind `lock`. `etag` and
+/// `quotesETag` pass from the acquiring thread to the renewing one, and then to the releasing one.
 final class S3Lease: @unchecked Sendable {
     private enum Phase { case acquisition, renewal, release }
 
@@ -27,6 +27,8 @@ final class S3Lease: @unchecked Sendable {
     private var validUntil: Double = 0
     private var isTakenOver: Bool = false
     private var etag: String?
+    /// Some versions of Ceph match an ETag only without its quotes.
+    private var quotesETag: Bool = true
 
     /// Includes the time that the machine was suspended.
     private static var now: Double { Double(MonotonicClock.nanoseconds(of: CLOCK_BOOTTIME)) / 1e9 }
@@ -46,7 +48,7 @@ final class S3Lease: @unchecked Sendable {
         }
     }
 
-    /// Called once. `probesServer` verifies that the server refuses a write whose condition fails.
+    /// Called once. `probesServer` verifies that the server honours both kinds of condition.
     func acquire(probesServer: Bool) throws(StorageError) -> any FileLock {
         if let current = try read(.acquisition) {
             let holder: LeaseRecord? = LeaseRecord(current.response.body)
@@ -61,7 +63,13 @@ final class S3Lease: @unchecked Sendable {
         }
         guard try write(.acquisition) else { throw .locked(path: location, holder: nil) }
         do throws(StorageError) {
-            if probesServer, isConditional, try put(record, replacing: nil, .acquisition) != nil { throw unconditionalServer }
+            if probesServer, isConditional {
+                guard try write(.acquisition) else { throw .locked(path: location, holder: nil) }
+                for wrong: String? in [nil, "\"\(Text.randomToken())\""]
+                where try put(record, replacing: wrong, .acquisition) != nil {
+                    throw unconditionalServer
+                }
+            }
         } catch {
             release()
             throw error
@@ -102,17 +110,23 @@ final class S3Lease: @unchecked Sendable {
                 lock.withLock { validUntil = start + Self.trustedSeconds }
                 return true
             }
-            guard let current = try read(phase), LeaseRecord(current.response.body) == record else { return false }
+            guard let current = try read(phase) else { return false }
+            if current.etag == etag {
+                quotesETag.toggle()
+                continue
+            }
+            guard LeaseRecord(current.response.body) == record else { return false }
             etag = current.etag
         }
-        throw .remote(location: location, reason: "the server keeps refusing a conditional write whose condition holds")
+        throw unconditionalServer
     }
 
     /// The new ETag, or nil if the condition failed.
     private func put(_ record: LeaseRecord, replacing etag: String?, _ phase: Phase) throws(StorageError) -> String? {
         var request: S3Request = request("PUT", phase)
         if isConditional {
-            request.headers[etag == nil ? "if-none-match" : "if-match"] = etag ?? "*"
+            request.headers[etag == nil ? "if-none-match" : "if-match"] =
+                etag.map { quotesETag ? $0 : $0.filter { $0 != "\"" } } ?? "*"
             request.expectedCodes = ["PreconditionFailed", "NoSuchKey", "NotImplemented"]
         }
         let reply: S3Reply = try client.send(request, body: record.encoded(nonce: Text.randomToken()))

@@ -77,9 +77,8 @@ final class S3Store: ObjectStore, @unchecked Sendable {
     private func removeAtOnce(_ keys: ArraySlice<String>) throws(StorageError) -> Bool {
         let objects: String = keys.map { "<Object>\(XMLTree.element("Key", text: client.url.prefix + $0))</Object>" }.joined()
         let body: [UInt8] = Array("<Delete xmlns=\"\(Self.namespace)\"><Quiet>true</Quiet>\(objects)</Delete>".utf8)
-        guard let checksum = Digest.contentMD5(body) else { return false }
+        guard body.withUnsafeBytes(Digest.contentMD5) != nil else { return false }
         var request: S3Request = S3Request("POST", key: nil, query: ["delete": ""])
-        request.headers["content-md5"] = checksum
         request.resultElement = "DeleteResult"
         request.expectedCodes = ["NotImplemented"]
         request.fence = fence

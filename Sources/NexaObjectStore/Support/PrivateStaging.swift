@@ -15,7 +15,8 @@ package struct PrivateStaging: Sendable {
 
     package func create() throws(StorageError) -> Staging {
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
-            throw .io(operation: "mkdir", path: directory, errno: errno)
+            throw .writesRefused(
+                reason: "cannot create \(directory): \(describeErrno(errno)); set TMPDIR to a writable directory")
         }
         var status: stat = stat()
         guard lstat(directory, &status) == 0 else { throw .io(operation: "lstat", path: directory, errno: errno) }

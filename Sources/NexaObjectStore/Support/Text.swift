@@ -19,6 +19,9 @@ enum Text {
         return String(rest)
     }
 
+    /// Replaces control characters in text that a server sent.
+    static func oneLine(_ text: some StringProtocol) -> String { String(text.map { $0.asciiValue ?? 0x20 < 0x20 ? " " : $0 }) }
+
     /// The trimmed text on both sides of the first separator; nil if there is none.
     static func pair(_ text: some StringProtocol, separator: Character) -> (name: String, value: String)? {
         guard let index = text.firstIndex(of: separator) else { return nil }

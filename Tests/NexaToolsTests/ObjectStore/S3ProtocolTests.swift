@@ -23,6 +23,29 @@ import Testing
         return try XMLTree.parse(Array("<R><IsTruncated>\(next != nil)</IsTruncated>\(token)\(entries)</R>".utf8))
     }
 
+    /// The signatures are those of botocore 1.45.
+    @Test func signsAsBotocoreDoes() throws {
+        func signature(_ request: S3Request, _ parameters: String, token: String? = nil) throws -> String {
+            var variables = ["AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "se/cret+", "AWS_REGION": "eu-central-1"]
+            variables["AWS_SESSION_TOKEN"] = token
+            var request = request
+            request.headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD"
+            request.sign(
+                try FakeConfigurationSource(variables: variables).configuration("s3://b/p" + parameters), at: 1_795_701_900)
+            return String(request.headers["authorization"]!.suffix(64))
+        }
+        let list = S3Request("GET", key: nil, query: ["list-type": "2", "continuation-token": "1+a/b= é", "prefix": "p/log/"])
+        #expect(try signature(list, "") == "2926216f3060c4e2dd56fb5f89eaf3e19ffb2203ffa0770b3ac67709c253f82f")
+        var part = S3Request("PUT", key: "a b+é~*", query: ["uploadId": "x+y", "partNumber": "1"])
+        part.headers["if-match"] = "\"a  b\""
+        #expect(
+            try signature(part, "?endpoint=http://host:9000", token: "to/ken+")
+                == "9b5579c58bd7ba5abc55d3c862d61d9dae4dbda1fac0ec88ea796dbf2d3b0bde")
+        #expect(
+            try signature(S3Request("POST", key: nil, query: ["delete": ""]), "?endpoint=https://host:443")
+                == "97e9b6ef06bbba8a7f3e88ce0ef8f23b900baa497f288d3d5e6d9a836d2ffcbe")
+    }
+
     @Test func writesURLsInCanonicalForm() throws {
         #expect(S3Request("PUT", key: "a b/é+=~").url(configuration) == "http://host/b/p/a%20b/%C3%A9%2B%3D~")
         let request: S3Request = S3Request("GET", key: nil, query: ["z": "a/b=", "delete": ""])

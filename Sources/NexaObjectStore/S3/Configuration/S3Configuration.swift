@@ -39,6 +39,18 @@ package struct S3Configuration: Sendable {
             throw .init("the parameter 'conditional-writes' of the S3 URL must be true or false")
         }
         usesConditionalWrites = isConditional
+        guard credentials.identity != nil else { return }
+        let sts: String =
+            setting(nil, ["AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"], ["services.sts.endpoint_url", "endpoint_url"])
+            ?? Self.endpoint(of: "sts", in: region)
+        guard ["https://", "http://"].contains(where: sts.lowercased().hasPrefix), !sts.contains("@") else {
+            throw .init("the STS endpoint must start with https:// or http://, and have no credentials")
+        }
+        credentials.identity?.endpoint = sts
+    }
+
+    private static func endpoint(of service: String, in region: String) -> String {
+        "https://\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
     }
 
     private static func bucketURL(
@@ -47,7 +59,7 @@ package struct S3Configuration: Sendable {
         guard ["auto", "path", "virtual"].contains(style) else {
             throw .init("the S3 addressing style must be auto, path or virtual")
         }
-        let address: String = endpoint ?? "https://s3.\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+        let address: String = endpoint ?? Self.endpoint(of: "s3", in: region)
         guard let scheme = ["https://", "http://"].first(where: address.lowercased().hasPrefix) else {
             throw .init("the S3 endpoint must start with https:// or http://")
         }

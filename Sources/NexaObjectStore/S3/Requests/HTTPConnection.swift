@@ -50,7 +50,7 @@ final class HTTPConnection: @unchecked Sendable {
 
     static func loadLibrary() throws(ObjectStores.Misconfiguration) {
         guard let reason = nexa_http_load() else { return }
-        throw .init("S3 needs libcurl 7.88 or newer (Debian: libcurl4): \(String(cString: reason))")
+        throw .init("S3 needs libcurl 7.54 or newer (Debian: libcurl4): \(String(cString: reason))")
     }
 
     /// Seconds since 1970.
@@ -63,9 +63,10 @@ final class HTTPConnection: @unchecked Sendable {
 
     deinit { nexa_http_close(handle) }
 
-    /// Signs and sends the request once.
+    /// Sends the request once. `peer` names the server in errors.
     func perform(
-        _ request: S3Request, body: UnsafeRawBufferPointer, configuration: S3Configuration, cancellation: Cancellation
+        _ request: S3Request, to url: String, peer: String, body: UnsafeRawBufferPointer, caBundle: String?,
+        cancellation: Cancellation
     ) throws(S3Failure) -> HTTPResponse {
         var strings: [UnsafeMutablePointer<CChar>] = []
         defer { for string in strings { free(string) } }
@@ -78,9 +79,7 @@ final class HTTPConnection: @unchecked Sendable {
         var status: Int = 0
         let outcome: nexa_http_outcome = headers.withUnsafeBufferPointer { lines in
             var call: nexa_http_request = nexa_http_request(
-                method: copy(request.method), url: copy(request.url(configuration)), headers: lines.baseAddress,
-                scope: copy("aws:amz:\(configuration.region):s3"), access_key: copy(configuration.credentials.accessKey),
-                secret_key: copy(configuration.credentials.secretKey), ca_file: configuration.caBundle.flatMap(copy),
+                method: copy(request.method), url: copy(url), headers: lines.baseAddress, ca_file: caBundle.flatMap(copy),
                 body: body.baseAddress, body_size: body.count, connect_timeout_ms: Self.connectTimeoutMilliseconds,
                 stall_timeout_s: Self.stallTimeoutSeconds, total_timeout_ms: Int(request.timeoutSeconds * 1000),
                 context: Unmanaged.passUnretained(receiver).toOpaque(),
@@ -90,7 +89,7 @@ final class HTTPConnection: @unchecked Sendable {
         }
         receiver.response.status = status
         if outcome == .answered, receiver.isHeaderComplete, status >= 200 { return receiver.response }
-        let reason: String = configuration.bucketURL + ": " + Text.trimmed(String(cString: nexa_http_error(handle)))
+        let reason: String = peer + ": " + Text.trimmed(String(cString: nexa_http_error(handle)))
         switch outcome {
         case .answered: throw S3Failure(.transient, "the connection closed within the header of the response")
         case .unreachable: throw S3Failure(.unreachable, "cannot connect to " + reason)

@@ -1,3 +1,4 @@
+import Glibc
 import NexaSystem
 
 /// Sends requests to one bucket, with retries. Any request may reach the server more than once.
@@ -13,6 +14,13 @@ final class S3Client: @unchecked Sendable {
     private var configuration: S3Configuration
     private var idleConnections: [HTTPConnection] = []
     private var hasEverAnswered: Bool = false
+    /// Added to this machine's time in signatures, once the server has refused that.
+    private var clockCorrection: Int64 = 0
+    /// Held while a role is assumed, so that concurrent requests share one session. Guards
+    /// `session`.
+    private let sessionLock: NexaLock = NexaLock()
+    /// In `Cancellation.now`.
+    private var session: (renewAt: Double, expiresAt: Double) = (0, 0)
 
     init(_ configuration: S3Configuration, source: any ConfigurationSource) {
         url = configuration.url
@@ -30,15 +38,26 @@ final class S3Client: @unchecked Sendable {
         var request: S3Request = request
         request.headers["x-amz-content-sha256"] = Text.hex(Digest.sha256(bytes))
         if request.method == "PUT" || request.method == "POST" { request.headers["content-type"] = "application/octet-stream" }
+        // DeleteObjects requires it, and so does every upload to a bucket with Object Lock.
+        if request.method == "PUT" || request.query["delete"] != nil { request.headers["content-md5"] = Digest.contentMD5(bytes) }
         let cancellation: Cancellation = request.cancellation ?? self.cancellation
         var firstFailure: Double?
         var attemptCount: Int = 0
-        var hasReloaded: Bool = false
+        var (hasReloaded, hasCorrectedClock): (Bool, Bool) = (false, false)
         while !cancellation.isCancelled {
-            let used: S3Configuration = lock.withLock { configuration }
+            var used: S3Configuration = lock.withLock { configuration }
             var failure: S3Failure
-            do throws(S3Failure) { return try attempt(request, bytes, used, cancellation) } catch { failure = error }
+            do throws(S3Failure) {
+                if used.credentials.identity != nil { used = try renewSession(cancellation) }
+                return try attempt(request, bytes, used, cancellation)
+            } catch {
+                failure = error
+            }
             if failure.kind == .cancelled { break }
+            if failure.code == "RequestTimeTooSkewed", !hasCorrectedClock {
+                hasCorrectedClock = true
+                continue
+            }
             if failure.kind == .unauthorized, !hasReloaded {
                 hasReloaded = true
                 do throws(ObjectStores.Misconfiguration) {
@@ -78,22 +97,57 @@ final class S3Client: @unchecked Sendable {
     ) throws(S3Failure) -> S3Reply {
         if let failure = request.fence?() { throw failure }
         var request: S3Request = request
-        request.headers["x-amz-security-token"] = configuration.credentials.sessionToken
+        request.sign(configuration, at: Int64(time(nil)) + lock.withLock { clockCorrection })
         let idle: HTTPConnection? = lock.withLock { idleConnections.popLast() }
         let connection: HTTPConnection = if let idle { idle } else { try HTTPConnection() }
         let response: HTTPResponse = try connection.perform(
-            request, body: body, configuration: configuration, cancellation: cancellation)
+            request, to: request.url(configuration), peer: configuration.bucketURL, body: body, caBundle: configuration.caBundle,
+            cancellation: cancellation)
         lock.withLock {
             hasEverAnswered = true
             if idleConnections.count < Self.idleConnectionCountMax { idleConnections.append(connection) }
         }
-        return try S3Reply(response, to: request, configuration: configuration)
+        do throws(S3Failure) {
+            return try S3Reply(response, to: request, configuration: configuration)
+        } catch {
+            if error.code == "RequestTimeTooSkewed", let date = HTTPConnection.parseDate(response.headers["date"]) {
+                lock.withLock { clockCorrection = date - Int64(time(nil)) }
+            }
+            throw error
+        }
+    }
+
+    /// Assumes the role again after three quarters of a session. If that fails, the old keys serve
+    /// until they expire.
+    private func renewSession(_ cancellation: Cancellation) throws(S3Failure) -> S3Configuration {
+        try sessionLock.withLock { () throws(S3Failure) in
+            let (current, now): (S3Configuration, Double) = (lock.withLock { configuration }, Cancellation.now)
+            guard let identity = current.credentials.identity, now >= session.renewAt else { return current }
+            let new: WebIdentity.Session
+            do throws(S3Failure) {
+                new = try identity.assume(over: try HTTPConnection(), caBundle: current.caBundle, source: source, cancellation)
+            } catch {
+                guard Cancellation.now < session.expiresAt else { throw error }
+                session.renewAt = min(Cancellation.now + 30, session.expiresAt)
+                return current
+            }
+            session = (now + 0.75 * Double(new.lifetimeSeconds), now + Double(new.lifetimeSeconds))
+            return lock.withLock {
+                configuration.credentials.accessKey = new.accessKey
+                configuration.credentials.secretKey = new.secretKey
+                configuration.credentials.sessionToken = new.token
+                return configuration
+            }
+        }
     }
 
     /// Takes only the credentials: an edited file must not move an open store to another server.
     private func reloadCredentials() throws(ObjectStores.Misconfiguration) -> S3Credentials {
         let credentials: S3Credentials = try S3Configuration(url, source: source).credentials
-        lock.withLock { configuration.credentials = credentials }
+        sessionLock.withLock {
+            session = (0, 0)
+            lock.withLock { configuration.credentials = credentials }
+        }
         return credentials
     }
 }

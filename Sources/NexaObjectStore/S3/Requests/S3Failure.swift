@@ -43,7 +43,7 @@ package struct S3Failure: Error, Equatable, Sendable {
         let parts: [String] = ["HTTP \(response.status)", code, key, error?["Message"]].compactMap { $0 }.filter { !$0.isEmpty }
         let answer: String = String(configuration.credentials.redacting(parts.joined(separator: ": ")).prefix(400))
         let advice: String = Self.advice(code, kind, response, error, configuration).map { $0.prefix(400) + "; " } ?? ""
-        reason = String((advice + "the server said " + answer).map { $0.asciiValue ?? 0x20 < 0x20 ? " " : $0 })
+        reason = Text.oneLine(advice + "the server said " + answer)
     }
 
     private static func advice(

@@ -35,7 +35,9 @@ package struct XMLTree: Equatable, Sendable {
     package private(set) var children: [XMLTree] = []
 
     /// The text of the first child with this name.
-    package subscript(name: String) -> String? { children.first { $0.name == name }?.text }
+    package subscript(name: String) -> String? { child(name)?.text }
+
+    func child(_ name: String) -> XMLTree? { children.first { $0.name == name } }
 
     /// Refuses a DOCTYPE, so that no entity can expand the input. Skips the white space with which
     /// S3 keeps a slow response alive.

@@ -1,11 +1,12 @@
 """The part of S3 that NexaDB uses, in memory, with AWS's rules and errors."""
 import base64
+import calendar
 import hashlib
 import re
 import ssl
 import time
 import uuid
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from email.utils import formatdate
 from pathlib import Path
 from xml.etree import ElementTree
@@ -47,7 +48,11 @@ class Server(Listener):
         self.session_token: str | None = None
         # Seconds by which this server's clock is ahead.
         self.clock_offset: float = 0
-        self.checks_conditions: bool = True
+        # The conditional headers that PutObject honours.
+        self.conditions: set[str] = {"if-match", "if-none-match"}
+        # Like some versions of Ceph, it matches an ETag only without quotes.
+        self.unquotes_etags: bool = False
+        self.has_object_lock: bool = False
         self.buckets: dict[str, dict[str, Stored]] = {}
         self.uploads: dict[str, Upload] = {}
 
@@ -55,12 +60,23 @@ class Server(Listener):
         exchange.receive()
         try:
             verify(exchange.request, self.secrets, self.session_token)
+            self.check_time_and_digest(exchange.request)
             with self.lock:
                 response: Response = self.answer(exchange.request)
         except Refusal as refusal:
             response = refusal.response
         response.headers["date"] = self.date()
         exchange.connection.sendall(head(response) + response.body)
+
+    def check_time_and_digest(self, request: Request) -> None:
+        signed_at: int = calendar.timegm(time.strptime(request.headers["x-amz-date"], "%Y%m%dT%H%M%SZ"))
+        if abs(signed_at - time.time() - self.clock_offset) > 900:
+            raise Refusal(403, "RequestTimeTooSkewed")
+        if "content-md5" in request.headers:
+            if request.headers["content-md5"] != base64.b64encode(hashlib.md5(request.body).digest()).decode():
+                raise Refusal(400, "BadDigest")
+        elif request.operation == "DeleteObjects" or (self.has_object_lock and request.method == "PUT"):
+            raise Refusal(400, "InvalidRequest", Message="Content-MD5 is required")
 
     def date(self) -> str:
         return formatdate(time.time() + self.clock_offset, usegmt=True)
@@ -78,15 +94,15 @@ class Server(Listener):
             case "ListObjectsV2":
                 return list_objects(request.query, objects)
             case "PutObject":
-                if self.checks_conditions:
-                    check_conditions(request, objects)
+                headers: dict[str, str] = {name: request.headers[name] for name in self.conditions & set(request.headers)}
+                if self.unquotes_etags and "if-match" in headers:
+                    headers["if-match"] = f'"{headers["if-match"]}"'
+                check_conditions(replace(request, headers=headers), objects)
                 return Response(200, headers={"etag": self.store(request, request.body, etag_of(request.body))})
             case "DeleteObject":
                 objects.pop(request.key, None)
                 return Response(204)
             case "DeleteObjects":
-                if request.headers.get("content-md5") != base64.b64encode(hashlib.md5(request.body).digest()).decode():
-                    raise Refusal(400, "InvalidDigest")
                 for key in ElementTree.fromstring(request.body).iterfind("{*}Object/{*}Key"):
                     objects.pop(key.text or "", None)
                 return document("DeleteResult", "")

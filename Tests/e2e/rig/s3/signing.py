@@ -1,4 +1,4 @@
-"""AWS Signature Version 4, independent of libcurl's. It canonicalizes the decoded request, as S3 does."""
+"""AWS Signature Version 4, independent of the product's. It canonicalizes the decoded request, as S3 does."""
 import dataclasses
 import hashlib
 import hmac
