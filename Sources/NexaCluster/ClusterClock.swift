@@ -10,6 +10,7 @@ package final class ClusterClock: Sendable {
     private let latest = Atomic<Int64>(.max)
     private let earliestForExpiry = Atomic<Int64>(.min)
     private let latestForExpiry = Atomic<Int64>(.max)
+    private let tolerance = Atomic<Int64>(0)
 
     /// The machine's wall clock minus `BootTime`, in microseconds.
     static func systemOffset() -> Int64 { WallClock.system.microseconds() - Int64(BootTime.microseconds()) }
@@ -21,6 +22,7 @@ package final class ClusterClock: Sendable {
     }
 
     func publish(_ bounds: ClockBounds) {
+        tolerance.store(bounds.tolerance, ordering: .relaxed)
         earliest.store(bounds.earliest, ordering: .relaxed)
         latest.store(bounds.latest, ordering: .relaxed)
         earliestForExpiry.store(bounds.earliestForExpiry, ordering: .relaxed)
@@ -30,6 +32,7 @@ package final class ClusterClock: Sendable {
     @inline(__always)
     private func read(_ clamp: (ClockBounds, Int64) -> Int64) -> Int64 {
         var bounds = ClockBounds()
+        bounds.tolerance = tolerance.load(ordering: .relaxed)
         bounds.earliest = earliest.load(ordering: .relaxed)
         bounds.latest = latest.load(ordering: .relaxed)
         bounds.earliestForExpiry = earliestForExpiry.load(ordering: .relaxed)

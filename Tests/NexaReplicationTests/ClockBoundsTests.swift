@@ -10,8 +10,8 @@ import Testing
 
     @Test func ofTwoClocksTheEarlierOneExpiresDataAndTheLaterOneStampsIt() {
         let bounds = ClockBounds(peers: [100...120], tolerance: 10)
-        #expect(bounds.expiryOffset(own: 5_000) == 130 && bounds.offset(own: 5_000) == 5_000)
-        #expect(bounds.expiryOffset(own: -5_000) == -5_000 && bounds.offset(own: -5_000) == 90)
+        #expect(bounds.expiryOffset(own: 5_000) == 120 && bounds.offset(own: 5_000) == 5_000)
+        #expect(bounds.expiryOffset(own: -5_000) == -5_000 && bounds.offset(own: -5_000) == 100)
     }
 
     @Test(arguments: [5_000, -5_000] as [Int64])

@@ -12,13 +12,19 @@
 /// Offsets of wall-clock time from the local monotonic clock, in microseconds.
 package struct ClockBounds: Equatable, Sendable {
     /// The lower and upper limits of the local clock, for timestamps and for expiry.
-    package var (earliest, latest) = (Int64.min, Int64.max)
-    package var (earliestForExpiry, latestForExpiry) = (Int64.min, Int64.max)
+    package var earliest = Int64.min
+    package var latest = Int64.max
+    package var earliestForExpiry = Int64.min
+    package var latestForExpiry = Int64.max
+
+    /// How much the limits allow beyond the other clocks.
+    package var tolerance: Int64 = 0
 
     package init() {}
 
     /// `peers` are the clocks of the other voters, as far as they are known.
     package init(peers: [ClosedRange<Int64>], lastAgreed: Int64? = nil, tolerance: Microseconds) {
+        self.tolerance = Int64(tolerance)
         var others = peers
         if others.count % 2 == 1, let lastAgreed { others.append(lastAgreed...lastAgreed) }
         // The local clock is the median of rank k while it lies between the others of rank k - 1 and k.
@@ -30,10 +36,16 @@ package struct ClockBounds: Equatable, Sendable {
     }
 
     /// The offset for timestamps, given that of the local wall clock.
-    package func offset(own: Int64) -> Int64 { min(max(own, earliest), latest) }
+    package func offset(own: Int64) -> Int64 { offset(own, earliest, latest) }
 
     /// The offset by which documents and backups expire.
-    package func expiryOffset(own: Int64) -> Int64 { min(max(own, earliestForExpiry), latestForExpiry) }
+    package func expiryOffset(own: Int64) -> Int64 { offset(own, earliestForExpiry, latestForExpiry) }
+
+    /// A clock beyond a limit is replaced by the median, so the tolerance is not added to its
+    /// error.
+    private func offset(_ own: Int64, _ earliest: Int64, _ latest: Int64) -> Int64 {
+        own < earliest ? earliest + tolerance : own > latest ? latest - tolerance : own
+    }
 }
 
 extension ReplicaNode {
