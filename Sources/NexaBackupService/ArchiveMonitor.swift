@@ -10,6 +10,7 @@ import NexaSystem
 /// the archive is better than a database that stops.
 struct ArchiveMonitor {
     private static let tickNanoseconds: UInt64 = 250_000_000
+    private static let graceNanosecondsMin: UInt64 = 10_000_000_000
 
     private let state: SharedState
     /// The WAL before this LSN is not retained, archived or not.
@@ -18,11 +19,30 @@ struct ArchiveMonitor {
     init(_ state: SharedState) { self.state = state }
 
     mutating func run() {
-        while state.node.configuration.archives, !state.values.isStopping {
-            tick()
+        while !state.values.isStopping {
+            if state.node.configuration.archives {
+                state.observeClock()
+                tick()
+            }
+            if !state.node.configuration.backupInterval.isOff { checkSchedule() }
             state.wait(nanoseconds: Self.tickNanoseconds)
         }
         state.update { $0.finishedThreadCount += 1 }
+    }
+
+    /// A backup may take half an interval. After that it is overdue, whatever the scheduler is
+    /// doing.
+    private func checkSchedule() {
+        let grace: UInt64 = max(state.node.configuration.backupInterval.nanoseconds / 2, Self.graceNanosecondsMin)
+        let (values, now): (SharedState.Values, UInt64) = (state.values, MonotonicClock.nanoseconds())
+        let late: UInt64 = now - min(now, values.backupDueAt)
+        let seconds: Double = late > grace ? Double(late / 1_000_000_000) : 0
+        guard seconds != values.status.backupOverdueSeconds else { return }
+        if values.status.backupOverdueSeconds == 0 {
+            state.node.logger.error(
+                "a backup is overdue", metadata: ["reason": "\(values.backupFailure ?? values.backupObstacle)"])
+        }
+        state.update { $0.status.backupOverdueSeconds = seconds }
     }
 
     private mutating func tick() {

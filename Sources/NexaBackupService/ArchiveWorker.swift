@@ -1,6 +1,7 @@
 import Logging
 import NexaBackup
 import NexaCommands
+import NexaDocumentModel
 import NexaObjectStore
 import NexaSettings
 import NexaStorage
@@ -40,8 +41,8 @@ struct ArchiveWorker {
                 continue
             }
             retry = Self.retryNanoseconds.lowerBound
-            state.wait(nanoseconds: interval - min(interval, MonotonicClock.nanoseconds() - start)) { _ in
-                node.engine.loggedByteCount - logged >= Self.passByteCount || node.engine.epoch != epoch
+            state.wait(nanoseconds: interval - min(interval, MonotonicClock.nanoseconds() - start)) { values in
+                !values.steps.isEmpty || node.engine.loggedByteCount - logged >= Self.passByteCount || node.engine.epoch != epoch
                     || node.isLeader() != leads
             }
         }
@@ -58,7 +59,9 @@ struct ArchiveWorker {
     private mutating func attempt(isLast: Bool) -> Bool {
         guard state.position != nil else { return false }
         var failure: BackupError?
-        do throws(BackupError) { try pass(isLast: isLast) } catch { (failure, archiver) = (error, nil) }
+        do throws(BackupError) { if try !pass(isLast: isLast) { _ = try pass(isLast: isLast) } } catch {
+            (failure, archiver) = (error, nil)
+        }
         guard !state.values.isCancelled else { return false }
         state.report(failure?.description, was: state.values.status.archiveError, of: "archiving")
         state.update { values in
@@ -69,18 +72,22 @@ struct ArchiveWorker {
         return failure == nil
     }
 
-    private mutating func pass(isLast: Bool) throws(BackupError) {
+    /// False if the pass has to be repeated for its head.
+    private mutating func pass(isLast: Bool) throws(BackupError) -> Bool {
         // Everything that was acknowledged before `time` is at or before `lsn`.
-        let (time, lsn): (Int64?, LSN) = (state.staleness.map { [now = state.now] in now - $0 }, state.node.engine.appliedLSN)
+        let (time, lsn): (Int64?, LSN) = (
+            state.staleness.map { [now = state.observeClock()] in now - $0 }, state.node.engine.appliedLSN
+        )
         for _ in 0..<50 where state.committed < lsn { state.wait(nanoseconds: 5_000_000, evenIfStopping: true) }
-        guard let position = state.position else { return }
-        let now: Int64 = state.now
+        guard let position = state.position else { return true }
+        let now: Int64 = state.observeClock()
         if let archiver {
             try archiver.refresh(position)
         } else {
             archiver = try Archiver(state.node.engine, try repository.open(), at: position)
         }
         let archiver: Archiver = archiver!
+        let hasStepped: Bool = try writeSteps(archiver, position.origin)
         publish(archiver)
         let takeover: UInt64 = 2 * interval + Self.takeoverNanoseconds
         let values: SharedState.Values = state.values
@@ -89,12 +96,34 @@ struct ArchiveWorker {
             || state.node.engine.logByteCount(from: archiver.next) > UInt64(state.node.configuration.archiveLagByteCountMax.value)
                 / 4 * 3
         if writes { try drain(archiver, position, now: now) }
-        if !position.leads { completeUntil = max(completeUntil, try archiver.head()?.time ?? 0) }
-        if let time, archiver.next > lsn, position.leads || time - completeUntil > (writes ? 0 : Int64(takeover / 1_000)) {
+        if !position.leads { completeUntil = try archiver.head()?.time ?? completeUntil }
+        // After a step, `time` may be from before it.
+        if let time, !hasStepped, state.hasAgreedClock, archiver.next > lsn,
+            position.leads || time - completeUntil > (writes ? 0 : Int64(takeover / 1_000))
+        {
             try archiver.writeHead(completeUntil: time, origin: position.origin)
             completeUntil = time
         }
         publish(archiver)
+        return !hasStepped
+    }
+
+    /// Steps precede the segments and heads that are dated after them. Returns whether there were
+    /// any.
+    private mutating func writeSteps(_ archiver: Archiver, _ origin: Origin) throws(BackupError) -> Bool {
+        if let (reading, bootTime, epoch) = state.values.firstReading {
+            let elapsed: Int64 = Int64(BootTime.microseconds() - bootTime)
+            let step: ClockStep? = try archiver.step(before: reading, elapsed: elapsed, epoch: epoch)
+            if let step { state.node.logger.warning("the clock has jumped", metadata: ["step": "\(step.description)"]) }
+            state.update { ($0.steps, $0.firstReading) = ((step.map { [$0] } ?? []) + $0.steps, nil) }
+        }
+        let steps: [ClockStep] = state.values.steps
+        for step in steps {
+            try archiver.write(step, origin: origin)
+            if step.isBackward { completeUntil = 0 }
+            state.update { $0.steps.removeAll { $0 == step } }
+        }
+        return !steps.isEmpty
     }
 
     private func drain(_ archiver: Archiver, _ position: Archiver.Position, now: Int64) throws(BackupError) {

@@ -35,26 +35,30 @@ struct BackupScheduler {
     }
 
     mutating func run() {
-        var lastFailure: String?
         while !state.values.isStopping {
             // The archive starts first, so that it continues every backup.
             let values: SharedState.Values = state.values
             guard state.position != nil, !configuration.archives || (values.archive != nil && !values.isInConflict) else {
+                let obstacle: String =
+                    state.position == nil
+                    ? "the node has not joined its cluster" : values.status.archiveError ?? "the archive has not been read yet"
+                if obstacle != values.backupObstacle { wait(for: obstacle) }
                 state.wait(nanoseconds: 100_000_000)
                 continue
             }
             var (pause, failure): (UInt64?, String?)
             do throws(BackupError) { pause = try round() } catch { failure = error.description }
             guard !state.values.isStopping else { break }
-            state.report(failure, was: lastFailure, of: "the scheduled backup")
-            lastFailure = failure
+            state.report(failure, was: values.backupFailure, of: "the scheduled backup")
             state.update {
-                $0.status.backupError = failure ?? $0.archiveDamage
+                $0.backupFailure = failure
                 $0.status.backupFailureCount += failure == nil ? 0 : 1
             }
             let hadGap: Bool = state.values.hasGapAfterWindow
             state.wait(nanoseconds: min(pause ?? retry, Self.surveyNanoseconds)) { $0.hasGapAfterWindow && !hadGap }
-            let limit: UInt64 = min(Self.retryNanoseconds.upperBound, max(configuration.backupInterval.nanoseconds, retry))
+            // Another member's backup must be noticed well before it would be overdue.
+            let longest: UInt64 = configuration.backupInterval.nanoseconds / (failure == nil ? 16 : 1)
+            let limit: UInt64 = min(Self.retryNanoseconds.upperBound, max(longest, Self.retryNanoseconds.lowerBound))
             retry = pause == nil ? min(2 * retry, limit) : Self.retryNanoseconds.lowerBound
         }
         state.update { $0.finishedThreadCount += 1 }
@@ -62,42 +66,64 @@ struct BackupScheduler {
 
     /// Returns the time until the next backup is due; nil if one is due and another member takes it.
     private mutating func round() throws(BackupError) -> UInt64? {
+        wait(for: "the repository does not respond", unlessOverdue: true)
         let opened: BackupRepository = try repository.open()
         if case let pause = try survey(opened), pause > 0 { return pause }
         if state.node.replication != nil, state.node.isLeader() {
             state.wait(nanoseconds: min(Self.leaderDelayNanoseconds, configuration.backupInterval.nanoseconds / 4))
         }
-        guard state.staleness ?? .max <= Self.stalenessMicrosecondsMax, !state.node.isDamaged(), !state.values.isStopping else {
+        if let obstacle {
+            wait(for: obstacle)
             return nil
         }
         let lock: any FileLock
-        do throws(BackupError) { lock = try opened.lock() } catch .conflict { return nil }
+        do throws(BackupError) { lock = try opened.lock() } catch .conflict(let reason) {
+            wait(for: reason)
+            return nil
+        }
         defer { lock.release() }
+        wait(for: "it is still being taken")
         if case let pause = try survey(opened), pause > 0 { return pause }
         guard try backUp(opened) else { return nil }
         let pause: UInt64 = try survey(opened)
         return pause > 0 ? pause : nil
     }
 
+    /// Why this member must not take a backup.
+    private var obstacle: String? {
+        if state.values.isStopping { return "the node is stopping" }
+        if state.node.isDamaged() { return "this node's data is damaged" }
+        if state.staleness ?? .max > Self.stalenessMicrosecondsMax { return "this node is not up to date with a leader" }
+        return state.hasAgreedClock ? nil : "this node's clock differs from the other members'"
+    }
+
+    /// Sets the reason that is given if the backup becomes overdue.
+    private func wait(for obstacle: String, unlessOverdue: Bool = false) {
+        state.update { if !unlessOverdue || $0.overdueError == nil { $0.backupObstacle = obstacle } }
+    }
+
     /// Publishes what the repository holds, and returns the time until a backup is due.
     private func survey(_ repository: BackupRepository) throws(BackupError) -> UInt64 {
         let inventory: Inventory = try Inventory(repository)
-        let timeline: Timeline = Timeline(state.history, segments: inventory.segments, backups: inventory.backups, head: nil)
+        let timeline: Timeline = inventory.timeline(state.history, head: nil)
         let window: Timeline.Window? = timeline.windows.last.flatMap { $0.end >= timeline.end ? $0 : nil }
+        let now: Int64 = state.now
+        // A backup from the future was dated by a clock that was wrong.
+        let dated: [BackupManifest] = timeline.backups.filter { $0.takenAt <= now + ClockStep.tolerance }
         state.update { values in
-            values.window = window.map { ($0.backup.takenAt, $0.end) }
+            values.window = window.map { (timeline.start(of: $0, now: now), $0.end) }
             values.status.backupCount = timeline.backups.count
-            values.status.lastBackup = timeline.backups.last.map { ($0.name.text, $0.takenAt) }
+            values.status.lastBackup = dated.last.map { ($0.name.text, $0.takenAt) }
         }
         guard !configuration.backupInterval.isOff else { return window == nil ? 10_000_000_000 : .max }
-        guard window != nil, !state.values.hasGapAfterWindow, let last = timeline.backups.last(where: \.name.isScheduled) else {
-            return 0
+        var pause: UInt64 = 0
+        if window != nil, !state.values.hasGapAfterWindow, let last = dated.last(where: \.name.isScheduled) {
+            let interval: UInt64 = configuration.backupInterval.nanoseconds / 1_000
+            pause = (interval - min(interval, UInt64(clamping: now - last.takenAt))) * 1_000
         }
-        // A backup from the future was taken by a clock that was wrong.
-        let (age, interval): (UInt64, UInt64) = (
-            (state.now - last.takenAt).magnitude, configuration.backupInterval.nanoseconds / 1_000
-        )
-        return (interval - min(interval, age)) * 1_000
+        let dueAt: UInt64 = MonotonicClock.nanoseconds() + pause
+        state.update { $0.backupDueAt = pause > 0 ? dueAt : min($0.backupDueAt, dueAt) }
+        return pause
     }
 
     /// Under the repository's lock. False if this second's name is taken.
@@ -112,6 +138,8 @@ struct BackupScheduler {
         let isInterrupted: () -> Bool = { state.values.isStopping }
         var creation: BackupCreation = BackupCreation(opened, from: LocalSource(state), options, isInterrupted: isInterrupted)
         let backup: BackupManifest = try creation.runLocked().manifest
+        let dueAt: UInt64 = MonotonicClock.nanoseconds() + configuration.backupInterval.nanoseconds
+        state.update { $0.backupDueAt = dueAt }
         state.node.logger.notice(
             "backup taken and verified",
             metadata: ["name": "\(backup.name)", "lsn": "\(backup.lsn)", "new_bytes": "\(backup.newByteCount)"])
@@ -126,8 +154,10 @@ struct BackupScheduler {
             $0.status.backupFailureCount += damage.isEmpty ? 0 : 1
         }
         guard !configuration.backupRetention.isOff else { return true }
-        let cutoff: Int64 = state.node.store.clock.expiryMicroseconds() - Int64(configuration.backupRetention.nanoseconds / 1_000)
-        let removal: BackupRemoval.Outcome = try BackupRemoval.expire(before: cutoff, own: state.history, of: opened)
+        let removal: BackupRemoval.Outcome = try BackupRemoval.expire(
+            retention: Int64(configuration.backupRetention.nanoseconds / 1_000),
+            interval: Int64(configuration.backupInterval.nanoseconds / 1_000), now: state.node.store.clock.expiryMicroseconds(),
+            own: state.history, of: opened)
         if removal.objectCount > 0 {
             state.node.logger.info(
                 "backups and WAL expired",

@@ -22,11 +22,26 @@ final class SharedState: Sendable {
         var window: (start: Int64, end: LSN)?
         /// What the check after this node's last backup found in the archive.
         var archiveDamage: String?
+        /// Why the last scheduled backup failed.
+        var backupFailure: String?
+        /// When the next backup is or was due, in `MonotonicClock`, and what it waits for.
+        var backupDueAt: UInt64 = MonotonicClock.nanoseconds()
+        var backupObstacle: String = "the repository has not been read yet"
+        /// Watches the clock while this node leads, and so dates the writes.
+        var clock: ClockWatch = ClockWatch()
+        /// The first reading of this leadership, until it is compared with the archive.
+        var firstReading: (reading: ClockStep.Reading, bootTime: UInt64, epoch: Epoch)?
+        /// Steps that are not archived yet.
+        var steps: [ClockStep] = []
         var lag: ArchiveLag = ArchiveLag()
         var isStopping: Bool = false
         /// The time for the last archive pass is over.
         var isCancelled: Bool = false
         var finishedThreadCount: Int = 0
+
+        var overdueError: String? {
+            status.backupOverdueSeconds > 0 ? "a backup is overdue: \(backupObstacle)" : nil
+        }
 
         /// The archive has continued after a gap that the window does not bridge.
         var hasGapAfterWindow: Bool { archive?.contiguousFrom ?? 0 > (window?.end ?? 0) + 1 }
@@ -54,6 +69,7 @@ final class SharedState: Sendable {
     func update(_ body: (inout Values) -> Void) {
         condition.withLock {
             body(&guarded)
+            guarded.status.backupError = guarded.backupFailure ?? guarded.overdueError ?? guarded.archiveDamage
             guarded.status.archivedLSN = (guarded.archive?.next ?? 1) - 1
             guarded.status.restorable = guarded.window.flatMap { window in
                 guard let end = guarded.archive?.completeUntil, window.start <= end, !guarded.hasGapAfterWindow else {
@@ -82,6 +98,36 @@ final class SharedState: Sendable {
     // MARK: The node
 
     var now: Int64 { node.store.clock.microseconds() }
+    /// Returns `now`. A step before it is in `steps` by then.
+    @discardableResult
+    func observeClock() -> Int64 {
+        let leads: Bool = node.isLeader()
+        return condition.withLock {
+            let (before, time, after): (UInt64, Int64, UInt64) = (BootTime.microseconds(), now, BootTime.microseconds())
+            guard leads else {
+                (guarded.clock, guarded.firstReading) = (ClockWatch(), nil)
+                return time
+            }
+            let reading: ClockStep.Reading = ClockStep.Reading(time: time, lsn: node.engine.appliedLSN)
+            let epoch: Epoch = history.epoch(at: reading.lsn) ?? 1
+            if !guarded.clock.hasReading { guarded.firstReading = (reading, before, epoch) }
+            guard let step = guarded.clock.observe(reading, boot: Int64(before)...Int64(after), epoch: epoch) else { return time }
+            node.logger.warning("the clock has jumped", metadata: ["step": "\(step.description)"])
+            // During an outage of the repository the list is bounded by dropping the oldest.
+            guarded.steps = guarded.steps.suffix(999) + [step]
+            condition.broadcast()
+            return time
+        }
+    }
+
+    /// Whether this node may date backups and heads. A follower's clock needs the others' consent;
+    /// those of an older version never give it.
+    var hasAgreedClock: Bool {
+        guard !node.isLeader(), let status = node.replicationState.status else { return true }
+        if status.clockOffsets.isEmpty { return MonotonicClock.nanoseconds() - node.startedNanoseconds > 10_000_000_000 }
+        return !status.problems.contains { if case .clockSkew = $0 { true } else { false } }
+    }
+
     var history: EpochHistory { EpochHistory(node.engine.epochHistory) ?? EpochHistory() }
     var committed: LSN { node.changes.shownLSN }
 

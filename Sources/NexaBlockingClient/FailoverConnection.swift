@@ -9,6 +9,7 @@ import NexaWire
 package final class FailoverConnection {
     let topology: Topology
     private let notify: (String) -> Void
+    private let limit: Duration
     private var current: ClientConnection
     private var interruption: Interruption?
     /// 16 random bytes, which together with `writeCount` identify each write.
@@ -16,9 +17,12 @@ package final class FailoverConnection {
     private var writeCount: UInt64 = 0
 
     /// - Parameter notify: Receives a line for the user when the connection waits for a leader or moves to one.
-    package init(_ topology: Topology, notify: @escaping (String) -> Void = { _ in }) throws(ClientError) {
+    /// - Parameter limit: For how long a failure is retried; by default as long as a request.
+    package init(_ topology: Topology, limit: Duration? = nil, notify: @escaping (String) -> Void = { _ in }) throws(ClientError)
+    {
         self.topology = topology
         self.notify = notify
+        self.limit = limit ?? topology.options.timeout
         current = try topology.connect()
     }
 
@@ -75,6 +79,14 @@ package final class FailoverConnection {
         }
     }
 
+    /// Runs a long read on a connection, and again from its start after a failover, unless
+    /// `hasOutput`.
+    package func read<R>(hasOutput: @autoclosure () -> Bool, _ body: (ClientConnection) throws(ClientError) -> R)
+        throws(ClientError) -> R
+    {
+        try retrying(.map([]), isRead: true, hasOutput: hasOutput(), body)
+    }
+
     private func addingOperationID(_ type: MessageType, _ payload: MessagePackValue) -> MessagePackValue {
         guard topology.isClustered, type.takes(.opID), case .map(let entries) = payload, payload["op_id"] == nil,
             current.serverInfo["features"]?.arrayValue?.contains("op_id") == true
@@ -100,14 +112,16 @@ package final class FailoverConnection {
         let isIdempotent: Bool = isRead || payload["op_id"] != nil
         let concernDeadline = Self.concernDeadline(payload)
         let policy: RetryPolicy = .request(isIdempotent: isIdempotent)
-        var backoff: Backoff = Backoff(policy, limit: topology.options.timeout)
+        var backoff: Backoff = Backoff(policy, limit: limit)
         var mayLogIn: Bool = topology.hasCredentials
         // Reported in preference to a later refusal, which would suggest that nothing was written.
         var unknownOutcome: ClientError?
+        var restartCount: Int = 0
         while true {
             let failure: ClientError
             var wasSent: Bool = false
             var isFrozen: Bool = false
+            let start: ContinuousClock.Instant = .now
             do throws(ClientError) {
                 let connection: ClientConnection = try usable()
                 let check: (() -> Bool)? = isIdempotent ? topology.failoverCheck(for: connection) : nil
@@ -123,6 +137,11 @@ package final class FailoverConnection {
                 failure = error
             }
             guard !current.isCancelled, !hasOutput() else { throw failure }
+            // A read that ran for so long has met a new failure.
+            if isRead, start.duration(to: .now) > limit * 2, restartCount < 3 {
+                restartCount += 1
+                backoff.reset()
+            }
             switch policy.decision(after: failure, isClustered: topology.isClustered, canLogIn: mayLogIn && !current.isBroken) {
             case .fail: throw failure
             case .logIn:

@@ -78,7 +78,7 @@ package struct RetryPolicy: Sendable {
     package static let bulkWrite: RetryPolicy = exponential(
         [.unavailable, .notLeader, .connectionLost, .writeConcernTimeout, .overloaded], .milliseconds(50)...(.seconds(1)))
 
-    /// A backup stays with the node that holds its checkpoint.
+    /// The transfer of a checkpoint.
     package static let backup: RetryPolicy = exponential(
         [.unavailable, .connectionLost, .overloaded], .milliseconds(50)...(.seconds(2)))
 

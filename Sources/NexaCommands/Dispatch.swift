@@ -87,6 +87,7 @@ extension Executor {
         case .alterUser: return respond(try users.alter(&call, payload, &session), call, session, output)
         case .snapshotBegin, .snapshotGet, .snapshotDone:
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
+        case .snapshotHash: return .work(LongWork(.hash(SnapshotHash(engine))))
         case .subscribeChanges: return try subscriptions.subscribe(session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .updateByFilter, .deleteByFilter: return try changeByFilter(&call, session, output)

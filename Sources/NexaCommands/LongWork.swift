@@ -42,6 +42,7 @@ package final class LongWork {
         case change(FilterChange)
         case materialize(Materialization)
         case index(AwaitedIndex)
+        case hash(SnapshotHash)
     }
 
     package enum Step: Equatable {
@@ -171,6 +172,7 @@ package final class LongWork {
         case .textSearch(let response, _): status.examinedCount = response.results.search.examinedCount
         case .explainTextSearch(let explained): status.examinedCount = explained.search.examinedCount
         case .statistics(let scan, _, _): status.examinedCount = scan.statistics.reduce(0) { $0 + $1.documentCount }
+        case .hash(let work): status.examinedCount = work.entryCount
         case .toon, .vectors, .index: break
         }
     }
@@ -243,6 +245,7 @@ package final class LongWork {
         case .materialize(let work): return try executor.step(work, budget, &call, session, output)
         case .index(let awaited):
             return try executor.awaitBuild(awaited, &call, session, output)
+        case .hash(let work): return try work.step(executor, call, session, output)
         }
     }
 

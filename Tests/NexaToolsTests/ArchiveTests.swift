@@ -128,6 +128,47 @@ struct ArchiveTests {
         }
     }
 
+    /// Daily backups, retained for a week. For a while the clock is wrong, and each jump is
+    /// followed by a backup.
+    @Test func noWrongClockExpiresABackupThatAMomentWithinTheRetentionNeeds() {
+        let seed = SeededGenerator.seed(default: UInt64.random(in: 0 ... .max))
+        print("ArchiveTests seed \(seed)")
+        var generator = SeededGenerator(seed: seed)
+        let (history, hour): (EpochHistory, Int64) = (EpochHistory([EpochStart(epoch: 1, firstLSN: 1)])!, 3_600_000_000)
+        for _ in 0..<TestScale.count(500, small: 100) {
+            let error = [1, 30, 47, 200, 90_000][generator.below(5)] * hour * (generator.below(2) == 0 ? 1 : -1)
+            let start = Int64(2 + generator.below(600))
+            let wrong = start..<start + 1 + Int64(generator.below(300))
+            // Only a jump of more than an interval is recognized without a recorded step.
+            let recordsSteps = abs(error) < 100 * hour || generator.below(2) == 0
+            var (backups, steps): ([BackupManifest], [ClockStep]) = ([], [])
+            func clock(_ hours: Int64) -> Int64 { (400_000 + hours) * hour + (wrong.contains(hours) ? error : 0) }
+            // The LSN is the true time in hours.
+            for now in 1...1_500 as ClosedRange<Int64> {
+                if recordsSteps, clock(now) - clock(now - 1) != hour {
+                    let before = ClockStep.Reading(time: clock(now - 1) + hour, lsn: LSN(now - 1))
+                    steps.append(ClockStep(from: before, to: .init(time: clock(now), lsn: LSN(now - 1)), epoch: 1))
+                }
+                if let last = backups.last(where: { $0.takenAt <= clock(now) }), clock(now) - last.takenAt < 24 * hour {
+                    continue
+                }
+                backups.append(
+                    BackupManifest(
+                        name: BackupName(scheduledAt: now), createdAt: clock(now), source: "", newByteCount: 0, clusterID: .none,
+                        checkpoint: CheckpointManifest(
+                            storeUUID: StoreUUID(high: 1, low: 1), point: LogPoint(epoch: 1, lsn: LSN(now), chain: 0),
+                            epochs: history.entries, files: [])))
+                let timeline = Timeline(history, segments: [], backups: backups, head: nil, steps: steps)
+                let cutoff = Retention.cutoff(on: timeline, interval: 24 * hour, retention: 168 * hour) ?? .min
+                let retention = Retention(
+                    timelines: [timeline], backups: backups, cutoff: min(cutoff, clock(now) - 168 * hour), own: history)
+                backups.removeAll { retention.expiredBackups.contains($0.name) }
+                #expect(Int64(backups[0].lsn) <= max(1, now - 168), "\(error / hour) h during \(wrong), at \(now)")
+            }
+            #expect(backups.count <= 9, "\(error / hour) h during \(wrong)")
+        }
+    }
+
     @Test func aHeaderHasTheDocumentedLayoutAndEveryBitIsChecked() throws {
         var header = SegmentHeader(
             name: SegmentName(epoch: 3, first: 10, last: 12),

@@ -89,6 +89,7 @@ struct MessageTableTests {
         70 MEMBERS replication peers
         71 CHANGE_MEMBERS replication peers
         72 RESYNC replication peers
+        73 SNAPSHOT_HASH replication pool
         81 SUCCESS never peers
         82 ERROR never peers
         83 NOT_FOUND never peers

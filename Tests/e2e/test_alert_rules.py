@@ -213,6 +213,7 @@ CASES = {
     "BackupOverdue": [
         fires("two days", last_backup(-2 * DAY) | last_backup(1, node="b/db1"), {"cluster": "a"}),
         fires("there is none", last_backup(0, interval=60), {"cluster": "a"}),
+        fires("only manual ones", last_backup(1) | {"nexadb_backup_overdue_seconds": DAY}, {"cluster": "a"}),
         silent("the next is running", last_backup(-DAY - 3600)),
         silent("another member took it", last_backup(-2 * DAY) | last_backup(1, node="a/db2")),
         silent("no schedule", last_backup(-2 * DAY, interval=0))],

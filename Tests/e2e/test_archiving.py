@@ -1,6 +1,7 @@
 """What a node does with `backup-repository`: the schedule, retention, outages and new followers."""
 import os
 import shutil
+import subprocess
 import time
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from rig import wire
 from rig.archive import Repository, backup_status, moment, wait_restorable
 from rig.cluster import Cluster, ClusterNode
-from rig.node import StartFailed
+from rig.node import BINARY, StartFailed, environment
 from rig.ports import free_ports
 from rig.transaction_link import Link, metric
 from rig.waiting import holds, wait_until
@@ -126,6 +127,29 @@ def test_another_store_or_a_rolled_back_directory_changes_nothing(make_node, rep
         wait_until(lambda: metric(other, "nexadb_archive_failures_total") > failures + 1, "two more attempts")
         assert reason in backup_status(other)["archive_error"] and other.stop() == 0
     assert before == {path: path.read_bytes() for path in (tmp_path / "backups").rglob("*") if path.is_file()}
+
+
+def test_a_backup_that_does_not_happen_is_an_error(make_node, repository, tmp_path):
+    node = make_node("data", "--backup-repository", repository.location, "--backup-interval", "1s").start()
+    wait_until(lambda: backup_status(node)["last_backup"], "the first backup")
+    with Link(node) as link:
+        link.put("c", "large", bytes=os.urandom(8 << 20))
+    command = [BINARY, "backup", "create", repository.location, "--port", str(node.port), "--rate", "0.01", "--name", "slow"]
+    holder = None
+    try:
+        def is_overdue():
+            nonlocal holder
+            if not holder or holder.poll() is not None:
+                put(node, os.urandom(8).hex())
+                holder = subprocess.Popen(command, env=environment(), stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+            return backup_status(node)["backup_error"]
+
+        assert "overdue: another command is using" in wait_until(is_overdue, "an error", every=0.2)
+        assert metric(node, "nexadb_backup_overdue_seconds") >= 10 and "a backup is overdue" in node.output()
+    finally:
+        holder.kill()
+        holder.wait()
+    wait_until(lambda: backup_status(node)["backup_error"] is None and metric(node, "nexadb_backup_overdue_seconds") == 0, "the backup")
 
 
 def test_settings_that_cannot_work_stop_the_start(make_node, tmp_path):

@@ -80,6 +80,7 @@ def test_a_backup_and_the_nodes_own_wal_need_no_archive(make_node, repository, r
         for key in "uvwxyz":
             link.put("c", key)
     assert "another history" in repository.fails(1, "restore", node.data.parent / "mixed", "--log-from", other.data, "--to", "latest")
+    assert "another history" in repository.fails(1, "restore", node.data.parent / "mixed", "--log-from", other.data, "--to", before)
 
 
 def test_targets_outside_the_window_are_refused(source, repository, tmp_path):
@@ -184,8 +185,7 @@ def definitions(link, collection):
 
 
 def stored(link, collection):
-    documents = link.ok(wire.QUERY, collection=collection, limit=10_000)
-    return [{name: value for name, value in document.items() if name != "_updated_at"} for document in documents]
+    return link.ok(wire.QUERY, collection=collection, limit=10_000)
 
 
 def test_a_database_or_a_collection_is_restored_with_its_indexes(source, repository, make_node, cluster):
@@ -248,6 +248,7 @@ def test_what_a_restore_leaves_out_or_undoes_is_reported(source, repository):
     assert "TTL index copy.expiry" in repository.run(*into, "copy").stderr
     assert repository.ok(*into, "kept", "--no-ttl")["indexes"] == 0
     assert "index existing.expiry existed" in repository.run(*into, "existing", "--missing-only").stderr
-    assert "existed" not in repository.run(*into, "copy", "--missing-only").stderr
+    notes = repository.run(*into, "copy", "--missing-only", "--no-ttl").stderr
+    assert "existed" not in notes and "existing TTL index copy.expiry" in notes
     assert "--database" in repository.run("log", "--collection", "default.c").stderr
     assert "name a data directory" in repository.fails(2, "restore", repository.ok("list")[0]["name"], "--to", "latest")

@@ -355,13 +355,13 @@ groups:
         expr: |
           time() - max by (cluster) (nexadb_backup_last_timestamp_seconds)
           > 1.5 * max by (cluster) (nexadb_backup_interval_seconds > 0)
+          or min by (cluster) (nexadb_backup_overdue_seconds) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }} has no recent backup."
           description: >-
-            Run `nexadb status --host NODE` on each member, and read backup.backup_error and
-            backup.archive_error. Without an error, a backup is still running or waits for the lock.
+            `nexadb status --host NODE` gives each member's reason under backup.backup_error.
           runbook: docs/operating/alerts.md#nexadbbackupoverdue
 
       # One failure is enough, because damage to the archive is counted only once.

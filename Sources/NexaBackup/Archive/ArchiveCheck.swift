@@ -15,16 +15,22 @@ package struct ArchiveCheck {
     /// Returns one line for each fault.
     /// - Parameters:
     ///   - lsn: only the WAL after it is checked.
+    ///   - threadCount: segments in flight, each of which takes up to 32 MiB.
     ///   - didRead: called with the size of each segment.
     package func run(
-        after lsn: LSN = 0, isInterrupted: () -> Bool, didRead: (UInt64) -> Void = { _ in }
+        after lsn: LSN = 0, threadCount: Int = 1, isInterrupted: () -> Bool, didRead: (UInt64) -> Void = { _ in }
     ) throws(BackupError) -> [String] {
         var damage: [String] = inventory.unreadable.map(\.reason)
         var headers: [SegmentName: (followsGap: Bool, previousChain: UInt64, chain: UInt64)] = [:]
-        for segment in inventory.segments where segment.name.last > lsn {
-            if isInterrupted() { throw .interrupted }
+        let segments: [StoredSegment] = inventory.segments.filter { $0.name.last > lsn }
+        let checked: Prefetcher<SegmentHeader> = Prefetcher(count: segments.count, threadCount: threadCount, window: 64) {
+            [repository] index throws(BackupError) in try ArchivedSegment(segments[index].name, in: repository).header
+        }
+        defer { checked.stop() }
+        for segment in segments {
             do throws(BackupError) {
-                let header: SegmentHeader = try ArchivedSegment(segment.name, in: repository).header
+                let header: SegmentHeader = try checked.next { () throws(BackupError) in if isInterrupted() { throw .interrupted }
+                }
                 headers[segment.name] = (header.followsGap, header.previousChain, header.chain)
             } catch {
                 if error.isUnreachable { throw error }

@@ -48,13 +48,16 @@ package final class Archiver {
     private var previous: SegmentName?
     private var followsGap: Bool = false
     private var tail: LogTail?
+    /// Those in the repository at the start, and those written since.
+    private var steps: [ClockStep]
 
     /// Finds the end of the archive. Throws `conflict` if it belongs to another store.
     package init(_ engine: Engine, _ repository: BackupRepository, at position: Position) throws(BackupError) {
         self.engine = engine
         self.repository = repository
         let inventory: Inventory = try Inventory(repository)
-        var origins: [Origin] = inventory.backups.map(\.origin) + inventory.timelines.compactMap { $0.head?.origin }
+        steps = inventory.steps
+        var origins: [Origin] = inventory.origins
         if let last = inventory.segments.last, let header = try? repository.header(last.name.key) {
             origins.append(header.origin)
         }
@@ -168,6 +171,40 @@ package final class Archiver {
         } catch .damaged {
             return nil
         }
+    }
+
+    /// Records a step of the clock. The head was dated before it, so it is reset.
+    package func write(_ step: ClockStep, origin: Origin) throws(BackupError) {
+        var step: ClockStep = step
+        step.sequence = (steps.map(\.sequence).max() ?? 0) + 1
+        try BackupError.storing { [step] () throws(StorageError) in try repository.store.put(step.key, []) }
+        steps.append(step)
+        if step.isBackward { try writeHead(completeUntil: 0, origin: origin) }
+    }
+
+    /// The step between the last time that the archive has of this history and the first reading of
+    /// a leader, `elapsed` microseconds ago. Only a backward step can be told from downtime.
+    package func step(before first: ClockStep.Reading, elapsed: Int64, epoch: Epoch) throws(BackupError) -> ClockStep? {
+        let history: EpochHistory = history
+        let own: [ClockStep] = steps.filter { history.contains(epoch: $0.epoch, lsn: $0.after.lsn) }
+        var last: ClockStep.Reading? = own.last?.after
+        // The newest epochs may have no head yet. That of a timeline which this one has left says
+        // nothing.
+        for start in history.entries.suffix(8).reversed() {
+            do throws(BackupError) {
+                let head: SegmentHeader = try repository.header(SegmentName.headKey(start.epoch))
+                let isStale: Bool = own.contains {
+                    $0.isBackward && $0.after.lsn >= head.name.last && $0.before.time >= head.time
+                }
+                if !isStale, history.contains(epoch: head.name.epoch, lsn: head.name.last), head.time > last?.time ?? 0 {
+                    last = ClockStep.Reading(time: head.time, lsn: head.name.last)
+                }
+                break
+            } catch .damaged {}
+        }
+        // A follower may have written the head since the first reading.
+        guard let last, last.time > first.time + elapsed + ClockStep.tolerance else { return nil }
+        return ClockStep(from: .init(time: last.time, lsn: min(last.lsn, first.lsn)), to: first, epoch: epoch)
     }
 
     /// Records that every write acknowledged before `time` lies before `next`.

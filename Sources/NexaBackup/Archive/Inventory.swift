@@ -4,7 +4,7 @@ import NexaStorage
 import NexaSystem
 
 /// What a repository holds: its backups and WAL segments, arranged in timelines. Reads a listing,
-/// the manifests, and a header or two for each timeline.
+/// the manifests, the heads, and a header or two for each timeline.
 package struct Inventory: Sendable {
     /// Oldest first.
     package let backups: [BackupManifest]
@@ -12,6 +12,10 @@ package struct Inventory: Sendable {
     package let damage: [String]
     /// By key.
     package let segments: [StoredSegment]
+    /// Oldest first.
+    package let steps: [ClockStep]
+    /// The heads that can be read.
+    let heads: [Epoch: SegmentHeader]
     /// Everything in `log/`, including heads and unfinished writes.
     let logObjects: [StoredObject]
     /// Newest first.
@@ -24,13 +28,14 @@ package struct Inventory: Sendable {
         var objects: [StoredObject] = try repository.list(SegmentName.folder)
         var heads: [Epoch: SegmentHeader] = [:]
         var unreadable: [(epoch: Epoch, reason: String)] = []
-        for epoch in objects.compactMap({ SegmentName.headEpoch($0.key) }).reversed()
-        where !heads.values.contains(where: { $0.history.entries.contains { $0.epoch == epoch } }) {
+        for epoch in objects.compactMap({ SegmentName.headEpoch($0.key) }).reversed() {
             do throws(BackupError) {
                 heads[epoch] = try repository.header(SegmentName.headKey(epoch))
             } catch {
                 if error.isUnreachable { throw error }
-                unreadable.append((epoch, error.description))
+                // The head of an earlier epoch may just have expired.
+                let isSuperseded: Bool = heads.values.contains { $0.history.entries.contains { $0.epoch == epoch } }
+                if !isSuperseded { unreadable.append((epoch, error.description)) }
             }
         }
         // A head is written after its segment, so a listing that follows it has that segment.
@@ -42,12 +47,42 @@ package struct Inventory: Sendable {
         segments = objects.compactMap { object in
             SegmentName(key: object.key).map { StoredSegment(name: $0, byteCount: object.byteCount) }
         }
-        self.unreadable = unreadable
-        try findTimelines(heads, repository)
+        // A write whose response was lost is repeated with the next sequence number.
+        var seen: Set<[ClockStep.Reading]> = []
+        steps = objects.compactMap { ClockStep(key: $0.key) }.filter { seen.insert([$0.before, $0.after]).inserted }
+        (self.heads, self.unreadable) = (heads, unreadable)
+        try findTimelines(repository)
+        try findOutlivingTimelines(repository)
+    }
+
+    /// The part of the repository that belongs to a history.
+    package func timeline(_ history: EpochHistory, head: SegmentHeader?) -> Timeline {
+        Timeline(history, segments: segments, backups: backups, head: head, steps: steps)
+    }
+
+    /// Whose data the backups and the archive are.
+    var origins: [Origin] { backups.map(\.origin) + heads.values.map(\.origin) }
+
+    /// An idle node has a timeline of its own once a restored copy of it is running, although the
+    /// copy's has all its records. Only its head shows that it is still there.
+    private mutating func findOutlivingTimelines(_ repository: BackupRepository) throws(BackupError) {
+        for (epoch, head) in heads.sorted(by: { $0.key > $1.key }) where !timelines.contains(where: { $0.epoch == epoch }) {
+            guard
+                let heir = timelines.last(where: { $0.epoch > epoch && $0.history.contains(epoch: epoch, lsn: head.name.last) }),
+                let first = heir.extents.first(where: { $0.segment.name.epoch > epoch })
+            else { continue }
+            func isSameCluster(_ other: Origin?) -> Bool { head.origin.cluster != .none && head.origin.cluster == other?.cluster }
+            if isSameCluster(heir.head?.origin) { continue }
+            do throws(BackupError) {
+                let start: SegmentHeader = try repository.header(first.segment.name.key)
+                guard !isSameCluster(start.origin), head.time > start.time else { continue }
+                timelines.insert(timeline(head.history, head: head), at: timelines.count { $0.epoch > epoch })
+            } catch .damaged {}
+        }
     }
 
     /// Each position that no newer timeline contains is the tip of another one.
-    private mutating func findTimelines(_ heads: [Epoch: SegmentHeader], _ repository: BackupRepository) throws(BackupError) {
+    private mutating func findTimelines(_ repository: BackupRepository) throws(BackupError) {
         typealias Tip = (epoch: Epoch, lsn: LSN, history: EpochHistory?, key: String?)
         var tips: [Tip] = heads.values.map { ($0.name.epoch, $0.name.last, $0.history, nil) }
         tips += backups.map { ($0.checkpoint.point.epoch, $0.lsn, EpochHistory($0.checkpoint.epochs), nil) }
@@ -58,10 +93,7 @@ package struct Inventory: Sendable {
             do throws(BackupError) {
                 if history == nil, let key = tip.key { history = try repository.header(key).history }
                 guard let history else { continue }
-                // An abandoned timeline's head was skipped above, as that of an ancestor.
-                let key: String = SegmentName.headKey(tip.epoch)
-                let head: SegmentHeader? = heads[tip.epoch] ?? (try? repository.header(key))
-                timelines.append(Timeline(history, segments: segments, backups: backups, head: head))
+                timelines.append(timeline(history, head: heads[tip.epoch]))
             } catch {
                 if error.isUnreachable { throw error }
                 unreadable.append((tip.epoch, error.description))

@@ -20,7 +20,7 @@ extension Inventory {
                 if end == 0, let name = window.lastSegment {
                     end = try Self.lastWrite(in: name, upTo: window.end, repository) - 1
                 }
-                let start: Int64 = window.backup.takenAt
+                let start: Int64 = timeline.start(of: window, now: end)
                 result.append(
                     RestorableWindow(
                         from: start, to: max(start, end), lsns: window.backup.lsn...window.end, epoch: timeline.epoch))
@@ -37,7 +37,7 @@ extension Inventory {
         let decoder: RecordDecoder = RecordDecoder()
         do throws(BackupError) {
             _ = try ArchivedSegment(name, in: repository).read(name.first...lsn) { record, _, _ in
-                latest = max(latest, decoder.time(of: record) ?? 0)
+                latest = max(latest, decoder.date(of: record)?.time ?? 0)
                 return true
             }
         } catch .damaged {}

@@ -26,8 +26,34 @@ package struct Retention {
             return old.last { $0.name.isScheduled } ?? old.last ?? timeline.backups.first
         }
         expiredBackups = backups.filter { backup in
-            backup.name.isScheduled && backup.takenAt <= cutoff && !anchors.contains { $0.name == backup.name }
+            // One that a wrong clock has dated in the future expires with the WAL after it.
+            let isOld: Bool = backup.takenAt <= cutoff || (backup.lsn < floor && anchors.allSatisfy { $0.takenAt <= cutoff })
+            return backup.name.isScheduled && isOld && !anchors.contains { $0.name == backup.name }
         }.map(\.name)
+    }
+
+    /// The time of the newest scheduled backup that is at least `retention` old; nil if none is.
+    ///
+    /// No single reading of a clock is trusted. An age is the sum of the gaps between consecutive
+    /// backups. A gap with a step in it counts as nothing, and so does the newest one that is too
+    /// long for the schedule; older such gaps count as one `interval` each.
+    package static func cutoff(on timeline: Timeline, interval: Int64, retention: Int64) -> Int64? {
+        let times: [Int64] = timeline.backups.filter(\.name.isScheduled).map(\.takenAt)
+        guard var later = times.last else { return nil }
+        var (age, hasLongGap): (Int64, Bool) = (0, false)
+        for takenAt in times.dropLast().reversed() {
+            // A backup is not later than its successor.
+            let time: Int64 = min(takenAt, later)
+            let gap: ClosedRange<Int64> = time - ClockStep.tolerance...later + ClockStep.tolerance
+            if later - time > 2 * interval + ClockStep.tolerance {
+                age += exchange(&hasLongGap, with: true) ? interval : 0
+            } else if !timeline.steps.contains(where: { gap.contains($0.before.time) && gap.contains($0.after.time) }) {
+                age += later - time
+            }
+            if age >= retention { return time }
+            later = time
+        }
+        return nil
     }
 
     init(_ inventory: Inventory, cutoff: Int64, own: EpochHistory) {
@@ -53,6 +79,10 @@ package struct Retention {
     package func isExpired(logKey: String) -> Bool {
         let key: String = SegmentName.finalKey(logKey)
         if let epoch = SegmentName.headEpoch(key) { return knownEpochs.contains(epoch) && !live.contains { $0.epoch == epoch } }
+        if let step = ClockStep(key: key) {
+            return knownEpochs.contains(step.epoch)
+                && (step.after.lsn < floor || !live.contains { $0.history.contains(epoch: step.epoch, lsn: step.after.lsn) })
+        }
         guard let name = SegmentName(key: key), knownEpochs.contains(name.epoch), !newest.contains(name) else { return false }
         return !live.contains { $0.history.range(of: name).map { $0.upperBound > floor } ?? false }
     }

@@ -29,11 +29,17 @@ package struct SegmentName: Hashable, Sendable {
         guard self.key == key else { return nil }
     }
 
-    package var key: String { "\(Self.folder)/\(Self.padded(epoch))-\(Self.padded(first))-\(Self.padded(last)).wal" }
+    package var key: String { Self.key([epoch, first, last], "wal") }
+
+    static func key(_ numbers: [UInt64], _ ending: String) -> String {
+        "\(folder)/\(numbers.map(padded).joined(separator: "-")).\(ending)"
+    }
+
+    static func numbers(in key: String) -> [UInt64]? { parse(key)?.numbers }
 
     /// The key of an epoch's head: the header of its newest segment, whose time says until when the
     /// archive is complete. It is the only object that is overwritten.
-    package static func headKey(_ epoch: Epoch) -> String { "\(folder)/\(padded(epoch)).head" }
+    package static func headKey(_ epoch: Epoch) -> String { key([epoch], "head") }
 
     /// The epoch of a head's key; nil for other keys.
     static func headEpoch(_ key: String) -> Epoch? {

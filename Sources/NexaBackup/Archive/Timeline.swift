@@ -39,7 +39,14 @@ package struct Timeline: Sendable {
     /// The head of its newest epoch.
     package let head: SegmentHeader?
 
-    package init(_ history: EpochHistory, segments: [StoredSegment], backups: [BackupManifest], head: SegmentHeader?) {
+    /// Oldest first.
+    package let steps: [ClockStep]
+
+    package init(
+        _ history: EpochHistory, segments: [StoredSegment], backups: [BackupManifest], head: SegmentHeader?,
+        steps: [ClockStep] = []
+    ) {
+        self.steps = steps.filter { history.contains(epoch: $0.epoch, lsn: $0.after.lsn) }
         self.history = history
         self.head = head
         extents = segments.compactMap { segment in history.range(of: segment.name).map { Extent(segment: segment, range: $0) } }
@@ -78,6 +85,11 @@ package struct Timeline: Sendable {
             windows.append(Window(backup: backup, end: last?.range.upperBound ?? backup.lsn, lastSegment: last?.segment.name))
         }
         return windows
+    }
+
+    /// When a window begins. A backup that a wrong clock has dated after `now` does not tell.
+    package func start(of window: Window, now: Int64) -> Int64 {
+        (backups.first { $0.lsn >= window.backup.lsn && $0.lsn <= window.end && $0.takenAt <= now } ?? window.backup).takenAt
     }
 
     /// Names the records that are missing after `lsn`; nil if the timeline ends there.

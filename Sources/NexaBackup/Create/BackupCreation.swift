@@ -104,7 +104,7 @@ package struct BackupCreation {
         let snapshot = try fetch(known, into: staging)
         let earlier = known.reduce(into: Set<BackupObject>()) { $0.formUnion($1.objects) }
         var manifest = BackupManifest(
-            name: options.name, createdAt: options.createdAt, source: options.source, newByteCount: 0,
+            name: options.name, createdAt: options.createdAt, source: source.name ?? options.source, newByteCount: 0,
             clusterID: snapshot.clusterID, checkpoint: snapshot.checkpoint)
         manifest.newByteCount = manifest.objects.subtracting(earlier).reduce(0) { $0 + $1.byteCount }
         manifest.takenAt = source.checkpointTime ?? options.createdAt

@@ -16,6 +16,12 @@ package protocol CheckpointSource: AnyObject {
     func reconnect() throws(ClientError)
     /// The node's time after the last `begin`, in microseconds since 1970; nil if unknown.
     var checkpointTime: Int64? { get }
+    /// The node of the last `begin`, if that can change.
+    var name: String? { get }
+}
+
+extension CheckpointSource {
+    package var name: String? { nil }
 }
 
 /// A piece of a file: the header names its place and the XXH3-64 that the bytes have to have.
@@ -31,29 +37,49 @@ package struct CheckpointPiece: Sendable {
 
 /// A running node: SNAPSHOT_BEGIN, SNAPSHOT_GET and SNAPSHOT_DONE on an ordinary connection.
 package final class NodeSource: CheckpointSource {
-    private let endpoint: Endpoint
-    private let options: ClientConnection.Options
+    private let topology: NexaBlockingClient.Topology
+    private let notify: (String) -> Void
     private let slot: String
     private var connection: ClientConnection
     /// Requests without an answer.
     private var owedCount = 0
     package private(set) var checkpointTime: Int64?
 
-    package init(_ endpoint: Endpoint, _ options: ClientConnection.Options) throws(ClientError) {
-        self.endpoint = endpoint
-        self.options = options
+    /// The connection leads to another node than the one that made the last checkpoint.
+    private var hasMoved: Bool = false
+
+    package var name: String? { connection.endpoint.description }
+
+    package init(_ endpoint: Endpoint, _ options: ClientConnection.Options, notify: @escaping (String) -> Void)
+        throws(ClientError)
+    {
+        topology = NexaBlockingClient.Topology([endpoint], options)
+        self.notify = notify
         slot = "backup-\(UInt32.random(in: 0 ... .max))"
-        connection = try ClientConnection.open(endpoint, options)
+        connection = try topology.connect()
     }
 
+    /// Prefers the same node, whose files are partly fetched. Otherwise only the leader is sure to
+    /// have every write that was acknowledged when the backup began.
     package func reconnect() throws(ClientError) {
-        connection = try ClientConnection.open(endpoint, options)
+        let endpoint: Endpoint = connection.endpoint
+        do throws(ClientError) {
+            connection = try topology.isClustered ? topology.probe(endpoint) : topology.connect()
+        } catch {
+            guard topology.isClustered, let leader = try topology.findLeader(suspecting: endpoint) else { throw error }
+            if leader.endpoint != endpoint {
+                notify("\(endpoint) does not respond: continuing with the leader, \(leader.endpoint)")
+                hasMoved = true
+            }
+            connection = leader
+        }
         owedCount = 0
     }
 
     package func begin(resuming id: UInt64?) throws(ClientError) -> SnapshotManifest {
         try drain()
-        let answer = try connection.request(.snapshotBegin, SnapshotBegin(slot: slot, resume: id).value)
+        let answer = try connection.request(.snapshotBegin, SnapshotBegin(slot: slot, resume: hasMoved ? nil : id).value)
+        hasMoved = false
         guard answer.type == .snapshotManifest else {
             throw .protocolViolation("\(answer.type.name) in response to SNAPSHOT_BEGIN")
         }

@@ -65,22 +65,45 @@ package struct LogListing {
     package mutating func run(
         during period: ClosedRange<Int64>, byRecord: Bool, didSkip: (String) -> Void, _ emit: (Row) -> Void
     ) throws(BackupError) {
+        var previous: LSN = 0
+        for part in ClockPeriod.all(between: reader.timeline.steps) {
+            // Either clock may have dated the records around a step, so all of them are read.
+            if previous < part.start.lsn {
+                try list(after: previous, through: part.start.lsn, period, slack: nil, byRecord, didSkip, emit)
+            }
+            let overlaps: Bool = part.start.time <= period.upperBound && part.end.time >= period.lowerBound
+            if overlaps {
+                try list(
+                    after: max(previous, part.start.lsn), through: part.end.lsn, period, slack: part.slack, byRecord, didSkip,
+                    emit)
+            }
+            previous = max(previous, part.start.lsn, part.end.lsn)
+        }
+    }
+
+    /// - Parameter slack: that of a `ClockPeriod`; nil if times need not rise.
+    private mutating func list(
+        after first: LSN, through last: LSN, _ period: ClosedRange<Int64>, slack: Int64?, _ byRecord: Bool,
+        _ didSkip: (String) -> Void, _ emit: (Row) -> Void
+    ) throws(BackupError) {
         let reader: LogReader = reader
-        var (end, time): (LSN, Int64?) = (0, nil)
-        while let start = reader.start(after: end) {
-            let spans: [LogReader.Span] = reader.spans(after: start - 1)
-            let skipped: Int = try reader.firstSpan(of: spans, after: period.lowerBound - Self.clockSkew)
-            if end > 0, skipped == 0, let gap = reader.gap(after: end) { didSkip(gap) }
+        var (end, time): (LSN, Int64?) = (first, nil)
+        while end < last, let start = reader.start(after: end), start <= last {
+            let spans: [LogReader.Span] = LogReader.clip(reader.spans(after: start - 1), after: end, through: last)
+            var skipped: Int = 0
+            if let slack { skipped = try reader.firstSpan(of: spans, after: period.lowerBound - slack - Self.clockSkew) }
+            if end > 0, start > end + 1, skipped == 0, let gap = reader.gap(after: end) { didSkip(gap) }
             let wantsMore: Bool
             do throws(BackupError) {
                 wantsMore = try reader.read(Array(spans[skipped...])) { record, _, _ throws(BackupError) in
-                    let own: Int64? = decoder.time(of: record) ?? time
+                    let own: Int64? = decoder.date(of: record).flatMap { $0.isExact || time == nil ? $0.time : nil } ?? time
+                    let isSetBack: Bool = (own ?? 0) < (time ?? 0) - Self.clockSkew
                     // A row has one name for its collection, so it cannot span a rename.
                     let renames: Bool = record.header.type == .ddl && names.note(record)
-                    if byRecord || renames || (own ?? 0) / 1_000_000 > (time ?? 0) / 1_000_000 { try flush(emit) }
-                    time = own.map { max($0, time ?? $0) }
-                    if (time ?? 0) >= period.lowerBound && (time ?? 0) <= period.upperBound { count(record, at: own) }
-                    return (time ?? 0) <= period.upperBound
+                    if byRecord || renames || isSetBack || (own ?? 0) / 1_000_000 > (time ?? 0) / 1_000_000 { try flush(emit) }
+                    time = own.map { isSetBack ? $0 : max($0, time ?? $0) }
+                    if period.contains(time ?? 0) { count(record, at: own) }
+                    return slack == nil || (time ?? 0) <= period.upperBound
                 }
             } catch {
                 try? flush(emit)
@@ -90,7 +113,7 @@ package struct LogListing {
             guard wantsMore else { return }
             end = spans.last!.range.upperBound
         }
-        if end > 0, let gap = reader.gap(after: end) { didSkip(gap) }
+        if end > 0, end < last, let gap = reader.gap(after: end) { didSkip(gap) }
     }
 
     private mutating func count(_ record: ReplicatedRecord, at time: Int64?) {

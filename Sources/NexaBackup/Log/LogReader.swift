@@ -65,6 +65,13 @@ package struct LogReader: Sendable {
         }
     }
 
+    static func clip(_ spans: [Span], after first: LSN, through last: LSN) -> [Span] {
+        guard first < last else { return [] }
+        return spans.filter { $0.range.overlaps(first + 1...last) }.map {
+            Span(range: $0.range.clamped(to: first + 1...last), segment: $0.segment)
+        }
+    }
+
     /// Why nothing can be read after `lsn`; nil if the log ends there.
     func gap(after lsn: LSN) -> String? {
         if let local, lsn == local.last, lsn >= timeline.end { return local.damage }

@@ -21,27 +21,40 @@ struct RecordDecoder {
 
     /// The time of the record's latest write, in microseconds since 1970. Nil for the start of an
     /// epoch and for index maintenance.
-    func time(of record: ReplicatedRecord) -> Int64? {
+    ///
+    /// `_updated_at` is never before `_created_at`. So if a wrong clock has dated a document in the
+    /// future, its updates give only an upper bound, and `isExact` is false.
+    func date(of record: ReplicatedRecord) -> (time: Int64, isExact: Bool)? {
         var latest: Int64?
+        var bound: Int64?
         var updatedAt: UnsafeRawBufferPointer = .none
         forEachOperation(in: record) { operation in
             guard operation.kind == .put, operation.collectionID != nil else {
                 if let time = Self.time(ofOther: operation) { latest = max(latest ?? time, time) }
                 return
             }
+            if let time = ChangeNote.restoreTime(in: operation.note) {
+                latest = max(latest ?? time, time)
+                return
+            }
             // The documents of a batch share their time, which is parsed once.
-            guard let text = Self.updatedAt(operation), !areEqual(text, updatedAt) else { return }
-            updatedAt = text
-            if let time = TimestampFormatter.microseconds(text) { latest = max(latest ?? time, time) }
+            guard let (text, isExact) = Self.updatedAt(operation), !areEqual(text, updatedAt),
+                let time = TimestampFormatter.microseconds(text)
+            else { return }
+            if isExact { (latest, updatedAt) = (max(latest ?? time, time), text) } else { bound = min(bound ?? time, time) }
         }
-        return latest
+        return latest.map { ($0, true) } ?? bound.map { ($0, false) }
     }
 
-    private static func updatedAt(_ operation: BatchOperation) -> UnsafeRawBufferPointer? {
+    private static func updatedAt(_ operation: BatchOperation) -> (text: UnsafeRawBufferPointer, isExact: Bool)? {
         guard let document = DocumentView(key: operation.key, value: operation.value, lsn: 0),
             let layout = StoredLayout(document.bytes)
         else { return nil }
-        return UnsafeRawBufferPointer(rebasing: document.bytes[layout.updatedAtOffset...].prefix(TimestampFormatter.byteCount))
+        func text(at offset: Int) -> UnsafeRawBufferPointer {
+            UnsafeRawBufferPointer(rebasing: document.bytes[offset...].prefix(TimestampFormatter.byteCount))
+        }
+        let updatedAt: UnsafeRawBufferPointer = text(at: layout.updatedAtOffset)
+        return (updatedAt, !document.flags.contains(.replaced) || !areEqual(updatedAt, text(at: layout.createdAtOffset)))
     }
 
     private static func time(ofOther operation: BatchOperation) -> Int64? {

@@ -13,6 +13,9 @@ package enum BackupRemoval {
         package var byteCount: UInt64
     }
 
+    /// A timeline that was archived this shortly before a backup is taken to be in use.
+    private static let liveMicroseconds: Int64 = 3_600_000_000
+
     package static func delete(_ names: [BackupName], of repository: BackupRepository) throws(BackupError) -> Outcome {
         let lock: any FileLock = try repository.lock()
         defer { lock.release() }
@@ -23,28 +26,33 @@ package enum BackupRemoval {
         return try remove(Set(names).sorted(), of: repository)
     }
 
-    /// Removes all but the newest `count` backups. Refuses to if a manifest cannot be read, because
-    /// the age of that backup is unknown, and if the newest backup lacks files, because the older
-    /// ones may be the only complete ones.
+    /// Removes all but the newest `count` backups and the newest of each timeline in use. Refuses
+    /// to if a manifest cannot be read, because the age of that backup is unknown, and if the
+    /// newest backup lacks files, because the older ones may be the only complete ones.
     package static func keep(_ count: Int, of repository: BackupRepository) throws(BackupError) -> Outcome {
         let lock: any FileLock = try repository.lock()
         defer { lock.release() }
-        let (manifests, damage): ([BackupManifest], [String]) = try repository.manifests()
-        if let first = damage.first { throw .damaged("\(first). Delete that backup by its name first") }
+        let inventory: Inventory = try Inventory(repository)
+        let manifests: [BackupManifest] = inventory.backups
+        if let first = inventory.damage.first { throw .damaged("\(first). Delete that backup by its name first") }
         if manifests.count > count, let newest = manifests.last {
             try repository.requireObjects(of: newest, otherwise: "nothing was removed")
         }
-        return try remove(manifests.dropLast(count).map(\.name), of: repository)
+        // A newer backup may be of a trial restore, or of writes that a failover has rolled back.
+        let since: Int64 = (manifests.suffix(count).map(\.takenAt).min() ?? 0) - liveMicroseconds
+        let needed: [BackupName?] = inventory.timelines.filter { $0.completeUntil > max(0, since) }.map { $0.backups.last?.name }
+        return try remove(manifests.dropLast(count).map(\.name).filter { !needed.contains($0) }, of: repository)
     }
 
-    /// Removes what no moment after `cutoff` needs. The caller holds the repository's lock.
-    /// - Parameter own: the history of the calling node.
+    /// Removes what no moment within `retention` needs. The caller holds the repository's lock.
+    /// - Parameter own: the history of the calling node, which takes a backup every `interval`.
     package static func expire(
-        before cutoff: Int64, own: EpochHistory, of repository: BackupRepository
+        retention period: Int64, interval: Int64, now: Int64, own: EpochHistory, of repository: BackupRepository
     ) throws(BackupError) -> Outcome {
         let inventory: Inventory = try Inventory(repository)
         if let first = inventory.damage.first { throw .damaged("\(first); nothing has expired") }
-        let retention: Retention = Retention(inventory, cutoff: cutoff, own: own)
+        let cutoff: Int64? = Retention.cutoff(on: inventory.timeline(own, head: nil), interval: interval, retention: period)
+        let retention: Retention = Retention(inventory, cutoff: min(cutoff ?? .min, now - period), own: own)
         for anchor in retention.anchors { try repository.requireObjects(of: anchor, otherwise: "nothing has expired") }
         return try remove(retention.expiredBackups, of: repository, retention)
     }

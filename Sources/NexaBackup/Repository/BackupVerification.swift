@@ -75,13 +75,21 @@ package struct BackupVerification {
             if let reason, isThere(manifest.name) { report.damage.append("\(manifest.name): \(reason)") }
         }
         guard let inventory else { return report }
-        let damage: [String] = try ArchiveCheck(repository: repository, inventory: inventory).run(isInterrupted: isInterrupted) {
+        let damage: [String] = try ArchiveCheck(repository: repository, inventory: inventory).run(
+            threadCount: 4, isInterrupted: isInterrupted
+        ) {
             byteCount in
             report.segmentCount += 1
             report.byteCount = sum(report.byteCount, byteCount)
             progress(report.byteCount, total)
         }
         report.damage += damage
+        if let live = inventory.timelines.max(by: { $0.completeUntil < $1.completeUntil }), live.head != nil,
+            live.backups.isEmpty,
+            !inventory.backups.isEmpty
+        {
+            report.damage.append("the timeline of epoch \(live.epoch) was archived last, but has no backup to replay its WAL on")
+        }
         report.gaps = inventory.timelines.prefix(1).flatMap { timeline in
             timeline.windows.dropLast().filter(\.backup.name.isScheduled).map(\.end)
         }

@@ -121,7 +121,7 @@ package struct BackupRestore {
         do throws(BackupError) {
             if let plan {
                 var replay: LogReplay = LogReplay(plan, into: engine)
-                let total: UInt64 = plan.expectedLSN - manifest.lsn
+                let total: UInt64 = plan.lsn - manifest.lsn
                 try replay.run { lsn throws(BackupError) in
                     try poll(.replaying(recordCount: min(lsn - manifest.lsn, total), total: total))
                 }

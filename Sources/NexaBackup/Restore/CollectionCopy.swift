@@ -1,3 +1,4 @@
+import CSupport
 import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
@@ -5,42 +6,64 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Copies collections, with their indexes and validators, from a restored store into a running node or cluster.
-/// Documents keep their `_id` and `_created_at`; `_updated_at` is the time of the copy.
+/// Copies collections, with their indexes and validators, from a restored store into a running node
+/// or cluster. Documents are sent as they were stored, and keep their timestamps.
+///
+/// A new collection is filled under a staging name and renamed when it is complete. That name
+/// identifies the target and the restored position, so a repeated command resumes it, and one for
+/// another position drops it.
 package struct CollectionCopy {
+    package struct Skipped: Sendable {
+        package var collection: String
+        package var id: String
+        package var reason: String
+    }
+
     package struct Outcome: Sendable {
         package var collectionCount: Int = 0
         package var indexCount: Int = 0
         package var documentCount: UInt64 = 0
-        /// With `addsMissing`: documents whose `_id` the target has.
+        /// Documents whose `_id` an existing collection has.
         package var presentCount: UInt64 = 0
-        /// With `addsMissing`: documents that a unique index of the target rejected, and the first one's error.
+        /// Documents that the target refused, those of them that a unique index did, and the first
+        /// few.
         package var rejectedCount: UInt64 = 0
-        package var firstRejection: String?
-        /// As COLLECTION.INDEX: the TTL indexes that were created, and the indexes that an existing target lacks.
-        package var expiringIndexes: [String] = []
-        package var absentIndexes: [String] = []
+        package var duplicateCount: UInt64 = 0
+        package var skipped: [Skipped] = []
+        /// What else was left out, or will change the documents.
+        package var notes: [String] = []
     }
 
     private static let batchByteCount: Int = 1 << 20
     private static let batchCount: Int = 2_000
+    private static let skippedCountMax: Int = 100
+    private static let stagingPrefix: String = "nexadb_restoring_"
 
     private let source: Selection
     private let target: Selection
+    /// The end of the staging names of this source and position.
+    private let tag: String
     private let connection: FailoverConnection
     /// The target may exist. Only documents that it lacks are written, and its indexes stay as they are.
     private let addsMissing: Bool
+    /// The start of each batch's `op_id`.
+    private let client: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
+    private var batchNumber: UInt64 = 0
     package var createsTTLIndexes: Bool = true
+    /// Of every write. With less than a majority, a failover can lose part of the copy unnoticed.
+    package var writeConcern: MessagePackValue = "majority"
     package private(set) var outcome: Outcome = Outcome()
 
     /// Throws `conflict` if the target exists, so that this is known before anything is restored.
+    /// - Parameter position: identifies the restored state.
     package init(
-        _ source: Selection, to target: Selection, over connection: FailoverConnection, addsMissing: Bool
+        _ source: Selection, at position: String, to target: Selection, over connection: FailoverConnection, addsMissing: Bool
     ) throws(BackupError) {
         self.source = source
         self.target = target
         self.connection = connection
         self.addsMissing = addsMissing
+        tag = "_" + Self.digest("\(source) \(position) \(target)")
         for name in [target.database] + (target.collection.map { [$0] } ?? [])
         where !Array(name.utf8).withUnsafeBytes(NameRules.isValidName) {
             throw .refused("'\(name)' is not a valid name for a database or a collection")
@@ -48,53 +71,115 @@ package struct CollectionCopy {
         _ = try existingCollections()
     }
 
-    private func existingCollections() throws(BackupError) -> [String] {
+    private static func digest(_ text: String) -> String { Hex.string(nexa_xxh3(text, text.utf8.count, 0)) }
+
+    private func stagingName(of name: String) -> String { Self.stagingPrefix + Self.digest(name) + tag }
+
+    private func exists(_ selection: Selection) -> BackupError {
+        .conflict("\(selection) exists: choose a new name, or pass --missing-only to add the documents that it lacks")
+    }
+
+    private func existingCollections() throws(BackupError) -> Set<String> {
         let names: [String]
         do throws(BackupError) {
             names = try request(.listCollections, nil)["collections"]?.arrayValue?.compactMap(\.stringValue) ?? []
         } catch .node(let error) where error.code == "NO_SUCH_DATABASE" {
             return []
         }
-        guard addsMissing || !(target.collection.map(names.contains) ?? !names.isEmpty) else {
-            throw .conflict("\(target) exists: choose a new name, or pass --missing-only to add the documents that it lacks")
-        }
-        return names
+        // An interrupted copy of a database may have renamed some of its collections.
+        let isResumed: Bool = names.contains { $0.hasPrefix(Self.stagingPrefix) && $0.hasSuffix(tag) }
+        let isTaken: Bool =
+            target.collection.map(names.contains) ?? (!isResumed && names.contains { !$0.hasPrefix(Self.stagingPrefix) })
+        guard addsMissing || !isTaken else { throw exists(target) }
+        return Set(names)
     }
 
     /// - Parameter poll: called with the state so far; may throw to end the copy.
     package mutating func run(from engine: Engine, poll: (Outcome) throws(BackupError) -> Void) throws(BackupError) {
         let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in try DocumentStore(engine: engine) }
         let collections: [Collection] = try source.collections(in: store.catalog.view)
-        let existing: [String] = try existingCollections()
-        if existing.isEmpty { _ = try request(.createDatabase, nil) }
-        for collection in collections {
-            let name: String = target.collection ?? collection.name
-            let isNew: Bool = !existing.contains(name)
-            let dimensions: [MessagePackValue.Entry] =
-                collection.vectorDimensions.map { [.init("dimensions", .int(Int64($0)))] } ?? []
-            if isNew { _ = try request(.createCollection, name, dimensions) }
-            try copyDocuments(of: collection, to: name, engine, poll)
-            let present: [MessagePackValue] = isNew ? [] : try request(.listIndexes, name)["indexes"]?.arrayValue ?? []
-            for index in Self.indexes(of: collection) {
-                let fields: MessagePackValue = .map(index)
-                let label: String = "\(name).\(fields["name"]?.stringValue ?? "")"
-                guard isNew else {
-                    if !present.contains(where: { $0["name"] == fields["name"] }) { outcome.absentIndexes.append(label) }
+            .filter { source.collection != nil || !$0.name.hasPrefix(Self.stagingPrefix) }
+        let existing: Set<String> = try existingCollections()
+        do throws(BackupError) {
+            if existing.isEmpty { _ = try request(.createDatabase, nil) }
+        } catch .node(let error) where error.code == "CONFLICT" {}
+        let ownPrefix: String = Self.stagingPrefix + (target.collection.map(Self.digest) ?? "")
+        for name in existing where name.hasPrefix(ownPrefix) && !name.hasSuffix(tag) { _ = try request(.dropCollection, name) }
+
+        let names: [String] = collections.map { target.collection ?? $0.name }
+        // All staging collections are created first. So one that is gone while another is left was
+        // renamed.
+        for (collection, name) in zip(collections, names) {
+            let staging: String = stagingName(of: name)
+            if existing.contains(name), existing.contains(staging) {
+                guard addsMissing else { throw exists(Selection(database: target.database, collection: name)) }
+                _ = try request(.dropCollection, staging)
+            } else if !existing.contains(name), !existing.contains(staging) {
+                _ = try request(
+                    .createCollection, staging, collection.vectorDimensions.map { [.init("dimensions", .int(Int64($0)))] } ?? [])
+            }
+        }
+        var staged: [(staging: String, name: String, count: UInt64?)] = []
+        for (collection, name) in zip(collections, names) {
+            if existing.contains(name) {
+                try add(collection, to: name, engine, poll)
+            } else {
+                staged.append((stagingName(of: name), name, try build(collection, for: name, engine, poll)))
+            }
+            outcome.collectionCount += 1
+        }
+        for (staging, name, count) in staged {
+            if let count, try request(.count, staging)["count"]?.intValue != Int64(count) {
+                throw .conflict("\(staging) has changed during the restore: is another one running?")
+            }
+            _ = try request(.renameCollection, staging, [.init("to", .string(name))])
+        }
+    }
+
+    /// Returns the number of documents that the staging collection must have; nil if some may
+    /// expire.
+    private mutating func build(
+        _ collection: Collection, for name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
+    ) throws(BackupError) -> UInt64? {
+        let (staging, before): (String, UInt64) = (stagingName(of: name), outcome.documentCount)
+        try copyDocuments(of: collection, to: staging, engine, poll)
+        var count: UInt64? = outcome.documentCount - before
+        for index in Self.indexes(of: collection) {
+            let fields: MessagePackValue = .map(index)
+            let label: String = "\(name).\(fields["name"]?.stringValue ?? "")"
+            if fields["expire_after"] != nil {
+                guard createsTTLIndexes else {
+                    outcome.notes.append("the TTL index \(label) is left out")
                     continue
                 }
-                if fields["expire_after"] != nil {
-                    guard createsTTLIndexes else { continue }
-                    outcome.expiringIndexes.append(label)
-                }
-                // The request returns at its timeout, and is repeated to keep waiting.
-                while try request(.createIndex, name, index + [.init("timeout_ms", .int(1_000))])["state"] == "building" {
-                    try poll(outcome)
-                }
-                outcome.indexCount += 1
+                outcome.notes.append("the TTL index \(label) deletes what has expired; --no-ttl leaves it out")
+                count = nil
             }
-            // Last, because documents that are older than the validator need not meet it.
-            if isNew, let validator = collection.validator { _ = try request(.alterCollection, name, validator.entries) }
-            outcome.collectionCount += 1
+            // The request returns at its timeout, and is repeated to keep waiting.
+            while try request(.createIndex, staging, index + [.init("timeout_ms", .int(1_000))])["state"] == "building" {
+                try poll(outcome)
+            }
+            outcome.indexCount += 1
+        }
+        for index in collection.indexes {
+            guard case .failed = index.state else { continue }
+            outcome.notes.append("the index \(name).\(index.currentDefinition.name) is left out: its build had failed")
+        }
+        if let validator = collection.validator { _ = try request(.alterCollection, staging, validator.entries) }
+        return count
+    }
+
+    private mutating func add(
+        _ collection: Collection, to name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
+    ) throws(BackupError) {
+        try copyDocuments(of: collection, to: name, engine, poll)
+        let present: [MessagePackValue] = try request(.listIndexes, name)["indexes"]?.arrayValue ?? []
+        for case let index? in present.filter({ $0["expire_after"]?.intValue != nil }).map({ $0["name"]?.stringValue }) {
+            outcome.notes.append("the existing TTL index \(name).\(index) deletes what has expired: drop it first to keep that")
+        }
+        for case let index? in Self.indexes(of: collection).map({ MessagePackValue.map($0)["name"] })
+        where !present.contains(where: { $0["name"] == index }) {
+            outcome.notes.append("the index \(name).\(index.stringValue ?? "") existed then; --missing-only does not create it")
         }
     }
 
@@ -121,39 +206,64 @@ package struct CollectionCopy {
         let entries: EngineIterator = reader.makeIterator(
             lowerBound: collection.keySpace.lower, upperBound: collection.keySpace.upper, at: engine.appliedLSN)
         try BackupError.storing { () throws(StorageError) in try entries.seekToFirst() }
+        let frameByteCountMax: Int
+        do throws(ClientError) {
+            frameByteCountMax = Int(try connection.usable().serverInfo["max_frame"]?.intValue ?? 16 << 20)
+        } catch {
+            throw .node(error)
+        }
         while entries.isValid {
-            var (operations, byteCount): ([MessagePackValue], Int) = ([], 0)
+            var (operations, ids, byteCount): ([MessagePackValue], [String], Int) = ([], [], 0)
             while entries.isValid, operations.count < Self.batchCount,
-                operations.isEmpty || byteCount + entries.value.count <= Self.batchByteCount
+                operations.isEmpty || byteCount + entries.value.count <= min(Self.batchByteCount, frameByteCountMax / 2)
             {
                 let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(entries.key)
-                guard let view = DocumentView(key: key, value: entries.value, lsn: 0),
-                    let document = try? MessagePackValue(decoding: view.bytes)
-                else { throw .damaged("the document '\(key.idText)' of \(collection.name) cannot be decoded") }
-                operations.append(["op": "create", "data": document, "created_at": document["_created_at"] ?? .null])
-                byteCount += entries.value.count
+                guard let document = DocumentView(key: key, value: entries.value, lsn: 0) else {
+                    throw .damaged("the document '\(key.idText)' of \(collection.name) cannot be decoded")
+                }
+                if document.bytes.count > frameByteCountMax {
+                    skip(key.idText, of: collection, "it has \(document.bytes.count) bytes, more than the node's max-frame")
+                } else {
+                    operations.append(["op": "create", "stored": .binary(Array(document.bytes))])
+                    ids.append(key.idText)
+                    byteCount += entries.value.count
+                }
                 try BackupError.storing { () throws(StorageError) in try entries.next() }
             }
-            try write(operations, to: name)
+            if !operations.isEmpty { try write(operations, ids, of: collection, to: name) }
             try poll(outcome)
         }
     }
 
-    private mutating func write(_ operations: [MessagePackValue], to name: String) throws(BackupError) {
-        let response: MessagePackValue = try request(
-            .batchWrite, name,
-            [.init("operations", .array(operations)), .init("atomic", .bool(!addsMissing)), .init("ordered", false)])
-        let errors: [MessagePackValue] = response["errors"]?.arrayValue ?? []
+    private mutating func write(
+        _ operations: [MessagePackValue], _ ids: [String], of collection: Collection, to name: String
+    ) throws(BackupError) {
+        batchNumber += 1
+        let fields: [MessagePackValue.Entry] = [
+            .init("operations", .array(operations)), .init("atomic", false), .init("ordered", false),
+            .init("op_id", .binary(client + withUnsafeBytes(of: batchNumber.bigEndian) { Array($0) })),
+        ]
+        let errors: [MessagePackValue] = try request(.batchWrite, name, fields)["errors"]?.arrayValue ?? []
         outcome.documentCount += UInt64(operations.count - errors.count)
         for error in errors {
-            guard error["code"] == "DUPLICATE" else { throw .node(.refused(Refusal(payload: error))) }
-            if error["index_name"] == nil {
-                outcome.presentCount += 1
-            } else {
-                outcome.rejectedCount += 1
-                outcome.firstRejection = outcome.firstRejection ?? error["error"]?.stringValue
+            if error["code"] == "DUPLICATE", error["index_name"] == nil {
+                // In a staging collection it is from an earlier run.
+                if name.hasPrefix(Self.stagingPrefix) { outcome.documentCount += 1 } else { outcome.presentCount += 1 }
+                continue
             }
+            // Other errors are not the document's fault.
+            guard ["DUPLICATE", "BAD_REQUEST", "TOO_LARGE"].contains(error["code"]?.stringValue),
+                let index = error["index"]?.intValue, ids.indices.contains(Int(index))
+            else { throw .node(.refused(Refusal(payload: error))) }
+            if error["code"] == "DUPLICATE" { outcome.duplicateCount += 1 }
+            skip(ids[Int(index)], of: collection, error["error"]?.stringValue ?? "")
         }
+    }
+
+    private mutating func skip(_ id: String, of collection: Collection, _ reason: String) {
+        outcome.rejectedCount += 1
+        guard outcome.skipped.count < Self.skippedCountMax else { return }
+        outcome.skipped.append(Skipped(collection: collection.name, id: id, reason: reason))
     }
 
     private func request(
@@ -161,8 +271,12 @@ package struct CollectionCopy {
     ) throws(BackupError) -> MessagePackValue {
         let names: [MessagePackValue.Entry] =
             [.init("database", .string(target.database))] + (collection.map { [.init("collection", .string($0))] } ?? [])
+            + (type.isWrite ? [.init("w", writeConcern)] : [])
         do throws(ClientError) {
-            let reply: Reply = try connection.request(type, .map(names + fields))
+            // A batch has an `op_id`, so it can also wait out an overload or a restart.
+            let reply: Reply = try RetryPolicy.bulkWrite.run(for: type == .batchWrite ? .seconds(60) : .zero) {
+                () throws(ClientError) in try connection.request(type, .map(names + fields))
+            }
             // DUPLICATE is a response, not an error.
             guard reply.type == .success else { throw .refused(Refusal(payload: reply.payload)) }
             return reply.payload

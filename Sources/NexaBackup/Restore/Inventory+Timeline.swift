@@ -1,10 +1,23 @@
+import NexaDocumentModel
 import NexaReplication
 import NexaStorage
 import NexaSystem
 
 extension Inventory {
-    /// Two timelines that were written this close to the present are taken to be both in use.
-    private static let liveInterval: Int64 = 600_000_000
+    /// The node's own history; nil if that is not what the repository records, as for a stranger,
+    /// or for a restored copy that has branched off and does not archive here.
+    func timeline(of node: NodeHistory) -> Timeline? {
+        guard origins.contains(where: node.origin.isRelated) else { return nil }
+        let isArchived: Bool =
+            (node.origin.cluster != .none && origins.contains { $0.cluster == node.origin.cluster })
+            || timelines.contains {
+                node.epochs.contains(epoch: $0.epoch, lsn: $0.end)
+                    || node.epochs.entries.last.map($0.history.entries.contains) ?? true
+            }
+        guard isArchived else { return nil }
+        let own: [SegmentHeader] = heads.values.filter { node.epochs.contains(epoch: $0.name.epoch, lsn: $0.name.last) }
+        return timeline(node.epochs, head: own.max { $0.name.epoch < $1.name.epoch })
+    }
 
     /// The timeline that contains `epoch`; without one, the timeline that was in use at the target.
     /// Throws if two were, as when a restored copy archives to the repository of its original.
@@ -24,12 +37,17 @@ extension Inventory {
         // A timeline without WAL of its own is a backup with writes that were rolled back.
         let others: [Timeline] = timelines.dropFirst().filter { $0.head != nil }
         guard !others.isEmpty else { return newest }
+        // The newest has replaced those that had stopped when it began, unless its clock is wrong.
+        let isMisdated: Bool = newest.lastActive > WallClock.system.microseconds() + 60_000_000
+        let replaced: Int64 = isMisdated ? -1 : try start(of: newest, in: repository)
         var candidates: [Timeline] = []
         switch target {
-        case .lsn: return newest
-        case .latest:
-            let since: Int64 = max(try start(of: newest, in: repository), newest.lastActive - Self.liveInterval)
-            candidates = [newest] + others.filter { $0.completeUntil > since }
+        case .lsn(let lsn):
+            // One in use may have records that are not archived yet. Timelines that agree on the
+            // epoch of a record agree on all records up to it.
+            candidates = [newest] + others.filter { $0.end >= lsn || $0.completeUntil > replaced }
+            if Set(candidates.map { $0.history.epoch(at: lsn) }).count == 1 { return newest }
+        case .latest: candidates = [newest] + others.filter { $0.completeUntil > replaced }
         case .time(let time):
             for timeline in [newest] + others where try start(of: timeline, in: repository) <= time {
                 candidates.append(timeline)
@@ -38,7 +56,7 @@ extension Inventory {
                 \.element)
             candidates = live.count > 1 && live[0].completeUntil < time ? Array(live.dropFirst()) : live
         }
-        guard candidates.count <= 1 else { throw .conflict("several timelines were in use at that time: \(choices(candidates))") }
+        guard candidates.count <= 1 else { throw .conflict("several timelines have that target: \(choices(candidates))") }
         return candidates.first ?? newest
     }
 

@@ -6,8 +6,6 @@ import NexaWAL
 struct LogReplay {
     /// Records are handed to the engine in batches of this size.
     private static let batchByteCount: Int = 1 << 20
-    /// The clocks of a record's leader and of its archiver may differ by this much.
-    private static let clockSkew: Int64 = 600_000_000
 
     private let plan: RecoveryPlan
     private let engine: Engine
@@ -26,31 +24,23 @@ struct LogReplay {
     /// - Parameter poll: called with the last LSN that is applied; may throw to end the replay.
     mutating func run(poll: (LSN) throws(BackupError) -> Void) throws(BackupError) {
         let (plan, engine, decoder): (RecoveryPlan, Engine, RecordDecoder) = (plan, engine, RecordDecoder())
-        var (lsnMax, timeMax): (LSN, Int64) = (.max, .max)
-        if case .lsn(let target) = plan.target { lsnMax = target }
-        if case .time(let target) = plan.target { timeMax = target }
-        // Dating a record costs about as much as applying it, so only those near the target are dated.
-        let datedLSN: LSN = plan.spans.last { $0.range.lowerBound <= plan.expectedLSN }?.range.lowerBound ?? 0
+        // Dating a record costs about as much as applying it, so only the last ones are dated.
+        let datedLSN: LSN = plan.spans.suffix(2).first?.range.lowerBound ?? 0
         func report() throws(BackupError) { try poll(engine.appliedLSN) }
-        let isAtEnd: Bool = try plan.reader.read(plan.spans, poll: report) {
-            record, previousChain, timeBound throws(BackupError) in
+        _ = try plan.reader.read(plan.spans, poll: report) { record, previousChain, _ throws(BackupError) in
             guard previousChain == chain else {
                 throw .damaged("the WAL at LSN \(lsn + 1) does not continue backup \(plan.backup.name): it has another history")
             }
-            if lsn >= lsnMax { return false }
-            if lsn + 1 >= datedLSN || timeBound > timeMax - Self.clockSkew, let own = decoder.time(of: record) {
-                if own > timeMax { return false }
-                time = max(time ?? own, own)
-            }
+            if lsn == plan.lsn { return false }
+            if lsn + 1 >= datedLSN, let date = decoder.date(of: record), date.isExact { time = date.time }
             batch.append(contentsOf: record.bytes)
             (lsn, chain) = (record.header.lsn, LogChain.advanced(chain, by: record.header.recordHash))
             if batch.count >= Self.batchByteCount { try apply() }
-            return lsn < lsnMax
+            return true
         }
-        if isAtEnd, lsn < lsnMax { try plan.requireEnd() }
         try apply()
         try BackupError.storing { () throws(StorageError) in try engine.flush() }
-        try poll(plan.expectedLSN)
+        try poll(plan.lsn)
     }
 
     private mutating func apply() throws(BackupError) {

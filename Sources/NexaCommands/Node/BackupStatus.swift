@@ -10,6 +10,8 @@ package struct BackupStatus: Sendable {
     package var backupCount: Int = 0
     package var lastBackup: (name: String, time: Int64)?
     package var backupError: String?
+    /// For how long a backup has been due, once that is an error; else 0.
+    package var backupOverdueSeconds: Double = 0
     package var backupFailureCount: UInt64 = 0
     package var archivedLSN: UInt64 = 0
     package var archiveLagByteCount: UInt64 = 0
@@ -54,6 +56,8 @@ package struct BackupStatus: Sendable {
         setting("backup", configuration.backupInterval)
         setting("archive", configuration.archiveInterval)
         text.counter("nexadb_backup_failures_total", "Failed scheduled backups and retention runs.", backupFailureCount)
+        text.gauge(
+            "nexadb_backup_overdue_seconds", "For how long an overdue backup has been due; 0: none is.", backupOverdueSeconds)
         text.counter("nexadb_archive_failures_total", "Failed attempts to read or extend the archive.", archiveFailureCount)
         text.counter("nexadb_archive_gaps_total", "Times that WAL was lost before it was archived.", gapCount)
         text.counter("nexadb_archive_written_bytes_total", "Bytes that this node wrote to the archive.", archivedByteCount)

@@ -57,7 +57,7 @@ struct AccessCheck {
         let makesDatabase = type == .create ? try fields.flag(.createDatabase) == true : false
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
-            .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone,
+            .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone, .snapshotHash,
             .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort:
             return (.node, nil)
         case .listCollections where fields.asksForDatabases: return (.node, nil)

@@ -34,12 +34,15 @@ package struct Features: OptionSet, Sendable {
     package static let transactions = Features(rawValue: 512)
     /// Nor must it send `collation` without this.
     package static let collation = Features(rawValue: 1024)
+    /// For `nexadb backup restore --into`: batches take stored documents, and CONNECT returns the
+    /// node's history.
+    package static let restore = Features(rawValue: 2048)
 
     /// All that this node knows, by the names of the protocol.
     package static let names: [(name: StaticString, feature: Features)] = [
         ("request_id", .requestID), ("token", .token), ("lz4", .lz4), ("stream", .stream), ("compact", .compact),
         ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard), ("traceparent", .traceparent),
-        ("transactions", .transactions), ("collation", .collation),
+        ("transactions", .transactions), ("collation", .collation), ("restore", .restore),
     ]
 }
 

@@ -9,6 +9,8 @@ import NexaWire
 package struct DocumentSplice {
     /// The largest stored document: one that a frame of the default size can carry.
     package static let documentByteCountMax = 16 << 20
+    /// The deepest stored document: a row of a pipeline that `$out` or `$merge` has written.
+    package static let storedDepthMax: Int = 128
 
     private var runs: ContiguousArray<UnsafeRawBufferPointer> = []
     private var runByteCount = 0

@@ -8,7 +8,7 @@ import NexaWire
 ///
 /// They always come first and in this order, so that an update finds them without a search.
 package struct StoredLayout {
-    static var timestampFieldByteCount: Int { 12 + 1 + TimestampFormatter.byteCount }
+    package static var timestampFieldByteCount: Int { 12 + 1 + TimestampFormatter.byteCount }
 
     /// The smallest stored value: its flags, a map's header, an `_id` of one byte and the
     /// timestamps.

@@ -7,6 +7,7 @@
 ///                                           If fields were removed or arrays shortened, the bitmap has a bit for each field.
 ///                                           Behind it come a MessagePack list of the removed names and, for arrays that only
 ///                                           lost elements at their end, a MessagePack map of their paths to their new sizes
+///     put of a restored document            "restored", then the time of the write as below
 ///     delete of a document                  u64 BE, microseconds since 1970
 ///     drop of a collection or database      MessagePack map {database, name?, dropped_at}
 ///     other change of the catalog           u64 BE, microseconds since 1970; absent in older logs
@@ -78,6 +79,15 @@ package enum ChangeNote {
     package static func time(in note: UnsafeRawBufferPointer) -> Int64? {
         guard note.count == 8, let base = note.baseAddress else { return nil }
         return Int64(bitPattern: ByteOrder.loadBE(base))
+    }
+
+    /// The note of a document that keeps its timestamps, which therefore do not date the write.
+    package static func restored(at microseconds: Int64) -> ContiguousArray<UInt8> {
+        withUnsafeBytes(of: time(microseconds)) { ContiguousArray("restored".utf8) + $0 }
+    }
+
+    package static func restoreTime(in note: UnsafeRawBufferPointer) -> Int64? {
+        note.starts(with: "restored".utf8) ? time(in: UnsafeRawBufferPointer(rebasing: note[8...])) : nil
     }
 
     /// The note of a drop: names and time.

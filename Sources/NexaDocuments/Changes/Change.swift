@@ -36,6 +36,7 @@ package struct Change {
     package var microseconds: Int64? {
         switch kind {
         case .insert, .update:
+            if let time = ChangeNote.restoreTime(in: note) { return time }
             guard let document, let layout = StoredLayout(document.bytes) else { return nil }
             return TimestampFormatter.microseconds(
                 UnsafeRawBufferPointer(rebasing: document.bytes[layout.updatedAtOffset...].prefix(TimestampFormatter.byteCount)))

@@ -7,6 +7,7 @@ import NexaWire
 ///
 ///     {op: "create" | "put" | "update" | "delete", collection?, data? | document?, updates?,
 ///      key? | document_id? | _id? | id?, upsert?, if_match?, filters? | filter? | query?, created_at?}
+///     {op: "create", collection?, stored}
 ///
 /// As in a request, a field that would be ignored is refused, unless it is nil or `comment`.
 struct BatchOperation {
@@ -25,6 +26,9 @@ struct BatchOperation {
     private(set) var filter = UnsafeRawBufferPointer.none
     /// The `_created_at` of a restored document, as text; no bytes: the current time.
     private(set) var createdAt: UnsafeRawBufferPointer = .none
+
+    /// `data` is a document as it was stored, with its `_id` and timestamps.
+    private(set) var isStored: Bool = false
 
     /// Reads the map. BAD_REQUEST names the field at fault. `key` may lie in `scratch`.
     init(_ bytes: UnsafeRawBufferPointer, scratch: UnsafeMutableRawPointer) throws(DocumentError) {
@@ -74,6 +78,12 @@ struct BatchOperation {
                     throw Self.bad("created_at", "'created_at' must have the form of a document's _created_at")
                 }
                 createdAt = text
+            } else if walk.isNamed("stored") {
+                guard let bytes = try? reader.readBinBytes(), Self.isStoredDocument(bytes) else {
+                    throw Self.bad("stored", "'stored' must be the bytes of a stored document")
+                }
+                try Self.set(&data, to: bytes, "data")
+                isStored = true
             } else if walk.isNamed("database"), let text = try? reader.readStringBytes() {
                 database = text
             } else if walk.isNamed("collation") {
@@ -92,6 +102,9 @@ struct BatchOperation {
             throw Self.bad("updates", "Only 'update' takes 'updates'")
         }
         if !createdAt.isEmpty, operation != .create { throw Self.bad("created_at", "Only 'create' takes 'created_at'") }
+        if isStored, operation != .create || !createdAt.isEmpty {
+            throw Self.bad("stored", "Only 'create' takes 'stored', and then no 'created_at'")
+        }
         if operation == .create {
             if !filter.isEmpty { throw Self.unapplied("filters", "create") }
             if ifMatch != nil { throw Self.unapplied("if_match", "create") }
@@ -99,6 +112,16 @@ struct BatchOperation {
         } else if operation == .delete {
             if upserts == true { throw Self.unapplied("upsert", "delete") }
             if !data.isEmpty { throw Self.unapplied("data", "delete") }
+        }
+    }
+
+    /// The bytes come as a bin, so that the levels of the request do not count toward their depth.
+    private static func isStoredDocument(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        guard payloadIsValid(bytes, depthMax: DocumentSplice.storedDepthMax), let layout = StoredLayout(bytes) else {
+            return false
+        }
+        return [layout.createdAtOffset, layout.updatedAtOffset].allSatisfy {
+            TimestampFormatter.isCanonical(UnsafeRawBufferPointer(rebasing: bytes[$0...].prefix(TimestampFormatter.byteCount)))
         }
     }
 

@@ -8,6 +8,8 @@ struct BatchItem {
     enum Operation {
         /// Both store a new document; `put` may also replace an old one.
         case create, put
+        /// A `create` that keeps both timestamps, and is exempt from the validator.
+        case restore
         case update, delete
         /// A marker document of existing clients: its collection is declared, nothing is stored.
         case marker

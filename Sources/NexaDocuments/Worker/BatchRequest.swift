@@ -31,6 +31,8 @@ package struct BatchRequest {
     /// The `upsert` of the operations that have none of their own.
     package var upserts: Bool?
     package var options = WriteOptions()
+    /// Whether operations may have `stored`.
+    package var takesStored: Bool = false
     /// The items are not part of the payload but were made for this request, so they count as its memory.
     package var ownsItems: Bool = false
     /// The `op_id` of the batch, if it may be sent again.

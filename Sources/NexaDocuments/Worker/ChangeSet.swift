@@ -46,7 +46,8 @@ package struct ChangeSet: ~Copyable {
 
     /// Stores the spliced document and answers its place. `old` is the document that is stored under the key when the batch
     /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text. Without `addsEntries` the
-    /// caller adds the index entries. `validates` is false for a document that will not be committed.
+    /// caller adds the index entries. `validates` is false for a document that will not be
+    /// committed, or is restored.
     @inline(__always)
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,

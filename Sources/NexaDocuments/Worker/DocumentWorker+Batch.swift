@@ -145,6 +145,13 @@ extension DocumentWorker {
         options.upserts = operation.upserts ?? request.upserts ?? (operation.operation == .put)
         options.ifMatch = operation.ifMatch
         switch operation.operation {
+        case .create where operation.isStored:
+            guard request.takesStored, transaction == nil else {
+                throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", and no transaction")
+            }
+            (options.usesIDField, options.keepsCreationTime) = (false, true)
+            let incoming: IncomingDocument = try IncomingDocument(operation.data, usesIDField: false)
+            try planDocument(incoming, .restore, operation.key, target, index, options)
         case .create, .put:
             if target == nil { throw Self.withoutCollection }
             let incoming = try IncomingDocument(operation.data, usesIDField: options.usesIDField)
@@ -180,11 +187,13 @@ extension DocumentWorker {
         if options.keepsCreationTime, let time = incoming.creationTimeValue.textBytes, TimestampFormatter.isCanonical(time) {
             item.body = time
         }
-        if incoming.isMarker, collection === plan.newCollection {
+        // An update can give a stored document the field of a marker.
+        let isMarker: Bool = incoming.isMarker && operation != .restore
+        if isMarker, collection === plan.newCollection {
             item.operation = .marker
             try Catalog.check(dimensions: incoming.markerDimensions)
             item.undeclaredDimensions = incoming.markerDimensions
-        } else if incoming.isMarker {
+        } else if isMarker {
             item.operation = .marker
             if !options.mayBlock { throw .wouldBlock }
             _ = try store.catalog.createCollection(
@@ -268,6 +277,9 @@ extension DocumentWorker {
         case .create:
             if try isPresent(item, engineKey) { throw Self.duplicate(Self.documentKey(engineKey), collection) }
             try put(item, engineKey, in: collection, replacing: nil)
+        case .restore:
+            if try isPresent(item, engineKey) { throw Self.duplicate(Self.documentKey(engineKey), collection) }
+            try restore(item, engineKey, in: collection)
         case .put:
             let earlier = try guarded(item, engineKey, &guards)
             try checkMatch(item, earlier, engineKey)
@@ -296,6 +308,20 @@ extension DocumentWorker {
         let flags = plan.collectRuns(of: item, replacing: earlier, into: &changes.splice)
         let place = try changes.put(
             engineKey, in: collection, replacing: earlier, flags: flags, at: now, createdAt: item.body.baseAddress)
+        if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
+    }
+
+    /// `item.body` is the `_created_at` of a document in the stored layout, which `_updated_at`
+    /// follows.
+    @inline(never)
+    private func restore(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection) throws(DocumentError)
+    {
+        if DocumentKey.isTyped(Self.documentKey(engineKey)) { try store.typedIDGate.check() }
+        let flags: DocumentFlags = plan.collectRuns(of: item, replacing: nil, into: &changes.splice)
+        let createdAt: UnsafeRawPointer = item.body.baseAddress!
+        let place: Range<Int> = try changes.put(
+            engineKey, in: collection, replacing: nil, flags: flags, at: createdAt + StoredLayout.timestampFieldByteCount,
+            createdAt: createdAt, note: ChangeNote.restored(at: nowMicroseconds), validates: false)
         if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
     }
 

@@ -232,7 +232,7 @@ extension ConnectionHandler {
         session.transactions?.client = peer
         subscriptionsUsersVersion = 0
         if session.features.contains(.lz4) { machine.acceptCompressedRequests() }
-        if session.isUnlimited || session.principal != nil { machine.loggedIn() }
+        if session.isUnlimited || session.principal != nil { machine.loggedIn(restores: session.features.contains(.restore)) }
         if isReserved, loop.executor.errorCode != nil { drain() }
     }
 

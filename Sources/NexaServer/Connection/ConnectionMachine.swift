@@ -77,8 +77,9 @@ package struct ConnectionMachine: ~Copyable {
         clock.awaitsLogIn = true
     }
 
-    package mutating func loggedIn() {
-        parser.payloadByteCountMax = limits.frameByteCountMax
+    /// `restores`: a document of the greatest size must fit in a request.
+    package mutating func loggedIn(restores: Bool = false) {
+        parser.payloadByteCountMax = limits.frameByteCountMax + (restores ? 4 << 10 : 0)
         clock.awaitsLogIn = false
     }
 

@@ -56,7 +56,8 @@ extension PrefixMask {
 }
 
 extension CommitPipeline {
-    /// Passes `body` every batch after `start` that writes under one of `prefixes`, and maybe others.
+    /// Passes `body` every batch after `start` that writes under one of `prefixes`, and maybe
+    /// others.
     func watch(
         _ prefixes: PrefixMask = .all, _ body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void
     ) -> (token: ObserverToken, start: LSN) {

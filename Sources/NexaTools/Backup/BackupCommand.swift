@@ -13,7 +13,8 @@ struct BackupCommand: ParsableCommand {
             any moment after a backup can be restored. See docs/operating/backup.md.
             """,
         subcommands: [
-            BackupCreate.self, BackupList.self, BackupLog.self, BackupVerify.self, BackupRestoreCommand.self, BackupDelete.self,
+            BackupCreate.self, BackupList.self, BackupLog.self, BackupVerify.self, BackupRestoreCommand.self, BackupDrill.self,
+            BackupDelete.self,
         ])
 }
 

@@ -51,7 +51,7 @@ struct BackupCreate: ParsableCommand {
                 createdAt: Int64(now.tv_sec) * 1_000_000 + Int64(now.tv_nsec) / 1000,
                 source: endpoint.description)
             options.bytesPerSecond = rate.map { UInt64(max(1, $0 * 1_048_576)) }
-            let source = try NodeSource(endpoint, clientOptions)
+            let source = try NodeSource(endpoint, clientOptions, notify: Console.note)
             let repository = try BackupRepository.openOrCreate(try repository.store())
             let line = ByteProgress("fetching", isAsked: progress)
             defer { line.end() }

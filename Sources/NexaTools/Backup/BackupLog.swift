@@ -18,7 +18,7 @@ struct BackupLog: ParsableCommand {
               nexadb backup log /backups/shop --from '1h ago' --operation delete
               nexadb backup log /backups/shop --log-from /var/lib/nexadb --collection orders --records
 
-            EXIT CODES  0 shown, 1 the WAL is damaged or has a gap, 3 there is no WAL.
+            EXIT CODES  0 shown, 1 the WAL is damaged or has a gap, 3 there is no WAL, 4 the timeline is ambiguous.
             """)
     private static let widths: [Int] = [29, 13, 13, 19, 10]
 
@@ -70,12 +70,13 @@ struct BackupLog: ParsableCommand {
         guard local != nil || !inventory.segments.isEmpty else {
             throw .missing("\(opened.location) holds no archived WAL: --log-from DATA-DIR reads a node's own")
         }
-        let timeline: Timeline = try inventory.timeline(for: .lsn(.max), epoch: log.epoch, in: opened)
+        let timeline: Timeline = try inventory.timeline(for: .latest, epoch: log.epoch, in: opened)
         let others: [Timeline] = inventory.timelines.filter { $0.epoch != timeline.epoch && $0.head != nil }
         if !others.isEmpty {
             let epochs: String = others.map { "--epoch \($0.epoch)" }.joined(separator: ", ")
             Console.note("this is the timeline of epoch \(timeline.epoch); others: \(epochs)")
         }
+        for step in timeline.steps.suffix(10) { Console.note("the clock jumped \(step.description)") }
         let reader: LogReader = LogReader(opened, timeline, local: local)
         try reader.checkLocalLog()
         if let local, let backup = timeline.backups.first, local.last < backup.lsn {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import NexaBackup
+import NexaBlockingClient
 import NexaCluster
 import NexaDocumentModel
 import NexaReplication
@@ -33,8 +34,8 @@ struct BackupRestoreCommand: ParsableCommand {
               nexadb backup restore --as-follower /backups/shop ./n4 --to latest
 
             EXIT CODES  0 restored, 1 the backup or the WAL is damaged or the disk failed, 2 the data directory is not empty, \
-            3 no such backup, moment or collection, 4 the --into target exists or the timeline is ambiguous, 5 the node \
-            cannot be reached.
+            3 no such backup, moment or collection, 4 the target is ambiguous, the --into target exists or has refused \
+            documents, 5 the node cannot be reached.
             """)
 
     @OptionGroup var repository: RepositoryOptions
@@ -101,12 +102,18 @@ struct BackupRestoreCommand: ParsableCommand {
             if name == nil, let directory, try opened.names().contains(where: { $0.text == directory }) {
                 throw BackupError.refused("\(directory) is a backup: name a data directory after it")
             }
+            let topology: NexaBlockingClient.Topology? = directory == nil ? try online.topology() : nil
+            let node: NodeHistory? = try topology.map { try NodeHistory($0) }
             let plan: RecoveryPlan? = try target.map {
-                try RecoveryPlan($0, from: name, epoch: log.epoch, local: try log.local(), in: opened)
+                try RecoveryPlan($0, from: name, epoch: log.epoch, node: node, local: try log.local(), in: opened)
+            }
+            if let plan, plan.followsNode, !plan.otherEpochs.isEmpty {
+                let others: String = plan.otherEpochs.map { "--epoch \($0)" }.joined(separator: ", ")
+                Console.note("this is the timeline of the target, epoch \(plan.reader.timeline.epoch); others: \(others)")
             }
             if log.logFrom != nil, plan?.readsLocalLog == false {
                 Console.note(
-                    "--log-from adds nothing: the repository reaches as far on the timeline of epoch \(plan!.reader.timeline.epoch)"
+                    "--log-from adds nothing: the repository reaches the target on the timeline of epoch \(plan!.reader.timeline.epoch)"
                 )
             }
             func restore(into directory: String, _ options: BackupRestore.Options) throws(BackupError) -> BackupRestore.Outcome {
@@ -122,7 +129,12 @@ struct BackupRestoreCommand: ParsableCommand {
             }
             var options: BackupRestore.Options = BackupRestore.Options(seconds: Int64(time(nil)))
             guard let directory else {
-                return try online.run(selection!, signals, showsProgress: progress, json: json) { try restore(into: $0, options) }
+                let backup: BackupManifest = try plan?.backup ?? opened.manifest(name!)
+                let lsn: LSN = plan?.lsn ?? backup.lsn
+                let epoch: Epoch = plan?.reader.timeline.history.epoch(at: lsn) ?? backup.checkpoint.point.epoch
+                return try online.run(
+                    selection!, at: "\(opened.location) \(epoch) \(lsn)", topology!, signals, showsProgress: progress, json: json
+                ) { try restore(into: $0, options) }
             }
             if asFollower { options.join = Self.join }
             if let selection { options.edit = selection.dropOthers }

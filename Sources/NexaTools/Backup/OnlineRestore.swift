@@ -1,5 +1,4 @@
 import ArgumentParser
-import Glibc
 import NexaBackup
 import NexaBlockingClient
 import NexaDocuments
@@ -19,12 +18,17 @@ struct OnlineRestore: ParsableArguments {
     var noTtl: Bool = false
     @Option(help: ArgumentHelp("Needs room for the whole store. (default: $TMPDIR or /var/tmp)", valueName: "directory"))
     var scratchDir: DirectoryPath?
+    @Option(help: "Nodes that must acknowledge each write: a number or majority. (default: majority)")
+    var writeConcern: String?
     @OptionGroup var node: NodeOptions
 
     func check(_ selection: Selection?) throws {
         guard into != nil else {
-            if intoDatabase != nil || missingOnly || noTtl || scratchDir != nil || node.host != nil || node.port != nil {
-                throw ValidationError("--into-database, --missing-only, --no-ttl, --scratch-dir, --host and --port need --into")
+            if intoDatabase != nil || missingOnly || noTtl || writeConcern != nil || scratchDir != nil || node.host != nil
+                || node.port != nil
+            {
+                throw ValidationError(
+                    "--into-database, --missing-only, --no-ttl, --write-concern, --scratch-dir, --host and --port need --into")
             }
             return
         }
@@ -32,22 +36,29 @@ struct OnlineRestore: ParsableArguments {
         if intoDatabase != nil, selection.collection == nil { throw ValidationError("--into-database needs --collection") }
     }
 
+    func topology() throws -> Topology {
+        var options: ClientConnection.Options = try node.clientOptions(name: "nexadb-restore", features: ["op_id", "restore"])
+        // In the plain dialect, a field `id` has a meaning of its own.
+        options.dialect = "envelope"
+        return Topology([try node.endpoint()], options)
+    }
+
+    /// - Parameter position: identifies the state that `restore` writes.
     func run(
-        _ source: Selection, _ signals: StopSignals, showsProgress: Bool, json: Bool,
+        _ source: Selection, at position: String, _ topology: Topology, _ signals: StopSignals, showsProgress: Bool, json: Bool,
         restore: (String) throws -> BackupRestore.Outcome
     ) throws {
         let target: Selection =
             source.collection == nil
             ? Selection(database: into!, collection: nil) : Selection(database: intoDatabase ?? source.database, collection: into)
-        var options: ClientConnection.Options = try node.clientOptions(name: "nexadb-restore", features: ["op_id"])
-        // In the plain dialect, a field `id` has a meaning of its own.
-        options.dialect = "envelope"
-        let connection: FailoverConnection = try FailoverConnection(
-            Topology([try node.endpoint()], options), notify: Console.note)
-        var copy: CollectionCopy = try CollectionCopy(source, to: target, over: connection, addsMissing: missingOnly)
+        let connection: FailoverConnection = try FailoverConnection(topology, notify: Console.note)
+        var copy: CollectionCopy = try CollectionCopy(
+            source, at: "\(position) \(noTtl)", to: target, over: connection, addsMissing: missingOnly)
         copy.createsTTLIndexes = !noTtl
-        let scratch: String = try makeScratchDirectory()
-        defer { FileTree.remove(scratch) }
+        if let writeConcern { copy.writeConcern = Int64(writeConcern).map { .int($0) } ?? .string(writeConcern) }
+        let directory: ScratchDirectory = try ScratchDirectory(in: scratchDir)
+        defer { withExtendedLifetime(directory) {} }
+        let scratch: String = directory.path
         let restored: BackupRestore.Outcome = try restore(scratch)
         let engine: Engine = try BackupError.storing { () throws(StorageError) in
             try Engine.open(directory: scratch, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
@@ -63,9 +74,8 @@ struct OnlineRestore: ParsableArguments {
             }
         } catch {
             line.clear()
-            if copy.outcome.documentCount > 0 {
-                Console.complain(
-                    "\(target) is incomplete: \(missingOnly ? "repeat the command" : "drop it before you try again")")
+            if copy.outcome.documentCount > 0, ToolExit.code(for: error) != ToolExit.conflict {
+                Console.complain("the restore into \(target) is incomplete: repeat the command")
             }
             throw error
         }
@@ -73,36 +83,31 @@ struct OnlineRestore: ParsableArguments {
         try show(copy.outcome, restored, "\(source) at \(restored.position) into \(target)", json: json)
     }
 
-    private func makeScratchDirectory() throws(BackupError) -> String {
-        let parent: String = scratchDir?.path ?? NodeOptions.environment("TMPDIR") ?? "/var/tmp"
-        var template: [CChar] = Array((parent + "/nexadb-restore-XXXXXX").utf8CString)
-        guard mkdtemp(&template) != nil else {
-            throw .refused("no scratch directory can be created in \(parent): \(ClientError.text(of: errno))")
-        }
-        return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
-
     private func show(_ copied: CollectionCopy.Outcome, _ restored: BackupRestore.Outcome, _ what: String, json: Bool) throws {
         if json {
+            let skipped: [MessagePackValue] = copied.skipped.map {
+                ["collection": .string($0.collection), "id": .string($0.id), "reason": .string($0.reason)]
+            }
             let counts: [MessagePackValue.Entry] = [
                 .init("collections", .int(Int64(copied.collectionCount))), .init("indexes", .int(Int64(copied.indexCount))),
                 .init("documents", .uint(copied.documentCount)), .init("present", .uint(copied.presentCount)),
-                .init("rejected", .uint(copied.rejectedCount)),
+                .init("rejected", .uint(copied.rejectedCount)), .init("skipped", .array(skipped)),
+                .init("notes", .array(copied.notes.map { .string($0) })),
             ]
             Console.say(JSONText.write(.map(restored.value + counts)))
         } else {
             let rest: String =
-                missingOnly
+                missingOnly || copied.presentCount > 0
                 ? "\(Console.grouped(copied.presentCount)) were present"
                 : "\(copied.indexCount) index\(copied.indexCount == 1 ? "" : "es")"
             Console.say("restored \(what): \(Console.grouped(copied.documentCount)) documents, \(rest)")
         }
-        for index in copied.expiringIndexes {
-            Console.note("the TTL index \(index) deletes what has expired; --no-ttl leaves it out")
-        }
-        for index in copied.absentIndexes { Console.note("the index \(index) existed then; --missing-only does not create it") }
-        guard let reason = copied.firstRejection else { return }
-        Console.complain("a unique index rejected \(Console.grouped(copied.rejectedCount)) documents; the first: \(reason)")
+        for note in copied.notes { Console.note(note) }
+        guard copied.rejectedCount > 0 else { return }
+        for each in copied.skipped.prefix(10) { Console.note("skipped '\(each.id)' of \(each.collection): \(each.reason)") }
+        let unique: String =
+            copied.duplicateCount > 0 ? "; a unique index rejected \(Console.grouped(copied.duplicateCount))" : ""
+        Console.complain("\(Console.grouped(copied.rejectedCount)) documents were not restored\(unique)")
         throw ToolExit.conflict
     }
 }

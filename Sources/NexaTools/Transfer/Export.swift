@@ -58,8 +58,10 @@ struct Export: ParsableCommand {
         let line = ProgressLine(isWanted: progress, isQuiet: quiet || (isToStdout && Console.isOutputTerminal))
         let summary = try ToolExit.answering {
             do {
-                var exporter = try Exporter(plan, node.endpoint(), node.clientOptions(name: "nexadb-export"))
-                return try exporter.run { documents, elapsed in
+                return try Exporter.run(plan, node.endpoint(), node.clientOptions(name: "nexadb-export")) {
+                    line.clear()
+                    if !(json && isToStdout) { Console.note($0) }
+                } _: { documents, elapsed in
                     line.show(documents: documents, elapsed: elapsed)
                     return !signals.isRaised
                 }

@@ -94,6 +94,9 @@ package final class ExportFile {
         try draft.publish()
     }
 
+    /// Whether a reader has seen nothing: neither bytes nor, of a named pipe, their end.
+    var canStartAgain: Bool { draft != nil || (byteCount == 0 && Self.inheritedDescriptor(path) != nil) }
+
     /// Discards the incomplete file.
     func abandon() {
         draft?.discard()

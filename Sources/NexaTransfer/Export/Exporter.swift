@@ -29,19 +29,47 @@ package struct Exporter {
     /// Receives the documents until the columns are known; nil if they are.
     private var spool: DocumentSpool?
 
-    package init(_ plan: ExportPlan, _ endpoint: Endpoint, _ options: ClientConnection.Options) throws(TransferError) {
+    /// Output has left that a second run cannot replace.
+    private var hasOutput: Bool = false
+
+    private init(_ plan: ExportPlan, _ connection: ClientConnection) {
+        self.plan = plan
+        self.connection = connection
+        writer = DocumentWriter(plan)
+    }
+
+    /// Exports all documents, or until `tick` returns false; it is called after each chunk with the
+    /// number so far. After a failover the export starts again, from a snapshot of the new leader.
+    package static func run(
+        _ plan: ExportPlan, _ endpoint: Endpoint, _ options: ClientConnection.Options, notify: @escaping (String) -> Void,
+        _ tick: (UInt64, Duration) -> Bool
+    ) throws(TransferError) -> ExportSummary {
         var options = options
         // The envelope dialect adds no `id` to documents.
         options.dialect = "envelope"
         options.features = ["stream"]
-        self.plan = plan
-        writer = DocumentWriter(plan)
-        do throws(ClientError) { connection = try ClientConnection.open(endpoint, options) } catch { throw .client(error) }
+        let topology: Topology = Topology([endpoint], options)
+        var hasOutput: Bool = false
+        let result: Result<ExportSummary, TransferError>
+        do throws(ClientError) {
+            result = try FailoverConnection(topology, notify: notify).read(hasOutput: hasOutput) {
+                connection throws(ClientError) in
+                var exporter: Exporter = Exporter(plan, connection)
+                let result: Result<ExportSummary, TransferError> = Result { () throws(TransferError) in try exporter.run(tick) }
+                hasOutput = exporter.hasOutput
+                if case .failure(.client(let error)) = result { throw error }
+                return result
+            }
+        } catch {
+            if hasOutput, topology.isClustered, FailureClass(error) != .permanent {
+                notify("the output is incomplete: only an export to a file can start again on another node")
+            }
+            throw .client(error)
+        }
+        return try result.get()
     }
 
-    /// Exports all documents, or until `tick` answers false. `tick` is called after each chunk with the number of documents so
-    /// far.
-    package mutating func run(_ tick: (UInt64, Duration) -> Bool) throws(TransferError) -> ExportSummary {
+    private mutating func run(_ tick: (UInt64, Duration) -> Bool) throws(TransferError) -> ExportSummary {
         let began = ContinuousClock.now
         let catalog: ExportCatalog = ExportCatalog(plan: plan, connection: connection)
         let omitted = try client { () throws(ClientError) in try catalog.read() }
@@ -62,6 +90,7 @@ package struct Exporter {
                 elapsed: .now - began,
                 isStopped: !isWhole)
         } catch {
+            hasOutput = !file.canStartAgain
             file.abandon()
             throw error
         }

@@ -82,6 +82,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case members = 0x70
     case changeMembers = 0x71
     case resync = 0x72
+    case snapshotHash = 0x73
     case success = 0x81
     case error = 0x82
     case notFound = 0x83

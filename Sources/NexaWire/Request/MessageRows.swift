@@ -280,6 +280,7 @@ extension MessageType {
         case .snapshotBegin: MessageRow("SNAPSHOT_BEGIN", .replication, .pool, leniency: .open)
         case .snapshotGet: MessageRow("SNAPSHOT_GET", .replication, .pool, leniency: .open)
         case .snapshotDone: MessageRow("SNAPSHOT_DONE", .replication, .pool, leniency: .open)
+        case .snapshotHash: MessageRow("SNAPSHOT_HASH", .replication, .pool, leniency: .open)
         case .replHello: MessageRow("REPL_HELLO", .replication, .peers, leniency: .open)
         case .streamStartAt: MessageRow("STREAM_START_AT", .replication, .peers, leniency: .open)
         case .replAck: MessageRow("REPL_ACK", .replication, .peers, leniency: .open)

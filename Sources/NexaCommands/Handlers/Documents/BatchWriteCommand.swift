@@ -1,5 +1,6 @@
 /// BATCH_WRITE: small batches run on the event loop, large ones in the work pool; each is one record of the log.
 
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaWire
@@ -15,6 +16,10 @@ extension Executor {
         try checkPressure()
         if fields.raw(.returning) != nil, try !fields.returnsID() {
             throw DocumentError.badField(.returning, "'return' does not apply to a batch, which returns ids")
+        }
+        // The check for values that an older member cannot read does not look into `stored`.
+        if session.features.contains(.restore), replicationState.hasOlderNode {
+            throw DocumentError(.unsupported, "A member of the cluster runs an older version: upgrade it before a restore")
         }
         let missing: StaticString = "Missing 'collection' or 'documents' field"
         let operation = try fields.idempotencyKey()
@@ -48,6 +53,7 @@ extension Executor {
             request.upserts = try fields.flag(.upsert)
             request.options = try writeOptions(call, session)
             request.operation = operation
+            request.takesStored = session.features.contains(.restore)
             let result = try worker.batch(request)
             try respond(result, collection, call, session, output)
             return .responded(hold: result.lsn, commitCount: 1)

@@ -83,7 +83,7 @@ extension Executor {
     private func respondToConnect(_ call: Call, _ session: Session, _ output: OutputBytes) {
         let lsn = engine.visibleLSN
         let mark = begin(.success, call, lsn: lsn, output)
-        output.writeMapHeader(session.features.contains(.opID) ? 17 : 16)
+        output.writeMapHeader(16 + session.features.intersection([.opID, .restore]).rawValue.nonzeroBitCount)
         output.writeString("status")
         output.writeString("connected")
         output.writeString("server")
@@ -125,6 +125,12 @@ extension Executor {
         if session.features.contains(.opID) {
             output.writeString("op_id_window_s")
             output.writeInt(node.configuration.operationWindow.milliseconds / 1_000)
+        }
+        if session.features.contains(.restore) {
+            output.writeString("history")
+            let epochs: [MessagePackValue] = engine.epochHistory.map { [.uint($0.epoch), .uint($0.firstLSN)] }
+            MessagePackValue.map([.init("store", .string(engine.storeUUID.description)), .init("epochs", .array(epochs))])
+                .encode(into: output)
         }
         output.endFrame(mark)
     }
