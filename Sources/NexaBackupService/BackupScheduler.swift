@@ -35,6 +35,7 @@ struct BackupScheduler {
     }
 
     mutating func run() {
+        var isWaiting: Bool = true
         while !state.values.isStopping {
             // The archive starts first, so that it continues every backup.
             let values: SharedState.Values = state.values
@@ -43,9 +44,12 @@ struct BackupScheduler {
                     state.position == nil
                     ? "the node has not joined its cluster" : values.status.archiveError ?? "the archive has not been read yet"
                 if obstacle != values.backupObstacle { wait(for: obstacle) }
+                isWaiting = true
                 state.wait(nanoseconds: 100_000_000)
                 continue
             }
+            // A quick round must not hide the reason that the last one has found.
+            if exchange(&isWaiting, with: false) || values.overdueError == nil { wait(for: "the repository is slow or hangs") }
             var (pause, failure): (UInt64?, String?)
             do throws(BackupError) { pause = try round() } catch { failure = error.description }
             guard !state.values.isStopping else { break }
@@ -66,7 +70,6 @@ struct BackupScheduler {
 
     /// Returns the time until the next backup is due; nil if one is due and another member takes it.
     private mutating func round() throws(BackupError) -> UInt64? {
-        wait(for: "the repository does not respond", unlessOverdue: true)
         let opened: BackupRepository = try repository.open()
         if case let pause = try survey(opened), pause > 0 { return pause }
         if state.node.replication != nil, state.node.isLeader() {
@@ -98,8 +101,8 @@ struct BackupScheduler {
     }
 
     /// Sets the reason that is given if the backup becomes overdue.
-    private func wait(for obstacle: String, unlessOverdue: Bool = false) {
-        state.update { if !unlessOverdue || $0.overdueError == nil { $0.backupObstacle = obstacle } }
+    private func wait(for obstacle: String) {
+        state.update { $0.backupObstacle = obstacle }
     }
 
     /// Publishes what the repository holds, and returns the time until a backup is due.

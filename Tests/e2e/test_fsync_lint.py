@@ -18,8 +18,9 @@ from rig.waiting import wait_until
 
 def traced_node(make_node, tmp_path, *options):
     log = tmp_path / "strace.log"
-    return make_node("node", *options, wrapper=["strace", "-f", "-y", "-s", "1000000", "-qq", "-e", f"trace={tracelint.TRACED}",
-                                               "-o", str(log)]), log
+    strace = ["strace", "-f", "-y", "-s", "1000000", "-qq", "-e", f"trace={tracelint.TRACED}", "-o", str(log)]
+    # strace does not see what is sent through io_uring.
+    return make_node("node", "--disk-reads", "threads", *options, wrapper=strace), log
 
 
 def create_marked(node, plan: list[tuple[int, int]]) -> list[str]:

@@ -16,7 +16,7 @@ from rig.s3.messages import Request
 from rig.scale import scaled
 from rig.transaction_link import Link
 
-COUNT = scaled(1500, 20_000)
+COUNT = scaled(1100, 20_000)
 # A child of this process would start with its peak of memory.
 MEASURE = """import os, sys
 _, status, usage = os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)

@@ -253,7 +253,7 @@ def repository(request, tmp_path, rng):
     if request.param == "directory":
         yield Repository(tmp_path / "repository")
         return
-    with s3.start(tmp_path) as server, s3.FaultProxy(server, seed=rng.getrandbits(32), rate=0.04, page_size=7) as proxy:
+    with s3.start(tmp_path) as server, s3.FaultProxy(server, seed=rng.getrandbits(32), rate=0.04, page_size=scaled(7, 100)) as proxy:
         yield Repository(server.bucket().url("shop"), s3.environment(proxy, tmp_path))
         assert proxy.injected
 

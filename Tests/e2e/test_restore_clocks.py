@@ -58,7 +58,7 @@ def lab(make_node, tmp_path):
     return lab
 
 
-@pytest.mark.parametrize("error", [HOUR, -HOUR, 10 * YEAR, -50 * YEAR])
+@pytest.mark.parametrize("error", [HOUR, -HOUR, *(pytest.param(error, marks=pytest.mark.soak) for error in (10 * YEAR, -50 * YEAR))])
 def test_a_clock_that_is_wrong_for_a_while_shortens_nothing(lab, error):
     before, after_b = lab.write("b")
     lab.write("c")

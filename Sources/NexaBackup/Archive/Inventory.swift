@@ -40,8 +40,10 @@ package struct Inventory: Sendable {
         }
         // A head is written after its segment, so a listing that follows it has that segment.
         let listed: Set<String> = Set(objects.map(\.key))
-        if heads.values.contains(where: { $0.name.first <= $0.name.last && !listed.contains($0.name.key) }) {
-            objects = try repository.list(SegmentName.folder)
+        let named: [String] = heads.values.filter { $0.name.first <= $0.name.last }.map(\.name.key)
+        if let missing = named.filter({ !listed.contains($0) }).min() {
+            objects = objects.filter { $0.key < missing }
+            objects += try repository.list(SegmentName.folder, after: objects.last?.key)
         }
         logObjects = objects
         segments = objects.compactMap { object in

@@ -171,7 +171,8 @@ def get(request: Request, objects: dict[str, Stored]) -> Response:
 
 def list_objects(query: dict[str, str], objects: dict[str, Stored]) -> Response:
     after: str = base64.b64decode(query.get("continuation-token", "")).decode() or query.get("start-after", "")
-    keys: list[str] = sorted(key for key in objects if key.startswith(query.get("prefix", "")) and key > after)
+    prefix: str = query.get("prefix", "")
+    keys: list[str] = sorted(key for key in objects if key > after and key.startswith(prefix))
     page: list[str] = keys[:int(query.get("max-keys", 1000))]
     state: str = elements(IsTruncated="false") if page == keys else elements(
         IsTruncated="true", NextContinuationToken=base64.b64encode(page[-1].encode()).decode())
