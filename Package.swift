@@ -1,6 +1,6 @@
 // swift-tools-version: 6.2
-// The modules, bottom up. Each lists the modules directly below it and may import whatever those
-// use. docs/internals/architecture.md draws the layers; Tests/scripts/layers.py checks them.
+// The modules, bottom up, by folder. Each lists the modules directly below it and may import whatever
+// those use. docs/internals/architecture.md draws the layers; Tests/scripts/layers.py checks them.
 import PackageDescription
 
 // MARK: - Settings
@@ -68,6 +68,12 @@ func module(
     .target(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
 }
 
+/// Places modules in `Sources/<name>`.
+func folder(_ name: String, _ targets: Target...) -> [Target] {
+    for target in targets { target.path = "Sources/\(name)/\(target.name)" }
+    return targets
+}
+
 /// Tests are not optimised; the code that they call is. Test discovery reads only their own index.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     let index: SwiftSetting = .unsafeFlags(["-index-ignore-system-modules"], .when(configuration: .release))
@@ -121,61 +127,31 @@ let c: [Target] = [
     .target(name: "CHTTP", path: "CSupport/http", cSettings: cSettings),
     .target(name: "CMachine", path: "CSupport/machine", cSettings: cSettings),
     // The web console's files, which `#embed` reads.
-    .target(name: "NexaConsole", path: "Sources/NexaConsole", exclude: ["Assets"], cSettings: cSettings),
+    .target(name: "NexaConsole", path: "Sources/Server/NexaConsole", exclude: ["Assets"], cSettings: cSettings),
 ]
 
-let wire: [Target] = [
+let wire = folder(
+    "Protocol",
     module("NexaWire", ["CSupport"], exclude: ["Table"]),
-    module("NexaTLS", ["COpenSSL", nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]),
-    // Separate from the client, so that `nexadb shell` parses addresses without building it.
-    module("NexaClientConfiguration", [nio("NIOCore")]),
-]
+    module("NexaTLS", ["COpenSSL", nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]))
 
-let engine: [Target] = [
+let engine = folder(
+    "Engine",
     module("NexaSystem", ["CSupport", "CUring"], inlined),
     module("NexaWAL", ["NexaSystem"], inlined),
     module("NexaTable", ["NexaSystem"], inlined),
     module("NexaWorkspace", ["NexaSystem"], inlined),
     module("NexaManifest", ["NexaWAL"]),
-    module("NexaStorage", ["NexaManifest", "NexaTable", "NexaWAL", "NexaWorkspace"]),
-]
+    module("NexaStorage", ["NexaManifest", "NexaTable", "NexaWAL", "NexaWorkspace"]))
 
-let documents: [Target] = [
-    module("NexaText", ["CSupport", "CText"], inlined),
-    module("NexaGeometry", []),
-    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
-    module("NexaDocuments", ["NexaDocumentModel", "NexaStorage"], inlined),
-    module("NexaOptimizer", ["NexaDocuments"]),
-    module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
-    module("NexaQuery", ["NexaTextIndex"], inlined),
-    module("NexaTextSearch", ["NexaQuery"]),
-    module("NexaAggregation", ["NexaOptimizer", "NexaQuery"]),
-    module("NexaVectorSearch", ["NexaQuery"]),
-]
+let toolsClient = folder(
+    "Client",
+    // Separate from the client, so that `nexadb shell` parses addresses without building it.
+    module("NexaClientConfiguration", [nio("NIOCore")]),
+    module("NexaBlockingClient", ["NexaClientConfiguration", "NexaTLS", "NexaWire"]))
 
-let server: [Target] = [
-    module("NexaReplication", ["NexaStorage", "NexaWire"]),
-    module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging], unoptimised),
-    module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
-    module("NexaTracing", ["NexaSettings", nio("NIOHTTP1")]),
-    module("NexaProfiling", ["NexaTracing"], inlined),
-    module("NexaAccess", ["NexaCluster"]),
-    module("NexaTransactions", ["NexaSettings"]),
-    module("NexaWitness", ["NexaSettings"], unoptimised),
-    module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
-    module(
-        "NexaCommands",
-        [
-            "NexaAccess", "NexaAggregation", "NexaProfiling", "NexaResources", "NexaTextSearch", "NexaTransactions",
-            "NexaVectorSearch",
-        ]),
-    module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
-    module(
-        "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
-        exclude: ["OpenAPI/Parts"]),
-]
-
-let client: [Target] = [
+let publicClient = folder(
+    "Client",
     module(
         "NexaClient",
         [
@@ -184,11 +160,11 @@ let client: [Target] = [
             .product(name: "Tracing", package: "swift-distributed-tracing"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         ], optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
-    module("NexaClientTLS", ["NexaClient", "NexaTLS"]),
-    .executableTarget(
-        name: "client-quickstart", dependencies: ["NexaClient"], path: "clients/swift/examples", swiftSettings: unoptimised,
-        linkerSettings: staticRuntime),
-]
+    module("NexaClientTLS", ["NexaClient", "NexaTLS"]))
+
+let quickstart = Target.executableTarget(
+    name: "client-quickstart", dependencies: ["NexaClient"], path: "clients/swift/examples", swiftSettings: unoptimised,
+    linkerSettings: staticRuntime)
 
 /// `make bench-clients` and `make test-all` set NEXA_BENCHMARKS.
 let benchmarks: [Target] =
@@ -200,35 +176,77 @@ let benchmarks: [Target] =
             linkerSettings: staticRuntime)
     ]
 
+let client = toolsClient + (hasClient ? publicClient + [quickstart] + benchmarks : [])
+
+let documents = folder(
+    "Documents",
+    module("NexaText", ["CSupport", "CText"], inlined),
+    module("NexaGeometry", []),
+    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
+    module("NexaDocuments", ["NexaDocumentModel", "NexaStorage"], inlined),
+    module("NexaOptimizer", ["NexaDocuments"]),
+    module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
+    module("NexaQuery", ["NexaTextIndex"], inlined),
+    module("NexaTextSearch", ["NexaQuery"]),
+    module("NexaVectorIndex", ["NexaQuery"]),
+    module("NexaAggregation", ["NexaOptimizer", "NexaQuery"]))
+
+let replication =
+    folder("Replication", module("NexaReplication", ["NexaStorage", "NexaWire"]))
+    + folder("Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging], unoptimised))
+    + folder(
+        "Replication",
+        module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
+        module("NexaWitness", ["NexaSettings"], unoptimised))
+
+let backup = folder(
+    "Backup",
+    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"], unoptimised),
+    module("NexaBackup", ["NexaBlockingClient", "NexaDocuments", "NexaObjectStore", "NexaReplication"]))
+
+let server = folder(
+    "Server",
+    module("NexaTelemetry", ["NexaSettings", nio("NIOHTTP1")], inlined),
+    module("NexaAccess", ["NexaCluster"]),
+    module("NexaTransactions", ["NexaSettings"]),
+    module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
+    module(
+        "NexaCommands",
+        [
+            "NexaAccess", "NexaAggregation", "NexaResources", "NexaTelemetry", "NexaTextSearch", "NexaTransactions",
+            "NexaVectorIndex",
+        ]),
+    module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
+    module(
+        "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
+        exclude: ["OpenAPI/Parts"]),
+    module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised))
+
 /// What the subcommands do for each document is in the optimised modules.
-let tools: [Target] = [
-    module("NexaBlockingClient", ["NexaClientConfiguration", "NexaTLS", "NexaWire"]),
+let tools = folder(
+    "Tools",
     module("NexaShellText", ["NexaWire"]),
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
     module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBlockingClient", "NexaSystem"]),
-    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"], unoptimised),
-    module("NexaBackup", ["NexaBlockingClient", "NexaDocuments", "NexaObjectStore", "NexaReplication"]),
-    module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised),
-    module(
-        "NexaBench", ["NexaBlockingClient", "NexaVectorSearch", .product(name: "Histogram", package: "hdrhistogram-swift")]),
+    module("NexaBench", ["NexaBlockingClient", "NexaVectorIndex", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",
         [
             "CMachine", "CTerminal", "NexaAccess", "NexaBackup", "NexaBench", "NexaClientConfiguration", "NexaDoctor",
             "NexaShell", "NexaTransfer", "NexaWitness", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-        ], unoptimised),
-    .executableTarget(
-        name: "nexadb", dependencies: ["NexaBackupService", "NexaGateway", "NexaTools"],
-        swiftSettings: unoptimised, linkerSettings: staticRuntime + commitNote),
-]
+        ], unoptimised))
+
+let nexadb = Target.executableTarget(
+    name: "nexadb", dependencies: ["NexaBackupService", "NexaGateway", "NexaTools"], swiftSettings: unoptimised,
+    linkerSettings: staticRuntime + commitNote)
 
 let nodeTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
     tests("NexaOptimizerTests", ["NexaOptimizer"]),
-    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextSearch", "NexaVectorSearch"]),
+    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextSearch", "NexaVectorIndex"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
     tests("SimulationTests", ["NexaTestKit"]),
@@ -244,7 +262,7 @@ let selected: [Substring]? = Context.environment["NEXA_TEST_TARGETS"]?.split(sep
 let testing: [Target] =
     [
         .target(name: "CSerialTests", path: "Tests/CSerialTests", publicHeadersPath: ".", cSettings: cSettings),
-        module("NexaTestKit", ["NexaReplication"]),
+        .target(name: "NexaTestKit", dependencies: ["NexaReplication"], path: "Tests/NexaTestKit", swiftSettings: optimised),
     ] + (nodeTests + clientTests).filter { selected?.contains($0.name[...]) ?? true }
 
 /// Makes every indirect dependency a direct one; `targets` are in bottom-up order. SwiftPM recompiles
@@ -283,6 +301,6 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: closingDependencies(
-        of: [c, wire, engine, documents, server, hasClient ? client + benchmarks : [], tools, testing].flatMap { $0 }),
+        of: [c, wire, engine, client, documents, replication, backup, server, tools, [nexadb], testing].flatMap { $0 }),
     cLanguageStandard: .gnu17
 )

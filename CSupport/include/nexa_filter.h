@@ -1,4 +1,4 @@
-/* A filter as a compact program, evaluated over the bytes of documents. Sources/NexaDocuments/Filter compiles filters to
+/* A filter as a compact program, evaluated over the bytes of documents. NexaDocumentModel/Filter compiles filters to
  * programs.
  *
  * Nodes stand in prefix order; `end` is the index behind a node's last descendant, so the children of node i are i + 1, then the

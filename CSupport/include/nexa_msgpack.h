@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Extension types with a meaning: Sources/NexaWire/Values/TypedValue.swift has their bodies. */
+/* Extension types with a meaning: Sources/Protocol/NexaWire/Values/TypedValue.swift has their bodies. */
 enum { NEXA_EXT_UUID = 96, NEXA_EXT_OBJECT_ID = 97, NEXA_EXT_DECIMAL = 98, NEXA_EXT_REGEX = 99 };
 
 /* A run of bytes. ptr == NULL means "nothing there". */

@@ -52,7 +52,7 @@ previous=$obj/csupport.stamp
 module() {
     local name=$1 sources
     shift
-    sources=$(find "${@/#/Sources/$name/}" -name '*.swift' ! -name 'CompiledFilter+Memory.swift')
+    sources=$(find "${@/#/$(echo Sources/*/"$name")/}" -name '*.swift' ! -name 'CompiledFilter+Memory.swift')
     if stale "$obj/$name.o" $sources "$previous"; then
         echo "building $name"
         $swiftc $swift_flags -wmo -module-name "$name" -emit-module-path "$obj/$name.swiftmodule" \

@@ -7,7 +7,7 @@ import Testing
 @Suite struct ConsoleTests {
     @Test func theProgramHasExactlyTheFilesOfTheFolder() throws {
         let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        let folder = root.appending(path: "Sources/NexaConsole/Assets")
+        let folder = root.appending(path: "Sources/Server/NexaConsole/Assets")
         var expected: [String: [UInt8]] = [:]
         for path in try FileManager.default.subpathsOfDirectory(atPath: folder.path) {
             let file = folder.appending(path: path)

@@ -16,7 +16,7 @@ from playwright.sync_api import Browser, ConsoleMessage, Locator, Playwright, Ro
 
 from rig.node import DIRECT, ROOT, Node
 
-ASSETS = ROOT / "Sources/NexaConsole/Assets"
+ASSETS = ROOT / "Sources/Server/NexaConsole/Assets"
 POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
           "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'")
 NODE_OPTIONS = ("--http-port", "0", "--memory", "256MiB", "--durability", "os")

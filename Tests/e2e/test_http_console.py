@@ -10,7 +10,7 @@ from test_http_users import basic
 from rig.certificates import Authority
 from rig.node import ROOT, Node
 
-ASSETS = ROOT / "Sources/NexaConsole/Assets"
+ASSETS = ROOT / "Sources/Server/NexaConsole/Assets"
 TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
          ".svg": "image/svg+xml"}
 POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "

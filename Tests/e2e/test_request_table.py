@@ -13,14 +13,14 @@ sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen.load import load  # noqa: E402
 from requestgen.schema import mismatch  # noqa: E402
 
-FOLDER = "Sources/NexaWire/Table"
+FOLDER = "Sources/Protocol/NexaWire/Table"
 TABLE = load(ROOT / FOLDER)
 
 
 @pytest.fixture
 def tree(tmp_path):
     """A copy of the generator's inputs."""
-    for folder in (FOLDER, "Sources/NexaGateway/OpenAPI/Parts", "Sources/NexaConsole", "docs"):
+    for folder in (FOLDER, "Sources/Server/NexaGateway/OpenAPI/Parts", "Sources/Server/NexaConsole", "docs"):
         shutil.copytree(ROOT / folder, tmp_path / folder)
     return tmp_path
 
@@ -78,10 +78,10 @@ fields = [["first_name", "string", "Whom."]]
 example = '{"first_name": "Ann"}'
 """)
     expected = {
-        "Sources/NexaWire/Frame/MessageType.swift": "case sayHello = 0x5F",
-        "Sources/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop, others: "first_name")',
-        "Sources/NexaClient/Operation/Request+Builders.swift": "static func sayHello(firstName: String) -> Request",
-        "Sources/NexaShell/Help/RequestHelp.swift": "first_name: string",
+        "Sources/Protocol/NexaWire/Frame/MessageType.swift": "case sayHello = 0x5F",
+        "Sources/Protocol/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop, others: "first_name")',
+        "Sources/Client/NexaClient/Operation/Request+Builders.swift": "static func sayHello(firstName: String) -> Request",
+        "Sources/Tools/NexaShell/Help/RequestHelp.swift": "first_name: string",
         "clients/python/src/nexadb/_core/messages.py": "SAY_HELLO = 0x5F",
         "clients/python/src/nexadb/_core/requests.py": "def say_hello(options: SayHelloOptions) -> Message",
         "clients/javascript/src/wire/messages.js": "SAY_HELLO: 0x5f",

@@ -16,7 +16,7 @@ def test_the_commands_that_verify_an_installation(installed, node, tmp_path):
 
 def test_the_packaged_program_serves_the_console(node):
     with DIRECT.open(f"http://127.0.0.1:{node.http_port}/console/", timeout=20) as page:
-        assert page.read() == (ROOT / "Sources/NexaConsole/Assets/index.html").read_bytes()
+        assert page.read() == (ROOT / "Sources/Server/NexaConsole/Assets/index.html").read_bytes()
 
 
 def test_what_was_installed_is_removed_again(tmp_path):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates code and documentation from the request table (Sources/NexaWire/Table/README.md)."""
+"""Generates code and documentation from the request table (Sources/Protocol/NexaWire/Table/README.md)."""
 
 import argparse
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the layering of the Swift modules; exits with 1 and a line for each violation.
+"""Checks the imports of the Swift modules; exits with 1 and a line for each violation.
 
 SwiftPM refuses cycles, but lets a file import any module that happens to be built before it.
 """
@@ -13,24 +13,22 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-#: Bottom up. A module may depend only on lower layers, so those of one layer compile in parallel.
-LAYERS: list[set[str]] = [
-    {"NexaSystem", "NexaWire", "NexaTLS", "NexaClientConfiguration", "NexaDoctor", "NexaText", "NexaGeometry", "NexaConsole"},
-    {"NexaWAL", "NexaTable", "NexaWorkspace", "NexaClient", "NexaBlockingClient", "NexaShellText", "NexaObjectStore", "NexaResources",
-     "NexaDocumentModel"},
-    {"NexaManifest"},
-    {"NexaStorage", "NexaClientTLS", "NexaTransfer", "NexaShell"},
-    {"NexaDocuments", "NexaReplication"},
-    {"NexaTextIndex", "NexaOptimizer", "NexaBackup", "NexaSettings", "NexaTestKit"},
-    {"NexaQuery", "NexaCluster", "NexaTracing", "NexaTransactions", "NexaWitness"},
-    {"NexaAggregation", "NexaTextSearch", "NexaVectorSearch", "NexaAccess", "NexaProfiling"},
-    {"NexaCommands", "NexaBench"},
-    {"NexaServer", "NexaTools"},
-    {"NexaGateway", "NexaBackupService"},
-    {"nexadb"},
-]
+#: For each folder of Sources, the other folders and single modules that its modules may import.
+ALLOWED: dict[str, set[str]] = {
+    "Protocol": set(),
+    "Engine": set(),
+    "Client": {"Protocol"},
+    "Documents": {"Engine", "Protocol"},
+    "Replication": {"Engine", "Protocol", "NexaDocumentModel", "NexaDocuments", "NexaSettings"},
+    "Backup": {"Client", "Documents", "Engine", "Protocol", "NexaReplication"},
+    "Server": {"Backup", "Documents", "Engine", "Protocol", "Replication", "NexaBlockingClient"},
+    "Tools": {"Backup", "Client", "Documents", "Engine", "Protocol", "Replication", "NexaAccess", "NexaSettings"},
+}
+#: The folder of each module.
+FOLDERS = {path.name: path.parent.name for folder in ALLOWED for path in ROOT.glob(f"Sources/{folder}/*/")}
 IMPORT = re.compile(r"^(?:@\w+ |\w+ )*import (\w+)$", re.MULTILINE)
 
+#: The dependencies of each target. Package.swift makes the indirect ones direct.
 Graph = dict[str, set[str]]
 
 
@@ -42,22 +40,14 @@ def read_targets() -> dict[str, Any]:
     return {target["name"]: target for target in package["targets"]}
 
 
-def reachable(graph: Graph, module: str) -> set[str]:
-    return {found for direct in graph[module] for found in {direct} | reachable(graph, direct)}
-
-
-def check_layer(graph: Graph, module: str) -> list[str]:
-    levels = {name: level for level, layer in enumerate(LAYERS) for name in layer}
-    if module not in levels:
-        return [f"{module} is in no layer: add it to LAYERS in Tests/scripts/layers.py"]
-    return [f"{module} depends on {other}, which is not in a lower layer"
-            for other in sorted(graph[module]) if levels.get(other, -1) >= levels[module]]
-
-
-def check_files(graph: Graph, module: str, files: dict[str, str]) -> list[str]:
-    forbidden = graph.keys() - reachable(graph, module)
-    return [f"{path}: imports {other}, on which {module} does not depend in Package.swift"
-            for path, text in files.items() for other in IMPORT.findall(text) if other in forbidden]
+def violation(graph: Graph, module: str, other: str) -> str | None:
+    """Why `module` may not import `other`."""
+    if other in graph and other not in graph[module]:
+        return f"{module} does not depend on it in Package.swift"
+    folder, other_folder = FOLDERS.get(module), FOLDERS.get(other)
+    if folder and other_folder and not {other, other_folder} & (ALLOWED[folder] | {folder}):
+        return f"Sources/{folder} may not use Sources/{other_folder}"
+    return None
 
 
 def main() -> int:
@@ -65,16 +55,16 @@ def main() -> int:
     graph = {name: {each["byName"][0] for each in target["dependencies"] if "byName" in each}
              for name, target in targets.items()}
     found = [f"{name} is part of the client and has unsafe flags, which prevent a dependency by version"
-             for name in sorted({"NexaClientTLS"} | reachable(graph, "NexaClientTLS"))
+             for name in sorted({"NexaClientTLS"} | graph["NexaClientTLS"])
              if any("unsafeFlags" in setting["kind"] for setting in targets[name]["settings"])]
-    for folder in sorted([*ROOT.glob("Sources/*/"), *ROOT.glob("Tests/*Tests/")]):
+    folders = [*ROOT.glob("Sources/*/"), *ROOT.glob("Tests/*Tests/"), ROOT / "Tests/NexaTestKit"]
+    for folder in sorted(inner for outer in folders for inner in (outer.glob("*/") if outer.name in ALLOWED else [outer])):
         if folder.name not in graph:
             found.append(f"{folder.relative_to(ROOT)} is not a target in Package.swift")
             continue
-        files = {path.relative_to(ROOT).as_posix(): path.read_text() for path in sorted(folder.rglob("*.swift"))}
-        if folder.parent.name == "Sources":
-            found += check_layer(graph, folder.name)
-        found += check_files(graph, folder.name, files)
+        found += [f"{path.relative_to(ROOT)}: imports {other}, but {reason}"
+                  for path in sorted(folder.rglob("*.swift")) for other in IMPORT.findall(path.read_text())
+                  if (reason := violation(graph, folder.name, other))]
     for line in found:
         print(line)
     return 1 if found else 0

@@ -26,7 +26,7 @@ check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.t
 check "mypy" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
     Tests/scripts/{layers,results,selection,stage_table,test}.py Tests/bench/counts.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
 # Debian's ESLint 6 cannot parse ES2020.
-check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/NexaConsole/Assets
+check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/Server/NexaConsole/Assets
 check "tsc" tsc --project Tests/console
 check "Python client" clients/python/lint.sh
 check "layers" Tests/scripts/layers.py

@@ -14,6 +14,6 @@ while read -r map; do arguments+=(-Xcc "-fmodule-map-file=$map"); done < <(
     find -L .build/release/ -name module.modulemap -exec grep -L -- -Swift.h {} +)
 swift-symbolgraph-extract -module-name NexaClient "${arguments[@]}" -target "$(uname -m)-unknown-linux-gnu" \
     -experimental-allowed-reexported-modules=NexaClientConfiguration -minimum-access-level public -output-dir "$symbols"
-docc convert Sources/NexaClient/NexaClient.docc --additional-symbol-graph-dir "$symbols" --output-path .build/docs/swift \
+docc convert Sources/Client/NexaClient/NexaClient.docc --additional-symbol-graph-dir "$symbols" --output-path .build/docs/swift \
     --fallback-display-name NexaClient --fallback-bundle-identifier nexadb.NexaClient --warnings-as-errors
 echo "written to .build/docs/swift"

@@ -1,4 +1,4 @@
-/* Text analysis for full-text search. Sources/NexaText is its Swift interface. */
+/* Text analysis for full-text search. Sources/Documents/NexaText is its Swift interface. */
 #include "nexa_text.h"
 #include "nexa_text_match.h"
 #include "nexa_text_terms.h"

@@ -4,7 +4,7 @@ import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaTestKit
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 import Testing
 

@@ -1,7 +1,7 @@
 import NexaDocuments
 import NexaQuery
 import NexaStorage
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 
 struct VectorHit: Equatable {

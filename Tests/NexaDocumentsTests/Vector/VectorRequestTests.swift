@@ -1,7 +1,7 @@
 import NexaDocumentModel
 import NexaDocuments
 import NexaTestKit
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 import Testing
 

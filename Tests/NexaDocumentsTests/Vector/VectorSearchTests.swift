@@ -3,7 +3,7 @@ import NexaDocuments
 import NexaQuery
 import NexaStorage
 import NexaTestKit
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 import Testing
 

@@ -1,4 +1,4 @@
-import NexaVectorSearch
+import NexaVectorIndex
 import Testing
 
 struct RebuildPolicyTests {

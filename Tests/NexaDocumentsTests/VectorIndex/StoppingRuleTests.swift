@@ -1,5 +1,5 @@
 import NexaDocuments
-import NexaVectorSearch
+import NexaVectorIndex
 import Testing
 
 struct StoppingRuleTests {

@@ -2,7 +2,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaTestKit
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 import Testing
 

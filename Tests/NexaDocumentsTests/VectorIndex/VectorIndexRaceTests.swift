@@ -3,7 +3,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
 import NexaTestKit
-import NexaVectorSearch
+import NexaVectorIndex
 import NexaWire
 import Synchronization
 import Testing

@@ -1,4 +1,4 @@
-import NexaProfiling
+import NexaTelemetry
 import NexaWire
 import Testing
 

@@ -1,4 +1,4 @@
-import NexaProfiling
+import NexaTelemetry
 import NexaTestKit
 import NexaWire
 import Testing

@@ -1,6 +1,6 @@
 import NIOHTTP1
 import NexaSettings
-import NexaTracing
+import NexaTelemetry
 import Testing
 
 /// The decisions of tracing. Tests/e2e/test_tracing.py checks the spans themselves.

@@ -1,4 +1,4 @@
-"""The request table after validation. Sources/NexaWire/Table/README.md describes each part."""
+"""The request table after validation. Sources/Protocol/NexaWire/Table/README.md describes each part."""
 
 from __future__ import annotations
 

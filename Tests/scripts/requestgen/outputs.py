@@ -23,8 +23,8 @@ from .emit import (
 from .load import load
 from .model import Table, TableError
 
-TABLE = "Sources/NexaWire/Table"
-OPENAPI_PARTS = "Sources/NexaGateway/OpenAPI/Parts"
+TABLE = "Sources/Protocol/NexaWire/Table"
+OPENAPI_PARTS = "Sources/Server/NexaGateway/OpenAPI/Parts"
 
 
 def openapi_document(root: Path, table: Table) -> openapi.JSON:

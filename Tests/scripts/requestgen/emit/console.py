@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ..model import TableError
 
-MODULE = "Sources/NexaConsole"
+MODULE = "Sources/Server/NexaConsole"
 
 
 def files(root: Path) -> dict[str, str]:

@@ -76,4 +76,4 @@ extension RouteFields {{
     ]
 }}
 """
-    return {"Sources/NexaGateway/Request/RouteRows.swift": text}
+    return {"Sources/Server/NexaGateway/Request/RouteRows.swift": text}

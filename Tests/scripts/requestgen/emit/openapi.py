@@ -114,4 +114,4 @@ package enum OpenAPIDocument {{
         """##
 }}
 '''
-    return {"Sources/NexaGateway/OpenAPI/OpenAPIDocument.swift": text}
+    return {"Sources/Server/NexaGateway/OpenAPI/OpenAPIDocument.swift": text}

@@ -50,4 +50,4 @@ def files(table: Table) -> dict[str, str]:
         *cases,
         "        default: nil\n        }\n    }\n}\n",
     ]
-    return {"Sources/NexaShell/Help/RequestHelp.swift": "\n".join(lines)}
+    return {"Sources/Tools/NexaShell/Help/RequestHelp.swift": "\n".join(lines)}

@@ -13,7 +13,7 @@ SCALARS = {"bool": "Bool", "int": "Int", "uint": "Int", "float": "Double", "stri
 def files(table: Table) -> dict[str, str]:
     builders = "\n\n".join(builder(table, request) for request in table.client_requests)
     text = f"{SWIFT_HEADER}\nimport NexaWire\n\n// A nil argument omits its field.\nextension Request {{\n{builders}\n}}\n"
-    return {"Sources/NexaClient/Operation/Request+Builders.swift": text}
+    return {"Sources/Client/NexaClient/Operation/Request+Builders.swift": text}
 
 
 def parameter(table: Table, field: Field) -> tuple[str, str]:

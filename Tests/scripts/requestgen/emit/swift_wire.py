@@ -11,9 +11,9 @@ from ..text import SWIFT_HEADER, comma_lines, swift_name
 
 def files(table: Table) -> dict[str, str]:
     return {
-        "Sources/NexaWire/Frame/MessageType.swift": message_type(table),
-        "Sources/NexaWire/Request/MessageRows.swift": rows(table),
-        "Sources/NexaWire/Request/RequestField.swift": request_field(table),
+        "Sources/Protocol/NexaWire/Frame/MessageType.swift": message_type(table),
+        "Sources/Protocol/NexaWire/Request/MessageRows.swift": rows(table),
+        "Sources/Protocol/NexaWire/Request/RequestField.swift": request_field(table),
     }
 
 

@@ -1,0 +1,142 @@
+/// EXPLAIN: runs a QUERY or an AGGREGATE to completion and returns its plan and cost instead of its
+/// documents.
+
+import NexaAggregation
+import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
+import NexaSystem
+import NexaTelemetry
+import NexaWire
+
+extension Executor {
+    func explain(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
+        if fields.has(.pipeline) { return try explainPipeline(&call, payload, session) }
+        if SearchFields.hasText(fields, payload) { return try explainTextSearch(&call, payload, session) }
+        let vectorOptions = try VectorOptions(fields, payload)
+        if fields.has(.vector) || vectorOptions.hasTarget {
+            try fields.refuseCollation(in: "a vector search")
+            try checkFields(payload, as: .vectorSearch)
+            return try explainSearch(&call, vectorOptions, session)
+        }
+        try checkFields(payload, as: .query)
+        var spec = try querySpec(&call, session)
+        spec.page = try fields.page()
+        spec.isExplained = true
+        let collection: Collection = try existingCollection(session)
+        let cursor = try worker.makeQuery(collection, spec)
+        let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(queryParts)?.advice)
+        return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice)))
+    }
+
+    private func explainPipeline(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
+        try checkFields(payload, as: .aggregate)
+        let begin = MonotonicClock.nanoseconds()
+        var spec = try aggregateSpec(call, session)
+        spec.atLeast = try readPosition(&call)
+        spec.isExplained = true
+        let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
+        let collection: Collection = if let found { found } else { try existingCollection(session) }
+        let cursor = try worker.makeAggregation(collection, spec)
+        let advice = MessagePackValue.array(cursor.explainedStages.compactMap { $0["stage"] }).encoded().withUnsafeBytes {
+            var parts = QueryParts()
+            parts.pipeline = $0
+            return collection.unlessIndexed(NormalizedQuery(parts)?.advice)
+        }
+        return .work(LongWork(.explain(cursor, collection: collection, begin: begin, advice)))
+    }
+
+    func respondToExplain(
+        _ cursor: any ExplainedCursor, _ collection: Collection, begin: UInt64, _ advice: IndexAdvice?, _ call: Call,
+        _ session: Session, _ output: OutputBytes
+    ) {
+        let microseconds = (MonotonicClock.nanoseconds() &- begin) / 1000
+        let mark = self.begin(.success, call, lsn: cursor.lsn, output)
+        let plan = cursor.searchPlan
+        let access = plan?.entries ?? [.init("access", "search"), .init("filter", false), .init("sort", "none")]
+        var entries: [MessagePackValue.Entry] = [
+            .init("database", .string(collection.database)),
+            .init("collection", .string(collection.name)),
+            .init("plan", .map(access + cursor.collation.entries)),
+            .init("documents_examined", .int(Int64(cursor.scannedCount))),
+            .init("documents_matched", .int(Int64(cursor.filteredCount))),
+            .init("documents_returned", .int(Int64(cursor.returnedCount))),
+            .init("milliseconds", .double(Double(microseconds) / 1000)),
+        ]
+        let wouldHelp: Bool = IndexAdvice.wouldHelp(examined: cursor.scannedCount, needed: cursor.neededCount)
+        entries.append(.init("suggested_index", wouldHelp ? advice?.encoded ?? .null : .null))
+        switch plan?.access {
+        case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
+        default: if cursor.entryCount > 0 { entries.append(.init("keys_examined", .int(Int64(cursor.entryCount)))) }
+        }
+        if let pipeline = cursor as? Aggregation { entries.append(.init("stages", .array(pipeline.explainedStages))) }
+        MessagePackValue.map(entries).encode(into: output)
+        end(mark, session, output)
+    }
+}
+
+/// A cursor whose work EXPLAIN reports.
+package protocol ExplainedCursor: RowCursor {
+    var collation: Collation { get }
+    /// The documents that have passed the scan's filter.
+    var filteredCount: Int { get }
+}
+
+extension QueryCursor: ExplainedCursor {
+    package var filteredCount: Int { matchedCount }
+}
+
+extension Aggregation: ExplainedCursor {}
+
+extension QueryPlan {
+    /// Bounds of an index that are shown.
+    private static let boundsCountMax = 20
+
+    var entries: [MessagePackValue.Entry] {
+        var entries = Self.entries(access) + [.init("filter", .bool(isFiltered)), .init("sort", .string(order.rawValue))]
+        if let estimate { entries.append(.init("estimate", .int(Int64(estimate)))) }
+        if isMerged { entries.append(.init("merge", true)) }
+        if isCovered { entries.append(.init("covered", true)) }
+        if presortedCount > 0 { entries.append(.init("presorted", .int(Int64(presortedCount)))) }
+        if let replaced {
+            entries.append(
+                .init("replaced", .map(Self.entries(replaced.access) + [.init("estimate", .int(Int64(replaced.estimate)))])))
+        }
+        if !rejected.isEmpty {
+            entries.append(
+                .init(
+                    "rejected",
+                    .array(rejected.map { .map(Self.entries($0.access) + [.init("estimate", .int(Int64($0.estimate)))]) })))
+        }
+        return entries
+    }
+
+    private static func entries(_ access: Access) -> [MessagePackValue.Entry] {
+        switch access {
+        case .nothing: return [.init("access", "nothing")]
+        case .keys(let count): return [.init("access", "keys"), .init("keys", .int(Int64(count)))]
+        case .range(let lower, let upper):
+            return [.init("access", "key range")] + bound(lower, "from", "after") + bound(upper, "below", "through")
+        case .collection: return [.init("access", "collection")]
+        case .textIndex(let name): return [.init("access", "text index"), .init("index", .string(name))]
+        case .indexes(let uses):
+            if uses.count == 1 { return [.init("access", "index")] + entries(uses[0]) }
+            return [.init("access", "indexes"), .init("indexes", .array(uses.map { .map(entries($0)) }))]
+        }
+    }
+
+    /// Only a string has an id as its successor, so any other successor is shown as the id before it. The
+    /// bound of a whole type is left out.
+    private static func bound(_ key: [UInt8]?, _ name: String, _ successorName: String) -> [MessagePackValue.Entry] {
+        guard let key, key != DocumentKey.extensionBound else { return [] }
+        let id: MessagePackValue = DocumentKey(bytes: key).value
+        if id != .null { return [.init(name, id)] }
+        return key.last == 0 ? [.init(successorName, DocumentKey(bytes: key.dropLast()).value)] : []
+    }
+
+    private static func entries(_ use: IndexUse) -> [MessagePackValue.Entry] {
+        [.init("index", .string(use.name)), .init("bounds", .array(use.filters(countMax: boundsCountMax)))]
+            + (use.residual(countMax: boundsCountMax).map { [.init("skip_to", $0)] } ?? [])
+            + (use.groupFieldCount > 0 ? [.init("distinct_fields", .int(Int64(use.groupFieldCount)))] : [])
+    }
+}

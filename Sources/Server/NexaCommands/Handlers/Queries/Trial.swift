@@ -1,0 +1,40 @@
+/// A short read costs less than the hop to the work pool, so an event loop tries it first.
+
+import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
+import NexaTelemetry
+import NexaWire
+
+extension Executor {
+    /// The slice of a QUERY, which is tried at any time: about as long as a batch of writes takes.
+    static let queryTrialNanoseconds: UInt64 = 500_000
+    /// The slice of a read that is tried only in spare time.
+    static let spareTrialNanoseconds: UInt64 = 1_000_000
+
+    /// Throws `wouldBlock` on an event loop that has other requests to serve.
+    func requireSpareTime() throws(DocumentError) {
+        if !mayBlock, worker.transaction != nil || !takeSpareTime() { throw .wouldBlock }
+    }
+
+    /// Returns the work in the pool. An event loop completes it in one or two slices of
+    /// `nanoseconds`, or throws `wouldBlock`.
+    func start(
+        _ work: LongWork, _ read: some TriedRead, nanoseconds: UInt64 = spareTrialNanoseconds, _ call: inout Call,
+        _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
+        if mayBlock { return .work(work) }
+        guard try read.triedScan?.isShort() == true else { throw .wouldBlock }
+        var step = try work.step(self, &call, session, streamID: 0, output, trial: nanoseconds)
+        // The pool would start from the beginning.
+        if step == .paused, read.triedScan!.isHalfDone {
+            step = try work.step(self, &call, session, streamID: 0, output, trial: nanoseconds)
+        }
+        guard case .responded(let lsn, _) = step else { throw .wouldBlock }
+        let scan = read.triedScan!
+        scan.noteUse()
+        load.add(UInt64(scan.scannedCount), to: .documentsExamined, of: collectionID)
+        load.add(UInt64(scan.entryCount), to: .keysExamined, of: collectionID)
+        return .responded(hold: lsn, commitCount: 0)
+    }
+}

@@ -1,0 +1,144 @@
+/// What all event loops and pool threads of a node share: the store, the configuration, the pool, and a few flags.
+///
+/// Immutable after start except for the atomics; nothing here is locked on a request's path.
+
+import Logging
+import NIOCore
+import NexaCluster
+import NexaDocumentModel
+import NexaDocuments
+import NexaReplication
+import NexaResources
+import NexaSettings
+import NexaStorage
+import NexaSystem
+import NexaTLS
+import NexaTelemetry
+import NexaTransactions
+import Synchronization
+
+package final class NodeContext: Sendable {
+    package let configuration: ServerConfiguration
+    /// The settings that every request reads: a getter of `configuration` may copy all of it.
+    package let durability: Durability
+    package let requestLimit: TimeLimit
+    let writeConcern: DefaultWriteConcern
+    package let store: DocumentStore
+    package let engine: Engine
+    package let logger: Logger
+    package let identity: NodeIdentity
+    /// Whether writes are taken; always open on a standalone node.
+    package let replicationState: ReplicationState
+    /// Nil: the port speaks plaintext.
+    package let tls: ServerTLS?
+    /// Nil: traces are off.
+    package let tracer: Tracer?
+    /// Checks log-ins.
+    package let authenticator: Authenticator
+    /// Nil on a standalone node.
+    package let replication: ReplicationService?
+    /// Checkpoints that followers and backups fetch from this node.
+    package let checkpoints: HeldCheckpoints
+    package let scrubber: Scrubber
+    package let space: SpaceKeeper
+    package let compactor: Compactor
+    package let indexes: IndexKeeper
+    let indexAdvisor: IndexAdvisor
+    package let limits: ConnectionLimits
+    package let changes: ChangeFeed
+    package let buffers: BufferBudget
+    package let running = RunningOperations()
+    package let transactions: TransactionManager
+    package let profiler: Profiler
+    let load: CollectionLoad
+    package let http = HTTPCounters()
+    /// Nil without `backup-repository`.
+    package let backups: Mutex<BackupStatus?> = Mutex(nil)
+    package let startedAt: TimeOfDay
+    package let startedNanoseconds: UInt64
+
+    /// Connections open now, over all loops.
+    package let connectionCount = Atomic<Int>(0)
+    /// Streams open now.
+    package let streamCount = Atomic<Int>(0)
+    /// No new requests are taken.
+    private let draining = Atomic<Bool>(false)
+    /// The log failed: answers that wait for it must not be sent.
+    private let failed = Atomic<Bool>(false)
+
+    private let metricsLock = NexaLock()
+    nonisolated(unsafe) private var metricsOfLoops: [LoopMetrics] = []  // guarded by `metricsLock`
+
+    package init(
+        configuration: ServerConfiguration, store: DocumentStore, logger: Logger, identity: NodeIdentity,
+        replicationState: ReplicationState,
+        replication: ReplicationService?, checkpoints: HeldCheckpoints, tls: ServerTLS?, tracer: Tracer?
+    ) {
+        self.configuration = configuration
+        durability = configuration.durability
+        requestLimit = configuration.requestLimit
+        writeConcern = configuration.defaultWriteConcern
+        self.store = store
+        self.engine = store.engine
+        self.logger = logger
+        self.identity = identity
+        self.replicationState = replicationState
+        replicationState.hasFormat2Indexes = { [weak store] in store?.catalog.hasFormat2Indexes ?? false }
+        store.typedIDGate.check = { () throws(DocumentError) in
+            if replicationState.hasOlderNode { try replicationState.requireCurrentFormats(for: "An id that is not a string") }
+        }
+        self.tls = tls
+        self.tracer = tracer
+        authenticator = Authenticator(
+            mode: configuration.authentication, catalog: store.catalog, logger: logger,
+            // Each hash takes 19 MiB.
+            threadCount: max(1, min(UsableCores.count / 2, configuration.memory.value / (256 << 20))))
+        self.replication = replication
+        self.checkpoints = checkpoints
+        scrubber = Scrubber(store, configuration, logger: logger)
+        space = SpaceKeeper(store, checkpoints: checkpoints, logger: logger)
+        compactor = Compactor(store, space, running: running, logger: logger)
+        indexes = IndexKeeper(
+            store, replicationState: replicationState, logger: logger, running: running, workerCount: configuration.workerCount)
+        indexAdvisor = IndexAdvisor(logger: logger)
+        transactions = TransactionManager(configuration)
+        profiler = Profiler(configuration, tracer: tracer, logger: logger)
+        load = CollectionLoad { [catalog = store.catalog] in catalog.view.collection(id: $0) != nil }
+        limits = ConnectionLimits(configuration)
+        buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
+            engine.lendCache($0)
+        }
+        changes = ChangeFeed(store, replicationState: replicationState, isClustered: replication != nil, logger: logger)
+        startedAt = .now()
+        startedNanoseconds = MonotonicClock.nanoseconds()
+    }
+
+    /// `single` on a standalone node.
+    package var roleInCluster: String {
+        replication == nil ? "single" : replicationState.status?.role ?? NodeRole.follower.rawValue
+    }
+
+    package var isDraining: Bool { draining.load(ordering: .acquiring) }
+    package func beginDraining() {
+        draining.store(true, ordering: .releasing)
+        scrubber.stop()
+    }
+
+    package var logHasFailed: Bool { failed.load(ordering: .acquiring) }
+    package func noteLog(failed isFailed: Bool) { failed.store(isFailed, ordering: .releasing) }
+
+    /// A new set of counters that `/metrics` sums up with the others.
+    package func makeMetrics() -> LoopMetrics {
+        let metrics = LoopMetrics()
+        metricsLock.withLock { metricsOfLoops.append(metrics) }
+        return metrics
+    }
+
+    package func metricsSnapshot() -> MetricsSnapshot {
+        MetricsSnapshot(summing: metricsLock.withLock { metricsOfLoops })
+    }
+
+    package var uptimeSeconds: Double {
+        Double(MonotonicClock.nanoseconds() &- startedNanoseconds) / 1e9
+    }
+}

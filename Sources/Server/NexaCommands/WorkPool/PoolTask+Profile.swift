@@ -1,0 +1,57 @@
+import NexaDocuments
+import NexaSystem
+import NexaTelemetry
+import NexaWire
+
+extension PoolTask {
+    /// A request that is faster than this fraction of `slow-query-threshold` is not described in
+    /// detail. If it then waits long for the WAL or for other nodes, its plan is not the cause.
+    private static var detailDivisor: UInt64 { 16 }
+
+    /// Ends a turn that began at `start`, when the thread had waited `diskStart` for reads.
+    func measure(_ turn: Turn, _ executor: Executor, start: UInt64, diskStart: UInt64) {
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        let disk: UInt64 = min(DiskWait.nanoseconds &- diskStart, now &- start)
+        meter.times.disk &+= disk
+        meter.times.execute &+= now &- start &- disk
+        executor.load.add(now &- start, to: .busyNanoseconds, of: meter.collectionID)
+        if let (documents, entries) = operation?.examined, documents != meter.examinedCount || entries != meter.entryCount {
+            // The counts restart with a read that had to wait for memory.
+            executor.load.add(UInt64(max(0, documents - meter.examinedCount)), to: .documentsExamined, of: meter.collectionID)
+            executor.load.add(UInt64(max(0, entries - meter.entryCount)), to: .keysExamined, of: meter.collectionID)
+            (meter.examinedCount, meter.entryCount) = (documents, entries)
+        }
+        guard case .finished = turn else { return }
+        executor.load.count(type, of: meter.collectionID)
+        // The shape is made here, since that reads the whole filter.
+        if wantsProfile(executor.node, at: now) { meter.profile = makeProfile(executor.node, error: executor.errorCode) }
+    }
+
+    package func wantsProfile(_ node: NodeContext, at now: UInt64) -> Bool {
+        meter.elapsed(since: arrival, at: now) >= node.profiler.thresholdNanoseconds / Self.detailDivisor
+            || node.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
+    }
+
+    /// Without its times and client, which the connection adds.
+    package func makeProfile(_ node: NodeContext, error: ErrorCode?) -> RequestProfile {
+        let shape: NormalizedQuery? = NormalizedQuery(meter.parts)
+        let profile: RequestProfile = node.makeProfile(
+            type, arrival: arrival, collectionID: meter.collectionID, session, meter.parts, shape)
+        profile.error = error
+        profile.isTraced = node.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
+        guard let status = operation?.status else { return profile }
+        if profile.collection == nil, !status.collection.isEmpty {
+            profile.database = status.database.truncated(to: RunningOperation.textByteCountMax)
+            profile.collection = status.collection.truncated(to: RunningOperation.textByteCountMax)
+        }
+        if status.plan != nil || status.examinedCount > 0 { profile.examinedCount = status.examinedCount }
+        guard let plan = status.plan else { return profile }
+        (profile.plan, profile.returnedCount) = (
+            plan.summary.truncated(to: RunningOperation.textByteCountMax), status.resultCount
+        )
+        if IndexAdvice.wouldHelp(examined: status.examinedCount, needed: status.neededCount) {
+            profile.advice = node.store.catalog.view.collection(id: meter.collectionID)?.unlessIndexed(shape?.advice)
+        }
+        return profile
+    }
+}

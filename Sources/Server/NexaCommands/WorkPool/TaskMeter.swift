@@ -1,0 +1,43 @@
+import NexaSystem
+import NexaTelemetry
+import NexaWire
+
+/// What a request in the work pool has used so far. It is owned by one thread at a time, with its
+/// `PoolTask`.
+package struct TaskMeter {
+    /// Without `queue`, which is whatever remains of the duration.
+    package var times: RequestTimes = RequestTimes()
+    /// The node's sampler has picked the request for a trace.
+    package var isSampled: Bool = false
+    /// Set by the last turn if the request is traced, or may turn out slow.
+    package var profile: RequestProfile?
+    /// 0 until it is known, or if the request has none.
+    package internal(set) var collectionID: UInt32 = 0
+    /// Slices of the task's payload.
+    var parts: QueryParts = QueryParts()
+    /// The documents that `CollectionLoad` has counted.
+    var examinedCount: Int = 0
+    var entryCount = 0
+    /// The time that a stream has waited for its client, which is not part of its duration.
+    private var idleNanoseconds: UInt64 = 0
+    private var wait: (since: UInt64, kind: Wait)?
+
+    package enum Wait {
+        case client, replication, indexBuild
+    }
+
+    package mutating func beginWait(for kind: Wait) { wait = (MonotonicClock.nanoseconds(), kind) }
+
+    package mutating func endWait() {
+        guard let (since, kind) = wait.take() else { return }
+        let nanoseconds: UInt64 = MonotonicClock.nanoseconds() &- since
+        switch kind {
+        case .client: idleNanoseconds &+= nanoseconds
+        case .replication: times.replication &+= nanoseconds
+        case .indexBuild: times.execute &+= nanoseconds
+        }
+    }
+
+    /// The duration so far.
+    package func elapsed(since arrival: UInt64, at now: UInt64) -> UInt64 { now &- arrival &- idleNanoseconds }
+}

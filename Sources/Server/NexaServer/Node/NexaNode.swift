@@ -1,0 +1,300 @@
+/// A running node: engine, store, pool, event loops, listeners. Starting goes from the disk up, stopping from the listener down.
+///
+///     start: lock + recover ─► store ─► pool ─► member check ─► loops ─► admin port ─► listen ─► gateway (HTTP)
+///     stop:  listener ─► connections and gateway finish (shutdown-timeout, then cut) ─► pool ─► engine (END record) ─► loops
+///
+/// Control plane only: nothing here is on a request's path.
+
+import Glibc
+import Logging
+import NIOCore
+import NIOPosix
+import NexaCluster
+import NexaCommands
+import NexaDocumentModel
+import NexaDocuments
+import NexaReplication
+import NexaResources
+import NexaSettings
+import NexaStorage
+import NexaSystem
+import NexaTLS
+import NexaTelemetry
+import Synchronization
+
+package final class NexaNode: Sendable {
+    package let context: NodeContext
+    package let slots: ConnectionSlots
+    private let group: MultiThreadedEventLoopGroup
+    private let pools: RequestPools
+    /// Of `group`: callers in this process.
+    private let loops: [NIOLoopBound<LoopContext>]
+    /// For the NEXA protocol.
+    private let sockets: SocketLoops
+    private let listener: SocketListener
+    private let admin: AdminListener?
+    private let observer: ObserverToken
+    private let backups: Mutex<(any NodeBackups)?> = Mutex(nil)
+
+    /// The port of the NEXA protocol.
+    package var port: Int { listener.address.port ?? 0 }
+    /// The IP address to which that port is bound.
+    package var host: String { listener.address.ipAddress ?? context.configuration.host }
+    /// The admin port, if there is one.
+    package var adminPort: Int? { admin?.port }
+    /// The event loops, for a gateway that serves its clients on them.
+    package var eventLoops: any EventLoopGroup { group }
+    /// One for each event loop.
+    package var localPorts: [LocalPort] { loops.map { LocalPort($0) } }
+
+    private init(
+        context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, loops: [NIOLoopBound<LoopContext>],
+        sockets: SocketLoops, listener: SocketListener, admin: AdminListener?, observer: ObserverToken, slots: ConnectionSlots
+    ) {
+        self.context = context
+        self.group = group
+        self.pools = pools
+        self.loops = loops
+        self.sockets = sockets
+        self.listener = listener
+        self.admin = admin
+        self.observer = observer
+        self.slots = slots
+    }
+
+    // MARK: Start
+
+    package static func start(
+        _ configuration: ServerConfiguration, logger: Logger, fileSystem: any FileSystem = PosixFileSystem(),
+        policy: LogSyncPolicy = LogSyncPolicy(), balance: BalancePolicy = BalancePolicy(),
+        counters: ReplicationCounters = ReplicationCounters()
+    ) async throws -> NexaNode {
+        try configuration.validate()
+        let tls = try configuration.tlsFiles.map { files throws(TLSFailure) in
+            try ServerTLS(files, allowsPlaintext: configuration.tlsMode == .allow)
+        }
+        tls?.warnOfExpiry(logger)
+        let context = try openStore(configuration, tls, logger, fileSystem, counters)
+        do {
+            try configuration.checkExposure(asksForLogIn: context.authenticator.isRequired)
+        } catch {
+            context.tracer?.stop()
+            context.authenticator.stop()
+            try? context.engine.close()
+            throw error
+        }
+        let cores = UsableCores.count
+        let pools = RequestPools(context, threadCount: workerCount(configuration))
+        let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
+        let stalls: StallMonitor = StallMonitor(context)
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount, metricsDelegate: stalls)
+        let sockets = SocketLoops()
+        do {
+            let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
+            if !configuration.isRestart { try await memberCheck?.refuseLockout() }
+            try sockets.start(count: loopCount, stalls, allowsIOUring: configuration.diskReads == .auto)
+            var ports: [LoopPort] = []
+            func makeContexts(_ eventLoops: [any EventLoop]) async throws -> [NIOLoopBound<LoopContext>] {
+                var contexts: [NIOLoopBound<LoopContext>] = []
+                for eventLoop in eventLoops {
+                    let (loop, port) = try await eventLoop.submit {
+                        let loop = LoopContext(node: context, pools: pools, eventLoop: eventLoop, policy: policy)
+                        return (NIOLoopBound(loop, eventLoop: eventLoop), loop.port!)
+                    }.get()
+                    contexts.append(loop)
+                    ports.append(port)
+                }
+                return contexts
+            }
+            let loops = try await makeContexts(Array(group.makeIterator()))
+            sockets.contexts = try await makeContexts(sockets.loops)
+            sockets.balance(balance)
+            context.changes.connect(ports)
+            let observer = context.engine.addDurabilityObserver { [ports] _, error in
+                if let error, !context.logHasFailed, !context.engine.isDiskFull {
+                    context.logger.critical("writes are refused until a restart", metadata: ["reason": "\(error)"])
+                }
+                context.noteLog(failed: error != nil)
+                for port in ports { port.logMoved() }
+            }
+            let slots = ConnectionSlots(context)
+            group.next().scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in slots.review() }
+            let admin = try await startAdmin(configuration, group, context, slots)
+            let listener = try sockets.listen(configuration, slots: slots)
+            try await context.replication?.start(port: listener.address.port ?? configuration.port) { [ports] in
+                for port in ports { port.logMoved() }
+            }
+            memberCheck?.announce()
+            if let warning = listener.address.ipAddress.flatMap(configuration.loopbackWarning) { logger.warning("\(warning)") }
+            if let tls {
+                group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
+            }
+            context.indexes.start()
+            context.space.start()
+            return NexaNode(
+                context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
+                observer: observer, slots: slots)
+        } catch {
+            await context.replication?.stop()
+            pools.stop()
+            context.tracer?.stop()
+            context.authenticator.stop()
+            try? context.engine.close()
+            sockets.stop()
+            try? await group.shutdownGracefully()
+            throw error
+        }
+    }
+
+    private static func openStore(
+        _ configuration: ServerConfiguration, _ tls: ServerTLS?, _ logger: Logger, _ fileSystem: any FileSystem,
+        _ counters: ReplicationCounters
+    ) throws -> NodeContext {
+        let start = MonotonicClock.nanoseconds()
+        logger.info("opening data", metadata: ["data_dir": "\(configuration.dataDirectory)"])
+        var options = EngineOptions.documents(memoryByteCount: configuration.memory.value)
+        options.recoveryProgress = { progress in
+            logger.info(
+                "replaying the log",
+                metadata: [
+                    "records": "\(progress.recordCount)", "lsn": "\(progress.lsn)",
+                    "mebibytes": "\(progress.readByteCount >> 20) of at most \(progress.totalByteCount >> 20)",
+                    "seconds": "\(progress.nanoseconds / 1_000_000_000)",
+                ])
+        }
+        options.retainedSegmentCount = configuration.changeLogByteCount.value.dividedUp(by: options.segmentByteCount)
+        options.reserveByteCount = UInt64(configuration.diskReserve.value)
+        options.tableFormatVersion = UInt16(configuration.tableFormat)
+        options.follows = configuration.replicates
+        if configuration.replicates { options.retention[RetentionNames.start] = 1 }
+        if configuration.archives { options.retention[RetentionNames.archive] = 1 }
+        try ProcessSetup.createDirectories(above: configuration.dataDirectory)
+        try DataFolder.check(configuration.dataDirectory)
+        try ProcessSetup.checkRestored(configuration.dataDirectory, fileSystem)
+        let engine = try Engine.open(directory: configuration.dataDirectory, fileSystem: fileSystem, options: options)
+        do {
+            // End-to-end tests start the ids of collections and indexes just below a byte carry.
+            let firstID: UInt32 = getenv("NEXA_TEST_FIRST_ID").flatMap { UInt32(String(cString: $0)) } ?? 1
+            let replicationState = ReplicationState(isClustered: configuration.replicates)
+            let store = try DocumentStore(
+                engine: engine, clock: configuration.replicates ? replicationState.clock.wallClock : .system,
+                idempotency: configuration.idempotencyOptions, firstID: firstID,
+                grants: GrantPolicy(memoryByteCount: options.memoryByteCount, threadCount: workerCount(configuration)),
+                temporaryByteCountMax: configuration.temporaryByteCountMax.value, optimizations: configuration.optimizations)
+            // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
+            if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
+            let identity = try NodeIdentity.load(directory: configuration.dataDirectory, fileSystem: fileSystem)
+            let milliseconds = (MonotonicClock.nanoseconds() &- start) / 1_000_000
+            logger.info(
+                "data open",
+                metadata: [
+                    "lsn": "\(engine.appliedLSN)", "milliseconds": "\(milliseconds)",
+                    "disk_reads": "\(engine.readMethod.rawValue)",
+                ])
+            if let path = engine.keptTail {
+                logger.notice(
+                    "records that only the replaced data had were saved in a rollback file", metadata: ["kept_in": "\(path)"])
+            }
+            let checkpoints = HeldCheckpoints(
+                engine: engine, logByteCountMax: configuration.replicationOptions.slotByteCountMax,
+                logAgeMax: configuration.replicationOptions.slotAgeMax)
+            let replication =
+                configuration.replicates
+                ? try ReplicationService(
+                    configuration, engine: engine, replicationState: replicationState, logger: logger, identity: identity,
+                    fileSystem: fileSystem,
+                    counters: counters, checkpoints: checkpoints) : nil
+            return NodeContext(
+                configuration: configuration, store: store, logger: logger, identity: identity,
+                replicationState: replicationState,
+                replication: replication, checkpoints: checkpoints, tls: tls,
+                tracer: try Tracer(configuration, identity: identity, logger: logger))
+        } catch {
+            try? engine.close()
+            throw error
+        }
+    }
+
+    private static func workerCount(_ configuration: ServerConfiguration) -> Int {
+        configuration.workerCount > 0 ? configuration.workerCount : max(2, UsableCores.count)
+    }
+
+    private static func startAdmin(
+        _ configuration: ServerConfiguration, _ group: MultiThreadedEventLoopGroup, _ context: NodeContext,
+        _ slots: ConnectionSlots
+    ) async throws -> AdminListener? {
+        guard let port = configuration.adminPort else { return nil }
+        do {
+            return try await AdminListener.start(
+                host: configuration.adminHost, port: port, group: group, source: context, slots: slots)
+        } catch {
+            throw BindFailure.error(
+                error, host: configuration.adminHost, port: port, hostSetting: "admin-host", portSetting: "admin-port",
+                otherwise: "; no admin port: --admin-port off")
+        }
+    }
+
+    /// `stop` ends what `start` returns.
+    func startBackups(_ start: NodeBackupsStarter) throws {
+        let started: (any NodeBackups)? = try start(self)
+        backups.withLock { $0 = started }
+    }
+
+    /// Reads the certificate's files again, for connections from now on.
+    package func reloadTLS() {
+        guard let tls = context.tls else { return }
+        do throws(TLSFailure) {
+            try context.replication?.tls?.reload()
+            try context.replication?.coordinatorTLS?.reload()
+            try tls.reload()
+            context.logger.notice("certificate reloaded")
+            tls.warnOfExpiry(context.logger)
+        } catch {
+            context.logger.error("certificate not reloaded", metadata: ["reason": "\(error)"])
+        }
+    }
+
+    // MARK: Stop
+
+    /// Finishes requests, closes the log with an END record and ends all threads. Answers the error of the engine's close.
+    package func stop(gateway: (any NodeGateway)? = nil) async throws {
+        context.beginDraining()
+        let deadline = MonotonicClock.nanoseconds() &+ UInt64(context.configuration.shutdownLimit.milliseconds) &* 1_000_000
+        listener.close()
+        // Both end at the same time, so that a slow client of one takes no time from the other.
+        async let isShut: Void? = gateway?.close(deadline: deadline)
+        await forEachLoop { $0.stopConnections(isForced: false) }
+        while context.connectionCount.load(ordering: .acquiring) > 0, MonotonicClock.nanoseconds() < deadline {
+            try? await Task.sleep(nanoseconds: 5_000_000)
+        }
+        _ = await isShut
+        await forEachLoop { $0.stopConnections(isForced: true) }
+        context.tracer?.beginStop()
+        await backups.withLock { $0.take() }?.stop(deadline: deadline)
+        await admin?.close()
+        await context.replication?.stop()
+        context.indexes.stop()
+        context.space.stop()
+        context.compactor.stop()
+        pools.stop()
+        context.checkpoints.removeAll()
+        context.authenticator.stop()
+        context.engine.removeDurabilityObserver(observer)
+        let result = Result { try context.engine.close() }
+        sockets.stop()
+        try? await group.shutdownGracefully()
+        context.tracer?.stop()
+        try result.get()
+    }
+
+    private func forEachLoop(_ body: @escaping @Sendable (LoopContext) -> Void) async {
+        for loop in loops + sockets.contexts {
+            try? await loop.eventLoop.submit { body(loop.value) }.get()
+        }
+    }
+}
+
+extension Int {
+    /// The quotient, rounded up.
+    fileprivate func dividedUp(by divisor: Int) -> Int { (self + divisor - 1) / divisor }
+}
