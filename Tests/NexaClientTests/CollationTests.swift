@@ -3,7 +3,7 @@ import Testing
 
 struct CollationTests {
     @Test func queriesWritesAndIndexesIgnoreCase() async throws {
-        let caseless: Collation = Collation(strength: .secondary)
+        let caseless = Collation(strength: .secondary)
         try await ClientNode.run { client, _ in
             let items = client.collection("c")
             try await items.createIndex([.ascending("email")], IndexOptions(isUnique: true, collation: caseless))

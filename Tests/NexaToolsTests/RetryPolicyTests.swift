@@ -63,7 +63,7 @@ import Testing
 
     @Test func delaysDoubleUpToTheirMaximum() {
         let now: ContinuousClock.Instant = .now
-        var backoff: Backoff = Backoff(.bulkWrite, limit: .seconds(60))
+        var backoff = Backoff(.bulkWrite, limit: .seconds(60))
         #expect(
             (0..<7).map { _ in backoff.nextDelay(now: now) } == [50, 100, 200, 400, 800, 1000, 1000].map { .milliseconds($0) })
         backoff = Backoff(.changeStream, limit: .seconds(60))
@@ -72,7 +72,7 @@ import Testing
 
     @Test func theLimitCountsFromTheFirstFailureAfterASuccess() {
         let start: ContinuousClock.Instant = .now
-        var backoff: Backoff = Backoff(.bulkWrite, limit: .seconds(10))
+        var backoff = Backoff(.bulkWrite, limit: .seconds(10))
         #expect(backoff.nextDelay(now: start) == .milliseconds(50))
         #expect(backoff.nextDelay(now: start + .seconds(9)) == .milliseconds(100))
         #expect(backoff.nextDelay(now: start + .seconds(10)) == nil)

@@ -5,7 +5,7 @@ import NexaSystem
 final class Prefetcher<Value: Sendable>: Sendable {
     private let count: Int
     private let window: Int
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     // Guarded by `condition`.
     nonisolated(unsafe) private var results: [Int: Result<Value, BackupError>] = [:]
     nonisolated(unsafe) private var startedCount: Int = 0

@@ -28,7 +28,7 @@ package enum ObjectStores {
 
     /// Reads the credentials and the key, but sends no request and creates nothing.
     package static func open(_ location: String, _ options: Options) throws(Misconfiguration) -> any ObjectStore {
-        let environment: ProcessEnvironment = ProcessEnvironment()
+        let environment = ProcessEnvironment()
         let temporaryDirectory: String =
             environment.variable("TMPDIR") ?? (access("/var/tmp", W_OK) == 0 ? nil : options.spareDirectory) ?? "/var/tmp"
         let store: any ObjectStore
@@ -36,7 +36,7 @@ package enum ObjectStores {
         if isRemote(location) {
             let configuration: S3Configuration = try S3Configuration(S3URL(location), source: environment)
             try HTTPConnection.loadLibrary()
-            let remote: S3Store = S3Store(configuration, source: environment, temporaryDirectory: temporaryDirectory)
+            let remote = S3Store(configuration, source: environment, temporaryDirectory: temporaryDirectory)
             (store, staging) = (remote, remote.privateStaging)
         } else {
             store = DirectoryStore(location, fileSystem: PosixFileSystem())

@@ -45,7 +45,7 @@ extension RetryPolicy {
     /// Calls `attempt`, which connects to one node, until it succeeds. Throws its last error if that
     /// is not retried or `limit` has passed.
     package func run<R>(for limit: Duration, _ attempt: () throws(ClientError) -> R) throws(ClientError) -> R {
-        var backoff: Backoff = Backoff(self, limit: limit)
+        var backoff = Backoff(self, limit: limit)
         while true {
             do throws(ClientError) {
                 return try attempt()

@@ -112,7 +112,7 @@ package final class FailoverConnection {
         let isIdempotent: Bool = isRead || payload["op_id"] != nil
         let concernDeadline = Self.concernDeadline(payload)
         let policy: RetryPolicy = .request(isIdempotent: isIdempotent)
-        var backoff: Backoff = Backoff(policy, limit: limit)
+        var backoff = Backoff(policy, limit: limit)
         var mayLogIn: Bool = topology.hasCredentials
         // Reported in preference to a later refusal, which would suggest that nothing was written.
         var unknownOutcome: ClientError?

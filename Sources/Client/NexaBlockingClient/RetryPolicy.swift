@@ -97,7 +97,7 @@ package struct RetryPolicy: Sendable {
     /// - Parameter canLogIn: There are credentials and the node has not rejected them. Repeating a
     ///   rejected login would lock the user out.
     package func decision(after error: ClientError, isClustered: Bool = false, canLogIn: Bool = false) -> RetryDecision {
-        let failure: FailureClass = FailureClass(error)
+        let failure = FailureClass(error)
         if failure == .unauthenticated { return canLogIn ? .logIn : .fail }
         guard retried.contains(failure), isClustered || !needsCluster else { return .fail }
         guard failure == .notLeader, case .refused(let refusal) = error else { return .retry(leader: nil) }

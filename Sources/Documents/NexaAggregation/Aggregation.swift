@@ -183,8 +183,8 @@ package final class Aggregation: TriedRead {
                 throws(DocumentError) -> (
                     CompiledFilter, (any MorselEncoder)?
                 ) in
-            let work: WorkClock = WorkClock(context, deadline: nil, collation)
-            var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
+            let work = WorkClock(context, deadline: nil, collation)
+            var compiler = PipelineCompiler(source, work: work, byteCountMax: .max)
             (compiler.indexes, compiler.isHinted) = (pipeline.indexes, pipeline.isHinted)
             let filter: CompiledFilter = try pipeline.bytes.span.withUnsafeBytes { pipeline throws(DocumentError) in
                 try compiler.compile(pipeline)

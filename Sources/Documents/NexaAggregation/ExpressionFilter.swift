@@ -29,7 +29,7 @@ final class ExpressionFilter: FilterExpressions {
     func compile(_ expression: ValueBytes) throws(DocumentError) -> (number: Int32, fields: ComputedFields) {
         // A filter may ignore the error of an expression, and so would miss `wouldBlock`.
         try program.work.requirePool()
-        var fields: PipelineFields = PipelineFields(.addsID)
+        var fields = PipelineFields(.addsID)
         fields.readReferences(in: expression)
         let parameterCount = program.variables.count
         let number = try compiler.compile(expression)

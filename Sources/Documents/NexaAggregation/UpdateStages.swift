@@ -13,7 +13,7 @@ final class UpdateStages: UpdatePipeline {
     fileprivate init(_ stages: ValueBytes, _ source: PipelineSource, now: Int64?, _ collation: Collation, _ context: WorkContext)
         throws(DocumentError)
     {
-        var elements: ElementWalk = ElementWalk(stages)
+        var elements = ElementWalk(stages)
         var number: Int = 0
         while let element: ValueBytes = elements.next() {
             number += 1
@@ -22,8 +22,8 @@ final class UpdateStages: UpdatePipeline {
                 stage: number, printable(walk.name.text, characterCountMax: 100),
                 "is not allowed in an update, which takes \(Self.allowed.joined(separator: ", "))")
         }
-        let work: WorkClock = WorkClock(context, deadline: nil, collation)
-        var compiler: PipelineCompiler = PipelineCompiler(source, work: work, byteCountMax: .max)
+        let work = WorkClock(context, deadline: nil, collation)
+        var compiler = PipelineCompiler(source, work: work, byteCountMax: .max)
         if let now { compiler.expressions = ExpressionCompiler(compiler.program, now: now) }
         compiler.isOptimized = false
         try compiler.compile(stages)
@@ -67,7 +67,7 @@ package struct UpdateStageCompiler: UpdatePipelineCompiler {
         _ stages: UnsafeRawBufferPointer, shape: DocumentShape, now: Int64?, collation: Collation, _ context: WorkContext
     ) throws(DocumentError) -> any UpdatePipeline {
         // No stage of an update reads a collection.
-        let source: PipelineSource = PipelineSource(
+        let source = PipelineSource(
             store: store, database: "", catalog: store.catalog.view, shape: shape, transaction: nil, snapshot: nil,
             now: store.clock.microseconds())
         return try UpdateStages(stages, source, now: now, collation, context)

@@ -11,7 +11,7 @@ package struct Cell: Sendable {
     /// In radians, 0.6 mm: more than the rounding errors of a position's cell and of a distance.
     static let margin: Double = 1e-10
 
-    package static let world: Cell = Cell(level: 0, column: 0, row: 0)
+    package static let world = Cell(level: 0, column: 0, row: 0)
 
     let level: UInt8
     private let column: UInt32
@@ -21,7 +21,7 @@ package struct Cell: Sendable {
 
     /// The leaf of a position on earth.
     package init(_ position: Position) {
-        let count: Double = Double(1 << Int(Self.leafLevel))
+        let count = Double(1 << Int(Self.leafLevel))
         self.init(
             level: Self.leafLevel, column: UInt32(min((position.x + 180) / 360 * count, count - 1)),
             row: UInt32(min((position.y + 90) / 180 * count, count - 1)))
@@ -43,7 +43,7 @@ package struct Cell: Sendable {
 
     /// Moves bit i to bit 2i.
     private static func spread(_ bits: UInt32) -> UInt64 {
-        var word: UInt64 = UInt64(bits)
+        var word = UInt64(bits)
         word = (word | word << 16) & 0x0000_FFFF_0000_FFFF
         word = (word | word << 8) & 0x00FF_00FF_00FF_00FF
         word = (word | word << 4) & 0x0F0F_0F0F_0F0F_0F0F
@@ -53,7 +53,7 @@ package struct Cell: Sendable {
 
     var box: Box {
         let height: Double = 180 / Double(1 << Int(level))
-        let low: Position = Position(x: Double(column) * 2 * height - 180, y: Double(row) * height - 90)
+        let low = Position(x: Double(column) * 2 * height - 180, y: Double(row) * height - 90)
         return Box(low, Position(x: low.x + 2 * height, y: low.y + height))
     }
 
@@ -61,7 +61,7 @@ package struct Cell: Sendable {
     /// the centre is a corner.
     var circle: (centre: Vector, radius: Double) {
         let box: Box = box
-        let centre: Vector = Vector(Position(x: (box.low.x + box.high.x) / 2, y: (box.low.y + box.high.y) / 2))
+        let centre = Vector(Position(x: (box.low.x + box.high.x) / 2, y: (box.low.y + box.high.y) / 2))
         let corner: Position = abs(box.low.y) < abs(box.high.y) ? box.low : box.high
         return (centre, level == 0 ? .pi : centre.angle(to: Vector(corner)) + Self.margin)
     }
@@ -75,7 +75,7 @@ package struct Cell: Sendable {
         }
         // The nearest point is on the nearer meridian: the foot of the perpendicular, or else a corner.
         let width: Double = min(gap(box.low.x), gap(box.high.x))
-        let point: Vector = Vector(Position(x: width, y: position.y))
+        let point = Vector(Position(x: width, y: position.y))
         let foot: Double = atan2(point.z, point.x)
         let (low, high): (Double, Double) = (box.low.y.radians, box.high.y.radians)
         func turn(_ latitude: Double) -> Double { .pi - abs(.pi - abs(foot - latitude)) }

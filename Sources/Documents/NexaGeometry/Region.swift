@@ -20,7 +20,7 @@ package enum Region: Sendable {
         case .cap(let cap): return position.isOnEarth && cap.distance(to: position) <= cap.radius
         case .polygons(let polygons):
             guard position.isOnEarth else { return false }
-            let point: Vector = Vector(position)
+            let point = Vector(position)
             for polygon in polygons where polygon.contains(point, work: &work) { return true }
             return false
         case .box(let box): return box.contains(position)

@@ -13,7 +13,7 @@ package struct PolygonDefect: Error {
 package struct SphericalPolygon: Sendable {
     /// Any point that real coordinates do not hit: it lies in the South Pacific, and its antipode in
     /// the Kazakh steppe.
-    private static let origin: Vector = Vector(Position(x: -123.392_718_281_828_45, y: -48.876_314_159_265_35))
+    private static let origin = Vector(Position(x: -123.392_718_281_828_45, y: -48.876_314_159_265_35))
 
     private let tree: EdgeTree
     /// For each ring.
@@ -42,7 +42,7 @@ package struct SphericalPolygon: Sendable {
         }
         for edge: Edge in edges {
             try checkWork()
-            let ball: EdgeTree.Ball = EdgeTree.Ball(edge)
+            let ball = EdgeTree.Ball(edge)
             let crossed: Edge? = tree.first(
                 work: &work, entering: { $0.meets(plane: edge.normal) && $0.isWithin(ball.radius, of: ball.centre) },
                 where: edge.crosses)
@@ -68,7 +68,7 @@ package struct SphericalPolygon: Sendable {
         var vertices: [(point: Vector, place: Int)] = []
         var seen: Set<Position> = []
         for place: Int in ring.indices {
-            let point: Vector = Vector(ring[place])
+            let point = Vector(ring[place])
             if let last = vertices.last, (last.point - point).length <= Edge.tolerance { continue }
             if let last = vertices.last, (last.point + point).length <= 1e-9 {
                 throw PolygonDefect(reason: "positions \(last.place) and \(place) of ring \(number) are antipodal")

@@ -11,7 +11,7 @@ package final class ReadSet: Sendable {
     private static let groupCount: Int = 128
 
     private let byteCountMax: Int
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var recent: [KeyInterval] = []
     nonisolated(unsafe) private var earlier: Set<KeyInterval> = []

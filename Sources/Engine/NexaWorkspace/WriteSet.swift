@@ -48,14 +48,14 @@ package final class WriteSet: @unchecked Sendable {
     private static let heightMax: Int = 10
     private static let chunkByteCountMax: Int = 256 << 10
 
-    private var head: Entry = Entry(address: UnsafeMutableRawPointer(bitPattern: 8)!)
+    private var head = Entry(address: UnsafeMutableRawPointer(bitPattern: 8)!)
     private var chunks: [UnsafeMutableRawPointer] = []
-    private var free: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    private var free = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     private var random: UInt32 = 0x9E37_79B9
     private let allocated: Atomic<Int> = Atomic(0)
 
     package init() {
-        let none: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        let none = UnsafeRawBufferPointer(start: nil, count: 0)
         head = makeEntry(height: Self.heightMax, version: 0, none, none, none)
     }
 
@@ -132,10 +132,10 @@ package final class WriteSet: @unchecked Sendable {
         height: Int, version: Version, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?,
         _ note: UnsafeRawBufferPointer
     ) -> Entry {
-        let header: Entry.Header = Entry.Header(
+        let header = Entry.Header(
             version: version, keyByteCount: UInt32(key.count), valueByteCount: UInt32(value?.count ?? 0),
             noteByteCount: UInt32(note.count), height: UInt8(height), isDelete: value == nil)
-        let entry: Entry = Entry(address: allocate(Entry.linksOffset + 8 * height + key.count + (value?.count ?? 0) + note.count))
+        let entry = Entry(address: allocate(Entry.linksOffset + 8 * height + key.count + (value?.count ?? 0) + note.count))
         entry.address.storeBytes(of: header, as: Entry.Header.self)
         for level in 0..<height { (entry.links + level).initialize(to: Atomic(nil)) }
         UnsafeMutableRawBufferPointer(mutating: entry.key).copyMemory(from: key)

@@ -70,7 +70,7 @@ package final class ServerTLS: Sendable {
 
     /// Adds the first handlers of an accepted connection: the check for plaintext, then TLS.
     package func addHandlers(to channel: any Channel, plaintext: PlaintextGuard) throws {
-        let handler: TLSHandler = TLSHandler(try makeSession(), peer: .anyone)
+        let handler = TLSHandler(try makeSession(), peer: .anyone)
         try channel.pipeline.syncOperations.addHandlers([plaintext, handler])
         guard allowsPlaintext else { return }
         plaintext.removeTLS = {

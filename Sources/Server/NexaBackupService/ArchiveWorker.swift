@@ -112,7 +112,7 @@ struct ArchiveWorker {
     /// any.
     private mutating func writeSteps(_ archiver: Archiver, _ origin: Origin) throws(BackupError) -> Bool {
         if let (reading, bootTime, epoch) = state.values.firstReading {
-            let elapsed: Int64 = Int64(BootTime.microseconds() - bootTime)
+            let elapsed = Int64(BootTime.microseconds() - bootTime)
             let step: ClockStep? = try archiver.step(before: reading, elapsed: elapsed, epoch: epoch)
             if let step { state.node.logger.warning("the clock has jumped", metadata: ["step": "\(step.description)"]) }
             state.update { ($0.steps, $0.firstReading) = ((step.map { [$0] } ?? []) + $0.steps, nil) }

@@ -132,14 +132,14 @@ struct BackupScheduler {
     /// Under the repository's lock. False if this second's name is taken.
     private func backUp(_ opened: BackupRepository) throws(BackupError) -> Bool {
         let (state, now): (SharedState, Int64) = (state, state.now)
-        var options: BackupCreation.Options = BackupCreation.Options(
+        var options = BackupCreation.Options(
             name: BackupName(scheduledAt: now / 1_000_000), createdAt: now,
             source: configuration.nodeName ?? state.node.identity.id)
         options.verifies = true
         guard try !opened.names().contains(options.name) else { return false }
         try repository.requireSpace()
         let isInterrupted: () -> Bool = { state.values.isStopping }
-        var creation: BackupCreation = BackupCreation(opened, from: LocalSource(state), options, isInterrupted: isInterrupted)
+        var creation = BackupCreation(opened, from: LocalSource(state), options, isInterrupted: isInterrupted)
         let backup: BackupManifest = try creation.runLocked().manifest
         let dueAt: UInt64 = MonotonicClock.nanoseconds() + configuration.backupInterval.nanoseconds
         state.update { $0.backupDueAt = dueAt }

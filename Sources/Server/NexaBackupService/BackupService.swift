@@ -64,21 +64,21 @@ package final class BackupService: NodeBackups {
 
     private init(_ node: NodeContext) throws(StartError) {
         let stores: [any ObjectStore] = [try Self.store(node.configuration), try Self.store(node.configuration)]
-        let state: SharedState = SharedState(node, repository: stores[0].location)
+        let state = SharedState(node, repository: stores[0].location)
         var threads: [NexaThread] = [
             NexaThread(name: "nexa-arch-watch") {
-                var monitor: ArchiveMonitor = ArchiveMonitor(state)
+                var monitor = ArchiveMonitor(state)
                 monitor.run()
             },
             NexaThread(name: "nexa-backups") {
-                var scheduler: BackupScheduler = BackupScheduler(state, store: stores[0])
+                var scheduler = BackupScheduler(state, store: stores[0])
                 scheduler.run()
             },
         ]
         if node.configuration.archives {
             threads.append(
                 NexaThread(name: "nexa-archive") {
-                    var worker: ArchiveWorker = ArchiveWorker(state, store: stores[1])
+                    var worker = ArchiveWorker(state, store: stores[1])
                     worker.run()
                 })
         }

@@ -28,12 +28,12 @@ final class SharedState: Sendable {
         var backupDueAt: UInt64 = MonotonicClock.nanoseconds()
         var backupObstacle: String = "the repository has not been read yet"
         /// Watches the clock while this node leads, and so dates the writes.
-        var clock: ClockWatch = ClockWatch()
+        var clock = ClockWatch()
         /// The first reading of this leadership, until it is compared with the archive.
         var firstReading: (reading: ClockStep.Reading, bootTime: UInt64, epoch: Epoch)?
         /// Steps that are not archived yet.
         var steps: [ClockStep] = []
-        var lag: ArchiveLag = ArchiveLag()
+        var lag = ArchiveLag()
         var isStopping: Bool = false
         /// The time for the last archive pass is over.
         var isCancelled: Bool = false
@@ -54,7 +54,7 @@ final class SharedState: Sendable {
     }
 
     let node: NodeContext
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     nonisolated(unsafe) private var guarded: Values
 
     init(_ node: NodeContext, repository: String) {
@@ -108,7 +108,7 @@ final class SharedState: Sendable {
                 (guarded.clock, guarded.firstReading) = (ClockWatch(), nil)
                 return time
             }
-            let reading: ClockStep.Reading = ClockStep.Reading(time: time, lsn: node.engine.appliedLSN)
+            let reading = ClockStep.Reading(time: time, lsn: node.engine.appliedLSN)
             let epoch: Epoch = history.epoch(at: reading.lsn) ?? 1
             if !guarded.clock.hasReading { guarded.firstReading = (reading, before, epoch) }
             guard let step = guarded.clock.observe(reading, boot: Int64(before)...Int64(after), epoch: epoch) else { return time }

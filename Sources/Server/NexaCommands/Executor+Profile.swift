@@ -16,7 +16,7 @@ extension NodeContext {
         _ type: MessageType, arrival: UInt64, collectionID: UInt32, _ session: Session, _ parts: QueryParts? = nil,
         _ shape: NormalizedQuery? = nil
     ) -> RequestProfile {
-        let profile: RequestProfile = RequestProfile(type, arrival: arrival)
+        let profile = RequestProfile(type, arrival: arrival)
         if collectionID != 0, let collection = store.catalog.view.collection(id: collectionID) {
             (profile.database, profile.collection) = (collection.database, collection.name)
         }

@@ -15,9 +15,9 @@ package final class Profiler: Sendable {
     package let keepsValues: Bool
     package let tracer: Tracer?
     private let logger: Logger
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
-    nonisolated(unsafe) private var current: SlowQueryLog = SlowQueryLog()
+    nonisolated(unsafe) private var current = SlowQueryLog()
     nonisolated(unsafe) private var period: UInt64 = 0
     nonisolated(unsafe) private var lineCount: Int = 0
     nonisolated(unsafe) private var suppressedCount: Int = 0

@@ -5,14 +5,14 @@ import NexaWire
 package struct BeginOptions {
     package private(set) var isReadOnly: Bool = false
     package private(set) var requiresLeader: Bool = false
-    package private(set) var retry: RetryToken = RetryToken()
+    package private(set) var retry = RetryToken()
 
     package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer) throws(DocumentError) {
         func bad(_ name: String, _ message: String) -> DocumentError {
             DocumentError(.badRequest, message, details: [.init("field", .string(name))])
         }
         try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
-            var reader: MessagePackReader = MessagePackReader(value)
+            var reader = MessagePackReader(value)
             if reader.readNilIfPresent() { return }
             func flag(_ name: String) throws(DocumentError) -> Bool {
                 guard let flag = try? reader.readBool() else { throw bad(name, "'\(name)' must be true or false") }

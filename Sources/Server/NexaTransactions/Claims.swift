@@ -67,8 +67,8 @@ package final class Claims: Sendable {
     /// Whether there may be a claim: all that a write pays otherwise.
     package let isActive: Atomic<Bool> = Atomic(false)
     private let waiterCountMax: Int
-    private let lock: NexaLock = NexaLock()
-    nonisolated(unsafe) private var state: State = State()  // guarded by `lock`
+    private let lock = NexaLock()
+    nonisolated(unsafe) private var state = State()  // guarded by `lock`
 
     package init(waiterCountMax: Int) { self.waiterCountMax = waiterCountMax }
 

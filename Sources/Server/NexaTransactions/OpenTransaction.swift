@@ -34,7 +34,7 @@ package final class OpenTransaction: Sendable {
     private let startedAt: UInt64 = MonotonicClock.nanoseconds()
     private let manager: TransactionManager
     private let didEnd: @Sendable () -> Void
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var state: State
     nonisolated(unsafe) private var memory: MemoryReservation
@@ -101,7 +101,7 @@ package final class OpenTransaction: Sendable {
         case .transactionLost, .transactionAborted, .transactionTimeout, .transactionTooLarge:
             end(.aborted, cause, unlessCommitting: true)
         default:
-            let error: DocumentError = DocumentError(
+            let error = DocumentError(
                 .transactionAborted, "The transaction was aborted by an earlier error: \(cause.message)",
                 details: [.init("cause", .string(cause.code.rawValue))])
             end(.aborted, error, unlessCommitting: true)

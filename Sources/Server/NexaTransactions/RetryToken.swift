@@ -61,7 +61,7 @@ package struct RetryToken: Equatable, Sendable {
         conflictCount += 1
         microseconds = Int(nanoseconds / 1_000)
         guard let collection = conflict.collection, conflict.cause != .catalog else { return }
-        var target: Target = Target(collection, key: nil)
+        var target = Target(collection, key: nil)
         if case .document(let key) = conflict.cause { target = Target(collection, key: key) }
         if targets.contains(target) || targets.contains(Target(collection, key: nil)) { return }
         if targets.count == Self.targetCountMax { target = Target(collection, key: nil) }

@@ -10,7 +10,7 @@ package final class TransactionTable: Sendable {
     /// many the oldest are forgotten, and requests find them not open.
     private static let endedCountMax: Int = 256
 
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var transactions: [UInt64: OpenTransaction] = [:]
     nonisolated(unsafe) private var offloaded: [UInt64] = []

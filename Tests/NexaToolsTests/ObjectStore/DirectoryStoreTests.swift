@@ -5,7 +5,7 @@ import NexaTestKit
 import Testing
 
 @Suite struct DirectoryStoreTests {
-    private let disk: CrashFileSystem = CrashFileSystem()
+    private let disk = CrashFileSystem()
     private let store: DirectoryStore
 
     init() throws {
@@ -26,7 +26,7 @@ import Testing
     @Test func tellsAMissingObjectFromAMissingStore() throws {
         #expect(try store.list("log") == [] && store.byteCount(of: "log/x") == nil)
         #expect(throws: StorageError.io(operation: "open", path: "/r/x", errno: ENOENT)) { try store.open("x") }
-        let gone: DirectoryStore = DirectoryStore("/gone", fileSystem: disk)
+        let gone = DirectoryStore("/gone", fileSystem: disk)
         #expect(throws: StorageError.self) { try gone.list("log") }
         #expect(throws: StorageError.self) { try gone.put("log/x", [1]) }
     }
@@ -40,7 +40,7 @@ import Testing
         try store.put("c/d/moved", moving: staged)
         try store.remove(["b/removed", "b/absent"])
         try store.sync(["c/d/moved", "b/removed"])
-        let survivor: DirectoryStore = DirectoryStore("/r", fileSystem: disk.crashClone(keepUnsynced: 0, seed: 1))
+        let survivor = DirectoryStore("/r", fileSystem: disk.crashClone(keepUnsynced: 0, seed: 1))
         #expect(
             try survivor.list("") == [StoredObject(key: "a/put", byteCount: 2), StoredObject(key: "c/d/moved", byteCount: 1)])
     }

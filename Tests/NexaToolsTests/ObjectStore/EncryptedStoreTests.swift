@@ -7,9 +7,9 @@ import Testing
 @Suite final class EncryptedStoreTests {
     private static let chunk: Int = EncryptedFormat.chunkByteCount
     private static let storedChunk: Int = chunk + EncryptedFormat.tagByteCount
-    private static let digits: String = String(repeating: "0f", count: 32)
+    private static let digits = String(repeating: "0f", count: 32)
 
-    private let disk: CrashFileSystem = CrashFileSystem()
+    private let disk = CrashFileSystem()
     private let temporary: String
     private let store: EncryptedStore
 

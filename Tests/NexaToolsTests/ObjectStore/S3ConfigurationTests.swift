@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test func prefersTheURLThenTheEnvironmentThenTheProfile() throws {
-        var source: Source = Source(config: "[default]\nregion = profile\nendpoint_url = http://profile")
+        var source = Source(config: "[default]\nregion = profile\nendpoint_url = http://profile")
         func chosen(_ url: String = "s3://b") throws -> [String] {
             [try source.configuration(url).region, try source.configuration(url).bucketURL]
         }
@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test func readsFilesAsEditorsSaveThem() throws {
-        let source: Source = Source(
+        let source = Source(
             variables: ["AWS_PROFILE": "my db"],
             credentials:
                 "\u{FEFF}# keys\r\n[ my db ] ; note\r\n  AWS_ACCESS_KEY_ID=id \r\n  aws_secret_access_key = a#b== # old\r\n",

@@ -9,10 +9,10 @@ import Testing
 
     /// Nil if the response is accepted.
     private func failure(_ status: Int, _ body: String, headers: [String: String] = [:], result: String? = nil) -> S3Failure? {
-        var request: S3Request = S3Request("GET", key: "k")
+        var request = S3Request("GET", key: "k")
         request.expectedCodes = ["NoSuchKey"]
         request.resultElement = result
-        let response: HTTPResponse = HTTPResponse(status: status, headers: headers, body: Array(body.utf8))
+        let response = HTTPResponse(status: status, headers: headers, body: Array(body.utf8))
         do throws(S3Failure) { _ = try S3Reply(response, to: request, configuration: configuration) } catch { return error }
         return nil
     }
@@ -48,7 +48,7 @@ import Testing
 
     @Test func writesURLsInCanonicalForm() throws {
         #expect(S3Request("PUT", key: "a b/é+=~").url(configuration) == "http://host/b/p/a%20b/%C3%A9%2B%3D~")
-        let request: S3Request = S3Request("GET", key: nil, query: ["z": "a/b=", "delete": ""])
+        let request = S3Request("GET", key: nil, query: ["z": "a/b=", "delete": ""])
         #expect(request.url(configuration) == "http://host/b?delete=&z=a%2Fb%3D")
         let virtual: S3Configuration = try FakeConfigurationSource().configuration(
             "s3://b?endpoint=http://h&addressing-style=virtual")
@@ -112,7 +112,7 @@ import Testing
     }
 
     @Test func listsAcrossEmptyPagesAndSkipsFolderMarkers() throws {
-        var listing: S3Listing = S3Listing(configuration.url, folder: "log", after: "log/1")
+        var listing = S3Listing(configuration.url, folder: "log", after: "log/1")
         #expect(listing.nextRequest?.query == ["list-type": "2", "prefix": "p/log/", "start-after": "p/log/1"])
         try listing.add(page(["p/log/1", "p/log/3", "p/log/x/"], next: "a"))
         try listing.add(page([], next: "b"))
@@ -124,14 +124,14 @@ import Testing
     @Test func refusesAListingThatCannotBeCompleted() throws {
         let unmarked: XMLTree = try XMLTree.parse(Array("<R/>".utf8))
         for second in [try page([], next: "a"), try page([], next: ""), try page(["elsewhere"]), unmarked] {
-            var listing: S3Listing = S3Listing(configuration.url, folder: "", after: nil)
+            var listing = S3Listing(configuration.url, folder: "", after: nil)
             try listing.add(page([], next: "a"))
             #expect(throws: StorageError.self) { try listing.add(second) }
         }
     }
 
     @Test func freesALeaseThatIsReleasedExpiredOrOrphanedOnThisHost() {
-        let held: LeaseRecord = LeaseRecord(token: "t", host: "here", pid: 7)
+        let held = LeaseRecord(token: "t", host: "here", pid: 7)
         func isFree(_ record: LeaseRecord?, age: Int64 = 30, host: String = "here", isRunning: Bool = true) -> Bool {
             LeaseRecord.isFree(record, ageSeconds: age, host: host) { _ in isRunning }
         }

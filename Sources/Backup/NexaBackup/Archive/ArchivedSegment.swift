@@ -32,7 +32,7 @@ struct ArchivedSegment: Sendable {
         var chain: UInt64 = header.previousChain
         for block in blocks {
             let wantsMore: Bool = try block.span.withUnsafeBytes { bytes throws(BackupError) in
-                var cursor: ReplicatedRecordCursor = ReplicatedRecordCursor(bytes)
+                var cursor = ReplicatedRecordCursor(bytes)
                 while let record = try? cursor.next() {
                     if range.contains(record.header.lsn), try !visit(record, chain, header.time) { return false }
                     chain = LogChain.advanced(chain, by: record.header.recordHash)
@@ -76,7 +76,7 @@ struct ArchivedSegment: Sendable {
         var (next, chain): (LSN, UInt64) = (header.name.first, header.previousChain)
         for block in blocks {
             let isValid: Bool = block.withUnsafeBytes { bytes in
-                var cursor: ReplicatedRecordCursor = ReplicatedRecordCursor(bytes)
+                var cursor = ReplicatedRecordCursor(bytes)
                 while let record = try? cursor.next() {
                     guard record.header.lsn == next, record.header.epoch == header.name.epoch else { return false }
                     next += 1

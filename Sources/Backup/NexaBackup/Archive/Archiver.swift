@@ -142,12 +142,12 @@ package final class Archiver {
         let following: LSN? = ahead.first { $0.first > next && history.range(of: $0) != nil }?.first
         let limit: LSN = min(position.committed, history.endOfEpoch(at: next), (following ?? .max) - 1)
         history.truncate(to: next)
-        var header: SegmentHeader = SegmentHeader(
+        var header = SegmentHeader(
             name: SegmentName(epoch: history.lastEpoch, first: next, last: next), origin: position.origin, history: history)
         (header.time, header.followsGap) = (now, followsGap)
         let tail: LogTail = tail.take().flatMap { $0.nextLSN == next ? $0 : nil } ?? engine.tail(from: next)
         let byteCount: Int? = try BackupError.storing { () throws(StorageError) in
-            var builder: SegmentBuilder = SegmentBuilder()
+            var builder = SegmentBuilder()
             guard header.name.epoch > 0, try builder.build(&header, from: tail, upTo: limit) else { return nil }
             try repository.store.put(header.name.key, builder.bytes)
             return builder.bytes.count
@@ -211,8 +211,8 @@ package final class Archiver {
     package func writeHead(completeUntil time: Int64, origin: Origin) throws(BackupError) {
         var history: EpochHistory = history
         history.truncate(to: next - 1)
-        let empty: SegmentName = SegmentName(epoch: max(1, history.lastEpoch), first: next, last: next - 1)
-        var head: SegmentHeader = SegmentHeader(
+        let empty = SegmentName(epoch: max(1, history.lastEpoch), first: next, last: next - 1)
+        var head = SegmentHeader(
             name: previous.flatMap { $0.last == empty.last && $0.epoch == empty.epoch ? $0 : nil } ?? empty, origin: origin,
             history: history)
         head.time = time

@@ -34,7 +34,7 @@ extension Inventory {
         -> Int64
     {
         var latest: Int64 = 0
-        let decoder: RecordDecoder = RecordDecoder()
+        let decoder = RecordDecoder()
         do throws(BackupError) {
             _ = try ArchivedSegment(name, in: repository).read(name.first...lsn) { record, _, _ in
                 latest = max(latest, decoder.date(of: record)?.time ?? 0)

@@ -64,7 +64,7 @@ struct SegmentBuilder: ~Copyable {
             stored.copyMemory(from: raw.baseAddress!, byteCount: rawByteCount)
             storedByteCount = rawByteCount
         }
-        let lengths: UInt64 = UInt64(rawByteCount) | UInt64(storedByteCount) << 32
+        let lengths = UInt64(rawByteCount) | UInt64(storedByteCount) << 32
         ByteOrder.storeLE(lengths, to: block, at: 0)
         ByteOrder.storeLE(nexa_xxh3(stored, storedByteCount, lengths), to: block, at: 8)
         count += Self.blockHeaderByteCount + storedByteCount

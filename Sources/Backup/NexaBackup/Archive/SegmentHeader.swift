@@ -54,7 +54,7 @@ package struct SegmentHeader: Equatable, Sendable {
         guard bytes.count >= Self.byteCount(epochCount: 0) else { throw .init(reason: "it is truncated") }
         guard word(0) == Self.magic else { throw .init(reason: "it is not an archived WAL segment") }
         guard word(1) == Self.version else { throw .init(reason: "it has version \(word(1)), which this program does not know") }
-        let count: Int = Int(min(word(2), UInt64(EpochHistory.entryCountMax)))
+        let count = Int(min(word(2), UInt64(EpochHistory.entryCountMax)))
         let end: Int = Self.fixedWordCount + 2 * count
         guard bytes.count >= Self.byteCount(epochCount: count), word(end) == nexa_xxh3(bytes.baseAddress, 8 * end, 0) else {
             throw .init(reason: "header checksum mismatch")

@@ -96,7 +96,7 @@ package struct Timeline: Sendable {
     func gap(after lsn: LSN, in repository: BackupRepository) -> String? {
         let last: LSN = extents.first { $0.range.lowerBound > lsn }.map { $0.range.lowerBound - 1 } ?? end
         guard last > lsn else { return nil }
-        let name: SegmentName = SegmentName(
+        let name = SegmentName(
             epoch: history.epoch(at: lsn + 1) ?? epoch, first: lsn + 1, last: min(last, history.endOfEpoch(at: lsn + 1)))
         return "the WAL from LSN \(lsn + 1) to \(last) is missing from the archive "
             + "(\(repository.store.location(of: name.key)), or several segments in its place)"

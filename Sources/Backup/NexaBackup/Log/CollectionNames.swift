@@ -9,7 +9,7 @@ import NexaWAL
 /// between a backup and the first of those records, which could mean reading a day of it.
 struct CollectionNames {
     private let reader: LogReader
-    private let decoder: RecordDecoder = RecordDecoder()
+    private let decoder = RecordDecoder()
     /// By id, then by the LSN of the catalog entry.
     private var versions: [UInt32: [LSN: CollectionName]] = [:]
     private var searchedBackups: Set<BackupName> = []
@@ -62,7 +62,7 @@ struct CollectionNames {
     }
 
     private mutating func readCatalog(of backup: BackupManifest) throws(StorageError) {
-        let view: StoreView = StoreView(backup, in: reader.repository)
+        let view = StoreView(backup, in: reader.repository)
         let prefix: [UInt8] = CatalogRecord.bytes(of: KeySpace.catalogID) + [CatalogRecord.Kind.collection.rawValue]
         guard let state = try ManifestReader.read(directory: StoreView.layout.directory, fileSystem: view)?.state else { return }
         for file in state.files.values where !prefix.lexicographicallyPrecedes(file.smallestKey.prefix(prefix.count)) {

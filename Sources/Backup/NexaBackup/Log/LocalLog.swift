@@ -90,7 +90,7 @@ package struct LocalLog: Sendable {
             guard case .record(let header) = decoded else { return try damage(at: scanner) }
             if header.type == .end { break }
             if header.type?.consumesLSN == true {
-                var cursor: ReplicatedRecordCursor = ReplicatedRecordCursor(
+                var cursor = ReplicatedRecordCursor(
                     UnsafeRawBufferPointer(rebasing: bytes[RecordHeader.portableOffset...]))
                 guard let record = try? cursor.next(), try visit(record) else { break }
             }
@@ -105,7 +105,7 @@ package struct LocalLog: Sendable {
         try BackupError.storing { () throws(StorageError) in
             let offset: UInt64 = scanner.offset
             guard try scanner.nextHeader(from: offset + UInt64(RecordHeader.alignment)) != nil else { return nil }
-            let again: LogScanner = LogScanner(file: scanner.file, fileID: scanner.fileID, from: offset, limit: scanner.limit)
+            let again = LogScanner(file: scanner.file, fileID: scanner.fileID, from: offset, limit: scanner.limit)
             if case .record = try again.peek().record { return nil }
             return "\(scanner.file.path) is damaged at offset \(offset)"
         }

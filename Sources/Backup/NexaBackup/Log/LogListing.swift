@@ -48,7 +48,7 @@ package struct LogListing {
     private static let clockSkew: Int64 = 60_000_000
 
     private let reader: LogReader
-    private let decoder: RecordDecoder = RecordDecoder()
+    private let decoder = RecordDecoder()
     private var names: CollectionNames
     /// The rows of the current second, in the order of their first operation.
     private var rows: [(group: Group, row: Row)] = []
@@ -140,7 +140,7 @@ package struct LogListing {
         let place: Int = places[group] ?? rows.count
         if place == rows.count {
             places[group] = place
-            let row: Row = Row(
+            let row = Row(
                 time: time, firstLSN: lsn, lastLSN: lsn, operation: group.operation, count: 0, database: group.database,
                 name: group.name)
             rows.append((group, row))

@@ -8,14 +8,14 @@ import NexaWire
 /// Reads what users did out of WAL records. Records have no time of their own, but the writes in
 /// them do: `_updated_at`, the notes of deletes and catalog changes, and the idempotency record.
 struct RecordDecoder {
-    private let expander: PayloadExpander = PayloadExpander()
+    private let expander = PayloadExpander()
 
     /// Calls `body` with each operation. A payload that cannot be parsed has none; replay rejects it.
     func forEachOperation(in record: ReplicatedRecord, _ body: (BatchOperation) -> Void) {
         guard record.header.type == .batch || record.header.type == .ddl,
             let payload = expander.expand(record.stored, record.header)
         else { return }
-        var cursor: BatchCursor = BatchCursor(payload)
+        var cursor = BatchCursor(payload)
         while let operation = try? cursor.next() { body(operation) }
     }
 

@@ -52,7 +52,7 @@ package enum BackupRemoval {
         let inventory: Inventory = try Inventory(repository)
         if let first = inventory.damage.first { throw .damaged("\(first); nothing has expired") }
         let cutoff: Int64? = Retention.cutoff(on: inventory.timeline(own, head: nil), interval: interval, retention: period)
-        let retention: Retention = Retention(inventory, cutoff: min(cutoff ?? .min, now - period), own: own)
+        let retention = Retention(inventory, cutoff: min(cutoff ?? .min, now - period), own: own)
         for anchor in retention.anchors { try repository.requireObjects(of: anchor, otherwise: "nothing has expired") }
         return try remove(retention.expiredBackups, of: repository, retention)
     }

@@ -7,7 +7,7 @@ import NexaSystem
 /// Objects as a read-only file system, so that the engine's code can read a backup in place.
 final class StoreView: FileSystem {
     /// Where the files of a backup appear.
-    static let layout: StoreLayout = StoreLayout(directory: "backup")
+    static let layout = StoreLayout(directory: "backup")
 
     private let store: any ObjectStore
     /// The key behind each path.

@@ -104,7 +104,7 @@ package struct BackupRestore {
             return try manifest.contradiction(in: layout.directory, fileSystem)
         }
         if let reason { throw .damaged("\(manifest.name): \(reason)") }
-        var outcome: Outcome = Outcome(manifest: manifest, lsn: manifest.lsn)
+        var outcome = Outcome(manifest: manifest, lsn: manifest.lsn)
         guard options.join == nil || plan != nil else {
             try finish(nil, &outcome)
             return outcome
@@ -120,7 +120,7 @@ package struct BackupRestore {
         }
         do throws(BackupError) {
             if let plan {
-                var replay: LogReplay = LogReplay(plan, into: engine)
+                var replay = LogReplay(plan, into: engine)
                 let total: UInt64 = plan.lsn - manifest.lsn
                 try replay.run { lsn throws(BackupError) in
                     try poll(.replaying(recordCount: min(lsn - manifest.lsn, total), total: total))

@@ -52,7 +52,7 @@ package struct CollectionCopy {
     package var createsTTLIndexes: Bool = true
     /// Of every write. With less than a majority, a failover can lose part of the copy unnoticed.
     package var writeConcern: MessagePackValue = "majority"
-    package private(set) var outcome: Outcome = Outcome()
+    package private(set) var outcome = Outcome()
 
     /// Throws `conflict` if the target exists, so that this is known before anything is restored.
     /// - Parameter position: identifies the restored state.

@@ -40,7 +40,7 @@ final class FileCopy: Sendable {
     }
 
     private func copy(_ file: CheckpointManifest.File) throws(BackupError) {
-        let object: BackupObject = BackupObject(file)
+        let object = BackupObject(file)
         let (from, to): (String, String) = (store.location(of: object.key), layout.path(ofFile: file.name))
         let mismatch: String?
         do throws(StorageError) {

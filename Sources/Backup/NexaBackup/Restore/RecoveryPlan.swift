@@ -134,7 +134,7 @@ package struct RecoveryPlan: Sendable {
         BackupManifest, LSN
     ) {
         let backup: BackupManifest = try base(named: name) { period.precedes($0, time) }
-        let search: TimeSearch = TimeSearch(for: time, in: period, after: backup.lsn, reader)
+        let search = TimeSearch(for: time, in: period, after: backup.lsn, reader)
         if let lsn = try search.run() { return (backup, lsn) }
         if search.end == period.end.lsn { return (backup, search.end) }
         try requireEnd(at: search.end)

@@ -14,7 +14,7 @@ package struct ClockPeriod: Equatable, Sendable {
     /// Oldest first: one more than there are steps.
     package static func all(between steps: [ClockStep]) -> [ClockPeriod] {
         (0...steps.count).map { index in
-            var period: ClockPeriod = ClockPeriod(
+            var period = ClockPeriod(
                 start: index > 0 ? steps[index - 1].after : .init(time: .min, lsn: 0),
                 end: index < steps.count ? steps[index].before : .init(time: .max, lsn: .max), following: steps[index...])
             period.slack = period.following.map { max(0, period.end.time - $0.after.time) }.max() ?? 0

@@ -26,7 +26,7 @@ package enum Moment {
 
     /// `2026-11-26T14:05:00.123456Z`
     package static func text(_ microseconds: Int64) -> String {
-        let fraction: String = String(1_000_000 + max(0, microseconds) % 1_000_000)
+        let fraction = String(1_000_000 + max(0, microseconds) % 1_000_000)
         return BackupName.time(max(0, microseconds) / 1_000_000).dropLast() + "." + fraction.dropFirst() + "Z"
     }
 }

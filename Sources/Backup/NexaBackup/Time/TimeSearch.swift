@@ -14,7 +14,7 @@ struct TimeSearch {
     private let reader: LogReader
     private let time: Int64
     private let period: ClockPeriod
-    private let decoder: RecordDecoder = RecordDecoder()
+    private let decoder = RecordDecoder()
     private let spans: [LogReader.Span]
     /// Where the search ends if no write is later.
     let end: LSN
@@ -57,7 +57,7 @@ struct TimeSearch {
     }
 
     private func scan(from first: Int) throws(BackupError) -> Scan {
-        var scan: Scan = Scan()
+        var scan = Scan()
         _ = try reader.read(Array(spans[first...])) { record, _, archivedAt in
             guard let date = decoder.date(of: record) else { return true }
             let bound: Int64 = min(archivedAt, 1 << 62) + period.slack

@@ -13,7 +13,7 @@ final class EncryptedFile: ReadableFile, @unchecked Sendable {
     private let location: String
     private let plaintextByteCount: UInt64
     private let lastIndex: UInt64
-    private let turn: NexaLock = NexaLock()
+    private let turn = NexaLock()
     private let cipher: ChunkCipher
     /// The chunks that were decrypted last, from `firstIndex` on. Sequential reads thus fetch no
     /// stored byte twice, which would defeat the read-ahead of the store below.
@@ -48,13 +48,13 @@ final class EncryptedFile: ReadableFile, @unchecked Sendable {
                 _ = try chunk(lastIndex, readingThrough: lastIndex)
                 return 0
             }
-            let size: UInt64 = UInt64(Format.chunkByteCount)
+            let size = UInt64(Format.chunkByteCount)
             let end: UInt64 = min(offset + UInt64(buffer.count), plaintextByteCount)
             var position: UInt64 = offset
             while position < end {
                 let plaintext: [UInt8] = try chunk(position / size, readingThrough: (end - 1) / size)
                 let piece: ArraySlice<UInt8> = plaintext[Int(position % size)...].prefix(Int(end - position))
-                let target: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(
+                let target = UnsafeMutableRawBufferPointer(
                     rebasing: buffer[Int(position - offset)...])
                 piece.withUnsafeBytes { target.copyMemory(from: $0) }
                 position += UInt64(piece.count)

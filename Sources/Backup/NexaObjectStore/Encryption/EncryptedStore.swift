@@ -81,7 +81,7 @@ package final class EncryptedStore: ObjectStore {
         var (output, cipher): ([UInt8], ChunkCipher) = Format.begin(key, key: self.key)
         var written: UInt64 = 0
         for offset in stride(from: 0, to: max(byteCount, 1), by: Self.pieceByteCount) {
-            let count: Int = Int(min(UInt64(Self.pieceByteCount), byteCount - offset))
+            let count = Int(min(UInt64(Self.pieceByteCount), byteCount - offset))
             let piece: [UInt8] = try source.readBytes(count, at: offset)
             guard piece.count == count else { throw .io(operation: "read", path: source.path, errno: EIO) }
             piece.withUnsafeBytes { Self.seal($0, at: offset, of: byteCount, with: cipher, to: &output) }

@@ -11,7 +11,7 @@ final class S3File: ReadableFile, @unchecked Sendable {
 
     private let client: S3Client
     private let key: String
-    private let turn: NexaLock = NexaLock()
+    private let turn = NexaLock()
     private var version: (etag: String?, byteCount: UInt64)?
     private var window: [UInt8] = []
     private var windowOffset: UInt64 = 0
@@ -60,7 +60,7 @@ final class S3File: ReadableFile, @unchecked Sendable {
     /// Afterwards the version is known, and the window contains `offset` unless that is past the end.
     private func fetch(_ count: Int, at offset: UInt64) throws(StorageError) {
         window = []
-        var request: S3Request = S3Request("GET", key: key)
+        var request = S3Request("GET", key: key)
         request.headers["range"] = "bytes=\(offset)-\(min(offset + UInt64(count), version?.byteCount ?? .max) - 1)"
         request.expectedCodes = ["NoSuchKey", "InvalidRange"]
         request.responseByteCountMax = Self.windowByteCountMax

@@ -22,8 +22,8 @@ final class S3Lease: @unchecked Sendable {
     private let client: S3Client
     private let isConditional: Bool
     private let record: LeaseRecord = .forThisProcess()
-    private let stop: Cancellation = Cancellation()
-    private let lock: NexaLock = NexaLock()
+    private let stop = Cancellation()
+    private let lock = NexaLock()
     private var validUntil: Double = 0
     private var isTakenOver: Bool = false
     private var etag: String?
@@ -74,7 +74,7 @@ final class S3Lease: @unchecked Sendable {
             release()
             throw error
         }
-        let thread: NexaThread = NexaThread(name: "nexa-s3-lease") { self.renew() }
+        let thread = NexaThread(name: "nexa-s3-lease") { self.renew() }
         return ReleaseAction {
             self.stop.cancel()
             thread.join()
@@ -142,7 +142,7 @@ final class S3Lease: @unchecked Sendable {
     }
 
     private func request(_ method: String, _ phase: Phase) -> S3Request {
-        var request: S3Request = S3Request(method, key: Self.key)
+        var request = S3Request(method, key: Self.key)
         request.timeoutSeconds = 10
         if phase == .renewal { (request.isRetried, request.cancellation) = (false, stop) }
         return phase == .release ? client.cleanup(request) : request

@@ -25,7 +25,7 @@ package struct S3Listing {
     /// Nil when the listing is complete.
     package var nextRequest: S3Request? {
         guard !isComplete else { return nil }
-        var request: S3Request = S3Request("GET", key: nil, query: ["list-type": "2"])
+        var request = S3Request("GET", key: nil, query: ["list-type": "2"])
         if !(url.prefix + folder).isEmpty { request.query["prefix"] = url.prefix + folder }
         request.query["continuation-token"] = token
         // Servers disagree about a start outside the prefix; `add` filters in any case.

@@ -12,7 +12,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
     let privateStaging: PrivateStaging
     private let client: S3Client
     private let usesConditionalWrites: Bool
-    private let state: NexaLock = NexaLock()
+    private let state = NexaLock()
     private var lease: S3Lease?
     private var hasProbedServer: Bool = false
 
@@ -25,14 +25,14 @@ final class S3Store: ObjectStore, @unchecked Sendable {
 
     /// Asks for an object's first byte, in place of a HEAD.
     static func probe(_ key: String) -> S3Request {
-        var request: S3Request = S3Request("GET", key: key)
+        var request = S3Request("GET", key: key)
         request.headers["range"] = "bytes=0-0"
         request.expectedCodes = ["NoSuchKey", "InvalidRange"]
         return request
     }
 
     func list(_ folder: String, after: String?) throws(StorageError) -> [StoredObject] {
-        var listing: S3Listing = S3Listing(client.url, folder: folder, after: after)
+        var listing = S3Listing(client.url, folder: folder, after: after)
         while let request = listing.nextRequest {
             guard let page = try client.send(request).result else { preconditionFailure("a listing expects no error") }
             try listing.add(page)
@@ -53,7 +53,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
     }
 
     func put(_ key: String, moving path: String) throws(StorageError) {
-        let fileSystem: PosixFileSystem = PosixFileSystem(allowsIOUring: false)
+        let fileSystem = PosixFileSystem(allowsIOUring: false)
         let file: any File = try fileSystem.open(path, .read)
         defer { file.close() }
         try S3Upload(client: client, key: key, fence: fence).send(file)
@@ -65,7 +65,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
             let batch: ArraySlice<String> = keys[start...].prefix(Self.deletedKeyCountMax)
             if batch.count > 1, try removeAtOnce(batch) { continue }
             for key in batch {
-                var request: S3Request = S3Request("DELETE", key: key)
+                var request = S3Request("DELETE", key: key)
                 request.expectedCodes = ["NoSuchKey"]
                 request.fence = fence
                 _ = try client.send(request)
@@ -78,7 +78,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
         let objects: String = keys.map { "<Object>\(XMLTree.element("Key", text: client.url.prefix + $0))</Object>" }.joined()
         let body: [UInt8] = Array("<Delete xmlns=\"\(Self.namespace)\"><Quiet>true</Quiet>\(objects)</Delete>".utf8)
         guard body.withUnsafeBytes(Digest.contentMD5) != nil else { return false }
-        var request: S3Request = S3Request("POST", key: nil, query: ["delete": ""])
+        var request = S3Request("POST", key: nil, query: ["delete": ""])
         request.resultElement = "DeleteResult"
         request.expectedCodes = ["NotImplemented"]
         request.fence = fence
@@ -92,7 +92,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
     func lock() throws(StorageError) -> any FileLock {
         // A lease that is lost keeps fencing writes until its holder has released it.
         guard state.withLock({ lease == nil }) else { throw .locked(path: location(of: "LOCK"), holder: nil) }
-        let new: S3Lease = S3Lease(client: client, isConditional: usesConditionalWrites)
+        let new = S3Lease(client: client, isConditional: usesConditionalWrites)
         let held: any FileLock = try new.acquire(probesServer: state.withLock { !hasProbedServer })
         state.withLock { (lease, hasProbedServer) = (new, true) }
         return privateStaging.removed(

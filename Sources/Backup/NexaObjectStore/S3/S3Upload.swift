@@ -17,12 +17,12 @@ struct S3Upload {
     }
 
     func send(_ file: any File) throws(StorageError) {
-        let byteCount: Int = Int(try file.byteCount())
+        let byteCount = Int(try file.byteCount())
         let buffer: UnsafeMutableRawBufferPointer = .allocate(
             byteCount: min(byteCount, Self.partByteCount(byteCount)), alignment: 1)
         defer { buffer.deallocate() }
         try send(byteCount: byteCount) { (range: Range<Int>) throws(StorageError) in
-            let part: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(rebasing: buffer[..<range.count])
+            let part = UnsafeMutableRawBufferPointer(rebasing: buffer[..<range.count])
             guard try file.read(into: part, at: UInt64(range.lowerBound)) == part.count else {
                 throw .remote(location: client.location(of: key), reason: "\(file.path) shrank during its upload")
             }
@@ -35,7 +35,7 @@ struct S3Upload {
     private func send(byteCount: Int, read: (Range<Int>) throws(StorageError) -> UnsafeRawBufferPointer) throws(StorageError) {
         let partByteCount: Int = Self.partByteCount(byteCount)
         guard byteCount > partByteCount else {
-            var request: S3Request = S3Request("PUT", key: key)
+            var request = S3Request("PUT", key: key)
             request.fence = fence
             _ = try client.send(request, bytes: try read(0..<byteCount))
             return
@@ -45,7 +45,7 @@ struct S3Upload {
         do throws(StorageError) {
             var parts: String = ""
             for (index, start) in stride(from: 0, to: byteCount, by: partByteCount).enumerated() {
-                let request: S3Request = S3Request("PUT", key: key, query: ["partNumber": "\(index + 1)", "uploadId": upload])
+                let request = S3Request("PUT", key: key, query: ["partNumber": "\(index + 1)", "uploadId": upload])
                 let reply: S3Reply = try client.send(request, bytes: try read(start..<min(start + partByteCount, byteCount)))
                 parts += "<Part><PartNumber>\(index + 1)</PartNumber>\(XMLTree.element("ETag", text: reply.etag ?? ""))</Part>"
             }
@@ -58,7 +58,7 @@ struct S3Upload {
     }
 
     private func begin(marker: String) throws(StorageError) -> String {
-        var request: S3Request = S3Request("POST", key: key, query: ["uploads": ""])
+        var request = S3Request("POST", key: key, query: ["uploads": ""])
         request.headers[Self.markerHeader] = marker
         request.resultElement = "InitiateMultipartUploadResult"
         request.fence = fence
@@ -70,7 +70,7 @@ struct S3Upload {
 
     /// An upload that is gone was either aborted, or completed by an attempt whose response was lost.
     private func complete(_ upload: String, parts: String, marker: String) throws(StorageError) {
-        var request: S3Request = S3Request("POST", key: key, query: ["uploadId": upload])
+        var request = S3Request("POST", key: key, query: ["uploadId": upload])
         request.resultElement = "CompleteMultipartUploadResult"
         request.expectedCodes = ["NoSuchUpload"]
         request.fence = fence

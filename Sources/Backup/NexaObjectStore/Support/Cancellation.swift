@@ -4,7 +4,7 @@ import NexaSystem
 ///
 /// `@unchecked Sendable`: the flag is behind the condition's lock.
 final class Cancellation: @unchecked Sendable {
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     private var isSet: Bool = false
 
     var isCancelled: Bool { condition.withLock { isSet } }

@@ -28,7 +28,7 @@ struct ProcessEnvironment: ConfigurationSource {
         guard let stream = fopen(path, "re") else { throw .init("cannot read \(path): \(describeErrno(errno))") }
         defer { fclose(stream) }
         var bytes: [UInt8] = [UInt8](repeating: 0, count: fileByteCountMax + 1)
-        let count: Int = Int(fread(&bytes, 1, bytes.count, stream))
+        let count = Int(fread(&bytes, 1, bytes.count, stream))
         guard ferror(stream) == 0 else { throw .init("cannot read \(path): \(describeErrno(errno))") }
         guard count <= fileByteCountMax else { throw .init("\(path) is larger than 1 MiB") }
         return Array(bytes.prefix(count))

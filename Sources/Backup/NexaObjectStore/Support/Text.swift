@@ -14,7 +14,7 @@ enum Text {
     static func randomToken() -> String { hex((0..<16).map { _ in UInt8.random(in: 0 ... .max) }) }
 
     static func trimmed(_ text: some StringProtocol) -> String {
-        var rest: Substring = Substring(text).drop(while: \.isWhitespace)
+        var rest = Substring(text).drop(while: \.isWhitespace)
         while rest.last?.isWhitespace == true { rest.removeLast() }
         return String(rest)
     }
@@ -49,7 +49,7 @@ enum Text {
     /// The URI encoding of SigV4: every byte but the unreserved ones, with upper-case digits.
     static func percentEncoded(_ text: String, keepingSlashes: Bool = false) -> String {
         text.utf8.map { byte in
-            let character: String = String(Unicode.Scalar(byte))
+            let character = String(Unicode.Scalar(byte))
             return isAlphanumeric(character, or: keepingSlashes ? "-._~/" : "-._~") ? character : "%" + hex([byte]).uppercased()
         }.joined()
     }

@@ -24,7 +24,7 @@ extension NexaCollection {
     public func bulkWrite(
         _ models: [WriteModel<Element>], ordered: Bool = true
     ) async throws(BulkWriteError) -> BulkWriteResult {
-        var result: BulkWriteResult = BulkWriteResult()
+        var result = BulkWriteResult()
         do throws(NexaError) {
             for step: BulkStep in try steps(of: models, ordered: ordered) where !ordered || result.failures.isEmpty {
                 switch step {
@@ -42,7 +42,7 @@ extension NexaCollection {
 
     private func steps(of models: [WriteModel<Element>], ordered: Bool) throws(NexaError) -> [BulkStep] {
         var steps: [BulkStep] = []
-        let documents: OutputBytes = OutputBytes(capacity: 512)
+        let documents = OutputBytes(capacity: 512)
         var count: Int = 0
         func closeBatch() {
             guard count > 0 else { return }

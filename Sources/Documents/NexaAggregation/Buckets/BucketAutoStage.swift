@@ -20,7 +20,7 @@ final class BucketAutoStage: Stage {
     /// A value is sorted as `{k: value}`. An array would sort by its smallest element, so it becomes
     /// the only element of another one.
     private static let wrapper: [UInt8] = [0x81, 0xA1, 0x6B]
-    private static let order: SortSpec = SortSpec(
+    private static let order = SortSpec(
         keys: [SortSpec.Key(path: Array("k".utf8).withUnsafeBytes { FieldPath($0)! }, isDescending: false)])
 
     private let plan: Plan
@@ -87,7 +87,7 @@ final class BucketAutoStage: Stage {
         guard try sorter.resume(work.isTimeUp) else { return .pause }
         guard let boundaries else { return .more }
         while let wrapped = sorter.current?.document.bytes {
-            let value: ValueBytes = ValueBytes(rebasing: wrapped.dropFirst(Self.wrapper.count))
+            let value = ValueBytes(rebasing: wrapped.dropFirst(Self.wrapper.count))
             try boundaries.add(value.isArray ? ValueBytes(rebasing: value.dropFirst()) : value)
             try sorter.advance()
             if try work.isTimeUp(after: wrapped.count) { return .pause }

@@ -64,7 +64,7 @@ final class BucketBoundaries {
 
     /// The bucket of one of the values, by binary search.
     func bucket(of value: ValueBytes) -> Int {
-        let key: AbbreviatedKey = AbbreviatedKey(value)
+        let key = AbbreviatedKey(value)
         var (low, high): (Int, Int) = (0, ends.count - 2)
         while low < high {
             let middle: Int = (low + high + 1) / 2

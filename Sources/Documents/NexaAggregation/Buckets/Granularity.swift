@@ -33,7 +33,7 @@ enum Granularity: String, CaseIterable {
     /// The numbers of one decade, with three digits.
     private var decade: [Int] {
         if self == .oneTwoFive { return [100, 200, 500] }
-        let count: Int = Int(rawValue.dropFirst())!
+        let count = Int(rawValue.dropFirst())!
         let all: [Int] = rawValue.first == "R" ? Self.renard : count <= 24 ? Self.coarse.map { 10 * $0 } : Self.fine
         return stride(from: 0, to: all.count, by: all.count / count).map { all[$0] }
     }

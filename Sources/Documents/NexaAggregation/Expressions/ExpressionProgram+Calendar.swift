@@ -88,7 +88,7 @@ extension ExpressionProgram {
             ? CalendarTime.firstDay(ofMonth: year * 12 + period - 1) + Int64(day - 1)
             : CalendarTime.day(isoYear: year, week: period, weekday: day)
         let minutes: Int64 = (days * 24 + Int64(hour)) * 60 + Int64(minute)
-        let elapsed: Int128 = Int128(second) * 1000 + Int128(millisecond)
+        let elapsed = Int128(second) * 1000 + Int128(millisecond)
         guard let local = Timestamp(seconds: minutes * 60, nanoseconds: 0).adding(milliseconds: elapsed) else {
             throw failure(.dateFromParts, "overflows the date range")
         }

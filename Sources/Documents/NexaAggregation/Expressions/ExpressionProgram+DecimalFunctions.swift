@@ -5,7 +5,7 @@ import NexaWire
 /// Powers, logarithms and trigonometry of decimals. Their domains are those for doubles, but are
 /// checked on all 34 digits.
 extension ExpressionProgram {
-    private static let pi: Decimal128 = Decimal128(text: "3.141592653589793238462643383279503", truncates: false)!
+    private static let pi = Decimal128(text: "3.141592653589793238462643383279503", truncates: false)!
 
     func function(_ op: ExpressionOperator, of x: Decimal128) throws(DocumentError) -> ValueBytes {
         try work.note(Decimal128.functionCost)

@@ -54,7 +54,7 @@ final class ExpressionProgram {
     let single = SingleByteValues()
     let work: WorkClock
     /// Its own, since threads that count references to one object slow each other down.
-    let utc: TimeZone = TimeZone(offset: 0)
+    let utc = TimeZone(offset: 0)
     /// The unit that `$dateTrunc` had last, and its name as a value.
     var lastUnit: (name: [UInt8], unit: DateBins.Unit)?
     /// The time zones that expressions have used, and the last one of them.

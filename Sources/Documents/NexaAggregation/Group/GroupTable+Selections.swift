@@ -67,7 +67,7 @@ extension GroupTable {
             return
         }
         // A copy, so that the heap can take more entries, and the buffer of its sort.
-        let byteCount: Int = Int(state.count) * MemoryLayout<Slot>.stride * 3 / 2
+        let byteCount = Int(state.count) * MemoryLayout<Slot>.stride * 3 / 2
         try memory.charge(byteCount)
         defer { memory.refund(byteCount) }
         var slots = ContiguousArray(UnsafeBufferPointer(start: state.slots, count: Int(state.count)))

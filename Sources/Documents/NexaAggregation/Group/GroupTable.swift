@@ -32,9 +32,9 @@ final class GroupTable {
     private let collation: Collation
     private var operations: FlatList<Accumulator.Operation> = FlatList()
     private let keyOffset: Int
-    private var slots: HashSlots = HashSlots()
+    private var slots = HashSlots()
     /// The elements of all sets of `$addToSet`. Each is preceded by the address of the state that it belongs to.
-    private var members: HashSlots = HashSlots()
+    private var members = HashSlots()
     private(set) var first: Group?
     private var last: Group?
     private(set) var count: Int = 0

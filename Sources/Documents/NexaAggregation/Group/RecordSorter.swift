@@ -31,7 +31,7 @@ final class RecordSorter {
     private let work: WorkClock
     private let byteCountMax: Int
     private var memory: MemoryReservation
-    private var buffer: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    private var buffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     private var usedByteCount: Int = 0
     private var heads: ContiguousArray<Head> = []
     private var file: SpillStore?

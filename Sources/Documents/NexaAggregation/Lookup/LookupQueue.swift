@@ -84,7 +84,7 @@ final class LookupQueue {
             values += local.values.elements.prefix(BlockBatch.countMax - values.count)
         }
         if let index { return load(values, from: index) }
-        var keys: DocumentKeys = DocumentKeys()
+        var keys = DocumentKeys()
         for value: ValueBytes in values { if let key = value.textBytes { keys.append(key, in: collection.id) } }
         keys.load(into: engine)
     }
@@ -96,8 +96,8 @@ final class LookupQueue {
             for start: [UInt8] in starts { start.withUnsafeBytes { batch.add(seeking: $0) } }
         }
         let reader: Reader = engine.makeReader()
-        let entries: ShortRange = ShortRange()
-        var keys: DocumentKeys = DocumentKeys()
+        let entries = ShortRange()
+        var keys = DocumentKeys()
         var batchCount: Int = 0
         for start: [UInt8] in starts where batchCount < 4 {
             let end: [UInt8] = KeySpace.upperBound(ofPrefix: start)

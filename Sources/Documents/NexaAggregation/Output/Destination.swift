@@ -66,7 +66,7 @@ extension PipelineCompiler {
             value.textBytes != nil
             ? StageOptions("$merge", stage: number, ["into": value])
             : try options("$merge", value, required: ["into"], optional: ["on", "let", "whenMatched", "whenNotMatched"])
-        var destination: Destination = Destination(collection: try collectionName("$merge", given["into"]!), stage: number)
+        var destination = Destination(collection: try collectionName("$merge", given["into"]!), stage: number)
         var merge: Destination.Merge = .init(
             on: try identifier(given), whenNotMatched: try given.choice("whenNotMatched") ?? .insert)
         if let stages = given["whenMatched"], stages.isArray {
@@ -116,7 +116,7 @@ extension PipelineCompiler {
     }
 
     private mutating func update(_ pipeline: ValueBytes, _ given: StageOptions) throws(DocumentError) -> MergeUpdate {
-        var elements: ElementWalk = ElementWalk(pipeline)
+        var elements = ElementWalk(pipeline)
         while let element = elements.next() {
             guard var walk = FieldWalk(element), walk.next(), UpdateStages.allowed.contains(walk.name.text) else {
                 throw given.refuse("takes only \(UpdateStages.allowed.joined(separator: ", ")) in 'whenMatched'")

@@ -30,7 +30,7 @@ package final class Materialization {
     private var staging: StagingCollection?
     /// What the batches are written to.
     private var collection: Collection?
-    private let page: OutputBytes = OutputBytes()
+    private let page = OutputBytes()
     private var pageMemory: MemoryReservation
     /// The rows of the page that are not written yet.
     private var pending: ArraySlice<ValueBytes> = []
@@ -115,7 +115,7 @@ package final class Materialization {
         let (rowCount, outcome): (Int, StepOutcome) = try rows.next(into: page, budget: budget)
         try pageMemory.grow(to: 2 * page.byteCount)
         isInputOver = outcome == .done
-        var reader: MessagePackReader = MessagePackReader(page.bytes)
+        var reader = MessagePackReader(page.bytes)
         pending = ArraySlice((0..<rowCount).compactMap { _ in try? reader.readRawValue() })
     }
 
@@ -131,7 +131,7 @@ package final class Materialization {
         var next: Int = end
         if !places.isEmpty {
             let result: BatchResult = try Array(database.utf8).span.withUnsafeBytes { database throws(DocumentError) in
-                var request: BatchRequest = BatchRequest(
+                var request = BatchRequest(
                     items: isReplacing ? .documents(batch.bytes) : .operations(batch.bytes), database: database,
                     collection: collection)
                 (request.isAtomic, request.options) = (false, options)

@@ -44,10 +44,10 @@ struct MergeOperations {
         }
         var isWritten: Bool?
         if !merge.on.isEmpty || hasID {
-            var request: MatchRequest = MatchRequest()
+            var request = MatchRequest()
             request.atLeast = lsn
             var scan: MatchScan = try MatchScan(store, collection, try identifier(of: row), request)
-            var clock: StepClock = StepClock(StepBudget(nanoseconds: .max), deadline: work.deadline)
+            var clock = StepClock(StepBudget(nanoseconds: .max), deadline: work.deadline)
             _ = try scan.each(&clock, work.context) { stored throws(DocumentError) in
                 isWritten = try append(row, matching: stored, to: batch)
                 return .done

@@ -9,7 +9,7 @@ final class GeoNearStage: Stage {
     private let multiplier: Double
     private let distanceField: FieldPath?
     private let locationField: FieldPath?
-    private let number: OutputBytes = OutputBytes(capacity: 16)
+    private let number = OutputBytes(capacity: 16)
     private let withDistance: RowBuffer
     private let withLocation: RowBuffer
 
@@ -107,7 +107,7 @@ extension PipelineCompiler {
             if let distance: Double = try number(name) { condition.append(.init("$" + name, .double(distance))) }
         }
         try program.charge(2 * value.count + 256)
-        let filter: OutputBytes = OutputBytes(capacity: value.count + 128)
+        let filter = OutputBytes(capacity: value.count + 128)
         filter.writeMapHeader(2)
         filter.writeString("$and")
         filter.writeArrayHeader(1)
@@ -123,7 +123,7 @@ extension PipelineCompiler {
         guard let near: NearCondition = try self.filter(filter.bytes, on: fields.rows, geo: .all).near else {
             throw options.refuse("needs a path as 'key'")
         }
-        let stage: GeoNearStage = GeoNearStage(
+        let stage = GeoNearStage(
             near, multiplier: try number("distanceMultiplier") ?? 1, distanceField: try field("distanceField"),
             locationField: try field("includeLocs"), work)
         return (filter, stage)

@@ -40,7 +40,7 @@ final class GroupStage: Stage {
     /// By accumulator, the error that `failureMark` stands for.
     private var failures: [Int: DocumentError] = [:]
     /// Empty unless `isBatched`, and during a spill.
-    private var batch: GroupBatch = GroupBatch()
+    private var batch = GroupBatch()
     /// False with `$first`, whose argument must not be evaluated for later rows, and after a large row.
     private var mayBatch: Bool
 

@@ -106,11 +106,11 @@ final class RecordCursor {
             return
         }
         guard let file = list.file else {
-            var rest: ValueBytes = ValueBytes(rebasing: list.buffer.bytes[offset...])
+            var rest = ValueBytes(rebasing: list.buffer.bytes[offset...])
             fields = rest.takeField()
             return
         }
-        let byteCount: Int = Int(UInt32(bigEndian: try read(4, from: file).loadUnaligned(as: UInt32.self)))
+        let byteCount = Int(UInt32(bigEndian: try read(4, from: file).loadUnaligned(as: UInt32.self)))
         fields = ValueBytes(rebasing: try read(4 + byteCount, from: file).dropFirst(4))
     }
 

@@ -10,7 +10,7 @@ final class RowBuffer {
     private static let initialByteCount: Int = 256
 
     /// Replaced by `reserve` and `release`.
-    private(set) var output: OutputBytes = OutputBytes(capacity: RowBuffer.initialByteCount)
+    private(set) var output = OutputBytes(capacity: RowBuffer.initialByteCount)
     private var capacity: Int = RowBuffer.initialByteCount
     private var memory: MemoryReservation
 

@@ -51,7 +51,7 @@ final class SlidingSumFunction: AccumulatorFunction {
 
     private let operation: Accumulator.Operation
     private var integers: Int128 = 0
-    private var floats: AccumulatorState = AccumulatorState()
+    private var floats = AccumulatorState()
     private var (count, floatCount): (Int, Int) = (0, 0)
     /// Numbers in the frame that cannot be subtracted. While there are any, it is summed for each row.
     private var otherCount: Int = 0

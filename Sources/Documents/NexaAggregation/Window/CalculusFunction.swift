@@ -11,7 +11,7 @@ final class CalculusFunction: FrameFunction {
     private let position: Int
     /// The milliseconds of the unit; nil: the positions are numbers.
     private let unit: Double?
-    private var area: AccumulatorState = AccumulatorState()
+    private var area = AccumulatorState()
     private var previous: Point?
 
     init(_ name: String, input: Int, position: Int, unit: Double?, _ frame: WindowFrame, _ setting: Setting) {

@@ -18,7 +18,7 @@ final class CovarianceFunction: FrameFunction {
     override func reset() { (count, mean, comoment) = (0, (0, 0), 0) }
 
     override func add(_ record: RecordCursor) {
-        var pair: ElementWalk = ElementWalk(record.field(input))
+        var pair = ElementWalk(record.field(input))
         guard pair.remaining == 2, let x: Double = UpdateNumber(pair.next()!)?.asDouble,
             let y: Double = UpdateNumber(pair.next()!)?.asDouble
         else { return }

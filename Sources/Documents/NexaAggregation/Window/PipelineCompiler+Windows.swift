@@ -37,8 +37,8 @@ extension PipelineCompiler {
                 throw PipelineError.located(error, stage: number)
             }
         }
-        let records: RecordList = RecordList(byteCountMax: byteCountMax, work.context)
-        var window: Window = Window(
+        let records = RecordList(byteCountMax: byteCountMax, work.context)
+        var window = Window(
             plan: .init(records: records), setting: .init(records: records, program: program, stage: number), keys: keys)
         var stages: [Stage] = []
         if let partition = given["partitionBy"] {
@@ -167,7 +167,7 @@ extension PipelineCompiler {
             throw given.refuse("needs either 'documents', or 'range' with an optional 'unit'")
         }
         guard let pair = given["range"] ?? given["documents"] else { return WindowFrame() }
-        var elements: ElementWalk = ElementWalk(pair)
+        var elements = ElementWalk(pair)
         guard elements.remaining == 2 else { throw given.refuse("needs an array of a lower and an upper bound") }
         var (offsets, isCurrent): ([MessagePackValue?], [Bool]) = ([], [])
         while let element = elements.next() {

@@ -14,7 +14,7 @@ final class WindowStage: Stage {
         var arguments: [Int32] = []
         var functions: [(function: WindowFunction, variable: Int)] = []
         /// Writes the variables into the row.
-        let shape: RowShape = RowShape(isIncluding: false)
+        let shape = RowShape(isIncluding: false)
     }
 
     private let plan: Plan

@@ -20,7 +20,7 @@ extension DateBins.Unit {
     /// Days and longer units keep the time on the zone's clocks, and a day that the month lacks becomes its last one. Shorter
     /// units have a fixed length. Nil beyond the range of dates.
     func adding(_ count: Int64, to date: Timestamp, in zone: TimeZone) -> Timestamp? {
-        var length: Int128 = Int128(count) * Int128(milliseconds)
+        var length = Int128(count) * Int128(milliseconds)
         guard months > 0 || self == .week || self == .day else { return date.adding(milliseconds: length) }
         let offset: Int64 = zone.offset(at: date.seconds)
         if months > 0 {

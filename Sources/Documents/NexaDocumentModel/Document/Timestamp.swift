@@ -76,7 +76,7 @@ package struct TimestampFormatter {
     package static func isCanonical(_ text: UnsafeRawBufferPointer) -> Bool {
         guard let time = microseconds(text), time >= 0 else { return false }
         return withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 1) { written in
-            var formatter: TimestampFormatter = TimestampFormatter()
+            var formatter = TimestampFormatter()
             formatter.write(time, to: written.baseAddress!)
             return written.elementsEqual(text)
         }

@@ -51,7 +51,7 @@ extension UpdateFields {
     {
         let layout: StoredLayout? = seed.flatMap { StoredLayout($0.bytes) }
         let addsID: Bool = !key.isEmpty && pipeline!.stages.computedFields.contains(.id) && seed?.flags.contains(.ownID) != true
-        let row: OutputBytes = OutputBytes(capacity: 256)
+        let row = OutputBytes(capacity: 256)
         pipeline!.row = row
         row.writeMapHeader((key.isEmpty ? 0 : 1) + (layout.map { $0.fieldCount - 3 } ?? 0) + (addsID ? 1 : 0))
         if !key.isEmpty {
@@ -162,7 +162,7 @@ extension UpdateFields {
         guard program.flags.contains(.vector), let new = findValue("vector", in: pipeline!.result), !areEqual(new, old) else {
             return
         }
-        let buffer: VectorBuffer = VectorBuffer()
+        let buffer = VectorBuffer()
         let verdict: VectorField.Verdict = VectorField.judge(new, buffer)
         if verdict == .notAVector || verdict == .malformed || verdict == VectorField.judge(old, buffer) { return }
         throw DocumentError(

@@ -19,7 +19,7 @@ extension CompiledFilter {
     ) throws(DocumentError) -> CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
-        var subject: FilterSubject = FilterSubject(documents: shape, text: text)
+        var subject = FilterSubject(documents: shape, text: text)
         subject.collation = collation
         subject.makeExpressions = { [context = memory.context] () throws(DocumentError) in
             try context.filterExpressions(collation)
@@ -34,7 +34,7 @@ extension CompiledFilter {
     /// Checks the filter of a request for a collection that does not exist. Its result is empty,
     /// with `$text` too, as in MongoDB.
     package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
-        var subject: FilterSubject = FilterSubject(text: TextSchema.placeholder, geo: .all)
+        var subject = FilterSubject(text: TextSchema.placeholder, geo: .all)
         subject.makeExpressions = { () throws(DocumentError) in try context.filterExpressions(.binary) }
         _ = try compile(filter, on: subject, limits: FilterLimits(mayBlock: context.mode != .inline))
     }

@@ -113,7 +113,7 @@ package final class CompiledFilter: @unchecked Sendable {
     package static func compile(
         _ filter: UnsafeRawBufferPointer, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
-        var subject: FilterSubject = FilterSubject()
+        var subject = FilterSubject()
         subject.collation = collation
         return try compile(filter, on: subject, limits: limits)
     }
@@ -124,7 +124,7 @@ package final class CompiledFilter: @unchecked Sendable {
         _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
         expressions: (any FilterExpressions)? = nil, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
-        var subject: FilterSubject = FilterSubject(documents: shape, text: text)
+        var subject = FilterSubject(documents: shape, text: text)
         (subject.expressions, subject.collation) = (expressions, collation)
         return try compile(filter, on: subject, limits: limits)
     }

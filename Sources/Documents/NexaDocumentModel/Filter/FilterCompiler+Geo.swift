@@ -103,7 +103,7 @@ extension FilterCompiler {
             case let other: throw refuse(place, "has no option '\(other)'")
             }
         }
-        let cap: Cap = Cap(centre: centre, radius: greatest)
+        let cap = Cap(centre: centre, radius: greatest)
         program.near = NearCondition(path: field, cap: cap, distanceMin: least, scale: scale)
         append(GeoCondition(path: field, region: .cap(cap), distanceMin: least))
     }

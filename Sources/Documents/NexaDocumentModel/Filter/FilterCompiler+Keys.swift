@@ -106,7 +106,7 @@ extension KeyRange {
 
     /// Keeps the keys that can meet a bound, which holds only for values of its own type.
     fileprivate mutating func require(_ op: nexa_filter_op, ofTypeOf bound: UnsafeRawBufferPointer) {
-        if let key: DocumentKey = DocumentKey(id: bound) { require(op, key.bytes) }
+        if let key = DocumentKey(id: bound) { require(op, key.bytes) }
         if bound.kind == .int || bound.kind == .float || Decimal128(bound) != nil {
             require(atLeast: DocumentKey.integerBounds.lower)
             require(below: DocumentKey.integerBounds.upper)

@@ -33,7 +33,7 @@ package enum GeoKey {
         func coordinate(_ offset: Int) -> Double {
             Double(bitPattern: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)))
         }
-        let position: Position = Position(x: coordinate(9), y: coordinate(17))
+        let position = Position(x: coordinate(9), y: coordinate(17))
         return position.isOnEarth ? position : nil
     }
 
@@ -56,7 +56,7 @@ package enum GeoKey {
             return found != nil
         }
         guard let found else { return }
-        let field: String = String(decoding: path.text, as: UTF8.self)
+        let field = String(decoding: path.text, as: UTF8.self)
         throw DocumentError(
             .badRequest, "The field '\(field)' of the 2dsphere index '\(index)' holds \(found)",
             details: [.init("index", .string(index)), .init("path", .string(field))])

@@ -92,7 +92,7 @@ extension Location {
 
     private static func walk(_ value: UnsafeRawBufferPointer, _ path: FieldPath, from segment: Int, _ visit: Visit) -> Bool {
         guard segment < path.segmentCount else {
-            let location: Location = Location(value)
+            let location = Location(value)
             guard case .invalid = location, let elements = Members(array: value) else { return visit(location, value) }
             for element in elements where visit(Location(element), element) { return true }
             return false

@@ -15,7 +15,7 @@ enum ElementCondition {
 
     /// The memory that the condition for `operand` needs.
     static func byteCount(of operand: UnsafeRawBufferPointer, _ operation: UpdateOperator) -> Int {
-        var reader: MessagePackReader = MessagePackReader(operand)
+        var reader = MessagePackReader(operand)
         if reader.nextKind == .map || FilterCompiler.isRegex(operand) { return byteCount(ofFilter: operand) }
         return ValueSet.byteCount(ofValues: operation == .pullAll ? (try? reader.readArrayHeader()) ?? 0 : 1)
     }

@@ -118,7 +118,7 @@ package enum UpdateNumber {
 extension Int128 {
     /// `Double.init` takes an unspecialized generic path for this type, which costs a microsecond.
     package var asDouble: Double {
-        let low: Int64 = Int64(truncatingIfNeeded: self)
+        let low = Int64(truncatingIfNeeded: self)
         return Int128(low) == self ? Double(low) : Double(self)
     }
 }

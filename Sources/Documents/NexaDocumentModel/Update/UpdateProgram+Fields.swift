@@ -76,7 +76,7 @@ extension UpdateProgram {
         _ node: Int, _ value: UnsafeRawBufferPointer, _ values: inout [UnsafeRawBufferPointer]
     ) throws(DocumentError) {
         values[node] = value
-        guard nodes[node].childCount > 0, var walk: FieldWalk = FieldWalk(value) else { return }
+        guard nodes[node].childCount > 0, var walk = FieldWalk(value) else { return }
         try budget.spend(walk.fieldCount >> 2)
         while walk.next() {
             if let child: Int = child(of: node, named: walk.name) { try locate(child, walk.value, &values) }

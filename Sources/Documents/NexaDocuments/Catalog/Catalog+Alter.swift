@@ -79,7 +79,7 @@ extension Catalog {
         defer { changes.unlock() }
         let collection: Collection = try existing(name)
         let validator: Validator? = try change(collection.validator)
-        let batch: WriteBatch = WriteBatch(reserve: 512)
+        let batch = WriteBatch(reserve: 512)
         let value: [UInt8] = CatalogRecord.collectionValue(
             name, dimensions: collection.vectorDimensions, validator: validator, createdAt: collection.createdAt)
         put(Self.key(of: collection), value, to: batch)

@@ -69,7 +69,7 @@ extension Catalog {
         let batch = WriteBatch(reserve: 64 << 10)
         put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: counter + 2), to: batch)
         CentroidTable.put(header, pages: pages, as: partitions.id, to: batch)
-        let state: VectorIndexState = VectorIndexState(current: index.current, next: partitions, invalidCount: index.invalidCount)
+        let state = VectorIndexState(current: index.current, next: partitions, invalidCount: index.invalidCount)
         let lsn = try commit(batch, state, of: index)
         publish(view.replacing(nextCollectionID: counter + 2, at: lsn))
         return partitions
@@ -84,7 +84,7 @@ extension Catalog {
         let batch = WriteBatch(reserve: 512)
         if let old = index.current { Self.removeKeys(of: old.id, from: batch) }
         Self.removeKeys(of: partitions.stagingID, from: batch)
-        let state: VectorIndexState = VectorIndexState(current: partitions.finished(), invalidCount: index.invalidCount)
+        let state = VectorIndexState(current: partitions.finished(), invalidCount: index.invalidCount)
         let lsn = try commit(batch, state, of: index)
         publish(view.replacing(at: lsn))
     }

@@ -6,7 +6,7 @@ import NexaWire
 /// Reads the catalog when a store opens. An entry that cannot be read, or that contradicts others, is reported as damage.
 enum CatalogLoader {
     static func load(_ engine: Engine, analyzerRevision: UInt64) throws(StorageError) -> CatalogView {
-        var table: CollectionTable = CollectionTable()
+        var table = CollectionTable()
         var collections: [Collection] = []
         var users = UserTable()
         var nextID: UInt32 = 1

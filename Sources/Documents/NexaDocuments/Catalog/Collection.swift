@@ -111,7 +111,7 @@ package final class Collection: Sendable {
     }
 
     func setName(_ name: CollectionName, at lsn: LSN) {
-        let naming: Naming = Naming(name, since: lsn)
+        let naming = Naming(name, since: lsn)
         indexLock.withLock { laterNaming = naming }
         isRenamed.store(true, ordering: .releasing)
     }

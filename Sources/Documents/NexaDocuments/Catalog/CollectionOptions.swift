@@ -59,7 +59,7 @@ package struct CollectionOptions {
 extension Collection {
     /// The fields of a CREATE_COLLECTION that would create this collection.
     package var options: MessagePackValue {
-        let name: CollectionName = CollectionName(self)
+        let name = CollectionName(self)
         var entries: [MessagePackValue.Entry] = [
             .init("database", .string(name.database)), .init("collection", .string(name.collection)),
         ]

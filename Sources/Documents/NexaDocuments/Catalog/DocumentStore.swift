@@ -17,7 +17,7 @@ package final class DocumentStore: Sendable {
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     package let uniqueLatches = KeyLatches()
     /// Checked before a document is stored whose id is not a string.
-    package let typedIDGate: FormatGate = FormatGate()
+    package let typedIDGate = FormatGate()
     package let optimizations: Optimizations
     package let vectorOptions: VectorIndexOptions
     package let textOptions: TextIndexOptions

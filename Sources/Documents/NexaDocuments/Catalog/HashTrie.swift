@@ -44,7 +44,7 @@ struct HashTrie<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         }
     }
 
-    private var root: Node = Node()
+    private var root = Node()
     private(set) var count: Int = 0
 
     subscript(key: Key) -> Value? {

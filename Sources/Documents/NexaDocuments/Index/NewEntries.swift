@@ -91,7 +91,7 @@ struct NewEntries: ~Copyable {
             let types = EntryTypes(fields: found.types, flags: flags)
             var offset: Int = 0
             while offset < found.len {
-                let byteCount: Int = Int(UnsafeRawPointer(keys).loadUnaligned(fromByteOffset: offset, as: UInt16.self))
+                let byteCount = Int(UnsafeRawPointer(keys).loadUnaligned(fromByteOffset: offset, as: UInt16.self))
                 try budget.reserveRecord(batch.byteCount + byteCount + documentKey.count)
                 try budget.spend()
                 let values: UnsafeRawBufferPointer = .init(start: keys + offset + 2, count: byteCount)

@@ -140,7 +140,7 @@ final class UniqueValues {
     }
 
     static func duplicate(_ owner: [UInt8], _ index: Index) -> DocumentError {
-        let key: DocumentKey = DocumentKey(bytes: owner)
+        let key = DocumentKey(bytes: owner)
         return DocumentError(
             .duplicate, "Document '\(key)' has the same value, and index '\(index.definition.name)' is unique",
             details: [.init("id", key.value), .init("index", .string(index.definition.name))])

@@ -161,7 +161,7 @@ final class Schema: @unchecked Sendable {
                 isCovered = true
             }
             if isRoot, place == 1 || place == 2 { continue }
-            let name: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: walk.entry.dropLast(walk.value.count))
+            let name = UnsafeRawBufferPointer(rebasing: walk.entry.dropLast(walk.value.count))
             for index: Int in matched where try matches(pattern: patterns[index].condition, name, budget) {
                 if let violation = try check(patterns[index].node, walk.value, budget) { return violation }
                 isCovered = true
@@ -177,7 +177,7 @@ final class Schema: @unchecked Sendable {
     private func checkElements(
         _ array: UnsafeRawBufferPointer, _ first: Range<Int>, _ other: Node, _ budget: WriteBudget
     ) throws(DocumentError) -> Violation? {
-        var reader: MessagePackReader = MessagePackReader(array)
+        var reader = MessagePackReader(array)
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else { return nil }
         for place: Int in 0..<(other.isEmpty ? min(count, first.count) : count) {
             guard let element = try? reader.readRawValue() else { break }
@@ -205,7 +205,7 @@ final class Schema: @unchecked Sendable {
 
     /// Code points, elements or fields. The timestamps of a document do not count.
     private static func size(_ value: UnsafeRawBufferPointer, isRoot: Bool) -> Int {
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         switch reader.nextKind {
         case .string: return value.textBytes?.count { $0 & 0xC0 != 0x80 } ?? 0
         case .array: return (try? reader.readArrayHeader()) ?? 0

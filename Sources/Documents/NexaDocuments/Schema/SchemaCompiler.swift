@@ -18,7 +18,7 @@ struct SchemaCompiler {
         "array": "array", "boolean": "bool", "null": "null", "number": "number", "object": "object", "string": "string",
     ]
 
-    private var program: Schema.Program = Schema.Program()
+    private var program = Schema.Program()
     /// Indexes of `program.conditions`, by their MessagePack.
     private var knownConditions: [[UInt8]: Int] = [:]
     private var patternCount: Int = 0
@@ -26,7 +26,7 @@ struct SchemaCompiler {
     private var depth: Int = 0
 
     static func compile(_ schema: MessagePackValue) throws(DocumentError) -> Schema {
-        var compiler: SchemaCompiler = SchemaCompiler()
+        var compiler = SchemaCompiler()
         _ = try compiler.condition(["$type": "number"])
         if schema["enum"] != nil { throw compiler.refusal("enum", "is not supported for a whole document") }
         let root: Schema.Node = try compiler.node(schema, at: [])

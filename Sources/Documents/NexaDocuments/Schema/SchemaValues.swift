@@ -46,7 +46,7 @@ struct SchemaTypes: OptionSet {
     }
 
     func includes(_ value: UnsafeRawBufferPointer) -> Bool {
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         if !isDisjoint(with: Self.bit(reader.nextKind)) { return true }
         return contains(Self.int32) && reader.nextKind == .int && (try? reader.readInt64()).flatMap(Int32.init(exactly:)) != nil
     }
@@ -65,7 +65,7 @@ struct SchemaNumber {
             (coefficient, exponent, isFinite) = (decimal.coefficient, decimal.exponent, decimal.isFinite)
             return
         }
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         if reader.nextKind == .int {
             var unsigned: MessagePackReader = reader
             coefficient = UInt128((try? reader.readInt64().magnitude) ?? (try? unsigned.readUInt64()) ?? 0)
@@ -103,7 +103,7 @@ struct SchemaNumber {
     }
 
     static func isNaN(_ value: UnsafeRawBufferPointer) -> Bool {
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         return reader.nextKind == .float ? (try? reader.readDouble())?.isNaN == true : Decimal128(value)?.isNaN == true
     }
 }
@@ -116,13 +116,13 @@ enum SchemaEquality {
     static func contains(
         _ list: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ budget: WriteBudget
     ) throws(DocumentError) -> Bool {
-        var reader: MessagePackReader = MessagePackReader(list)
+        var reader = MessagePackReader(list)
         _ = try? reader.readArrayHeader()
         return try rest(of: reader, contains: value, budget)
     }
 
     static func areDistinct(_ array: UnsafeRawBufferPointer, _ budget: WriteBudget) throws(DocumentError) -> Bool {
-        var reader: MessagePackReader = MessagePackReader(array)
+        var reader = MessagePackReader(array)
         let count: Int = (try? reader.readArrayHeader()) ?? 0
         guard count > pairwiseCountMax else {
             while !reader.isAtEnd, let element = try? reader.readRawValue() {
@@ -136,9 +136,9 @@ enum SchemaEquality {
         defer { budget.free(.elements) }
         var slots: [UInt32] = Array(repeating: 0, count: slotCount)
         while !reader.isAtEnd, let element = try? reader.readRawValue() {
-            var slot: Int = Int(try hash(element, budget) % UInt64(slotCount))
+            var slot = Int(try hash(element, budget) % UInt64(slotCount))
             while slots[slot] != 0 {
-                var other: MessagePackReader = MessagePackReader(array, position: Int(slots[slot]))
+                var other = MessagePackReader(array, position: Int(slots[slot]))
                 if try areEqual(element, (try? other.readRawValue()) ?? .none, budget) { return false }
                 slot = (slot + 1) % slotCount
             }
@@ -187,7 +187,7 @@ enum SchemaEquality {
     private static func hash(_ value: UnsafeRawBufferPointer, _ budget: WriteBudget) throws(DocumentError) -> UInt64 {
         try budget.spend(1 + value.count >> 10)
         var result: UInt64 = 0
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         if var fields = FieldWalk(value) {
             while fields.next() {
                 result &+= nexa_xxh3(fields.name.baseAddress, fields.name.count, try hash(fields.value, budget))

@@ -81,7 +81,7 @@ extension DocumentWorker {
         beginWrite()
         stampNow()
         guard let operation else { return try fresh(nil) }
-        let note: OperationNote = OperationNote(operation, .commit, names: 0, key: .none, body: .none)
+        let note = OperationNote(operation, .commit, names: 0, key: .none, body: .none)
         return try once(note, options) { () throws(DocumentError) in
             try fresh(note)
         } repeated: { (record) throws(DocumentError) in

@@ -17,7 +17,7 @@ package final class Transaction: @unchecked Sendable {
     private let catalog: CatalogView
     /// `Collection.latestVersion` at BEGIN.
     private let catalogVersion: UInt64
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     private var used: [ObjectIdentifier: Collection] = [:]
     /// One of `used`. Most statements name the same collection as the one before.
@@ -132,7 +132,7 @@ package struct TransactionConflict: Sendable {
 
     init(_ conflict: Validation.Conflict, _ catalog: CatalogView) {
         let id: UInt32 = conflict.key.withUnsafeBytes { KeySpace.id(of: $0) } ?? KeySpace.catalogID
-        let key: DocumentKey = DocumentKey(bytes: conflict.key.dropFirst(Collection.prefixByteCount))
+        let key = DocumentKey(bytes: conflict.key.dropFirst(Collection.prefixByteCount))
         if let collection = catalog.collection(id: id), !key.bytes.isEmpty {
             self.init(CollectionName(collection), conflict.isPoint ? .document(key) : .scanned(key))
         } else if let (collection, index) = catalog.index(id: id) {

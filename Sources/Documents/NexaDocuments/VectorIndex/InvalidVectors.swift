@@ -64,9 +64,9 @@ package final class InvalidVectorCount {
     private let store: DocumentStore
     private let collection: Collection
     private let index: VectorIndex
-    private let buffer: VectorBuffer = VectorBuffer()
+    private let buffer = VectorBuffer()
     private var documents: EngineIterator?
-    private var result: Result = Result()
+    private var result = Result()
     /// The position of the last scan.
     private var lsn: LSN?
     private var workNanoseconds: UInt64 = 0

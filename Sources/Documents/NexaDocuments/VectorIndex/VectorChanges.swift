@@ -13,7 +13,7 @@ import NexaWire
 final class VectorChanges {
     private let old = IndexedVector()
     private let new = IndexedVector()
-    private let buffer: VectorBuffer = VectorBuffer()
+    private let buffer = VectorBuffer()
 
     /// Rejects a document that sets an indexed field to an invalid vector (`InvalidVectors.swift`).
     /// A value that the replaced document already has is accepted.

@@ -45,7 +45,7 @@ struct BatchStates {
         let mask: Int = slots.count - 1
         for place: Int in 0..<plan.items.count {
             let hash: UInt64 = plan.items[place].hash
-            var slot: Int = Int(truncatingIfNeeded: hash >> 10) & mask
+            var slot = Int(truncatingIfNeeded: hash >> 10) & mask
             while slots[slot] != 0 {
                 if plan.items[Int(slots[slot]) - 1].hash == hash { return false }
                 slot = (slot + 1) & mask

@@ -109,7 +109,7 @@ package struct ChangeSet: ~Copyable {
     ) throws(DocumentError) {
         try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + value.count)
         if !note.isEmpty { batch.note(note) }
-        let flags: DocumentFlags = DocumentFlags(rawValue: value[0])
+        let flags = DocumentFlags(rawValue: value[0])
         batch.put(key: engineKey, valueByteCount: value.count) { target in
             target.copyMemory(from: value)
             target[0] = (old == nil ? flags.subtracting(.replaced) : flags.union(.replaced)).rawValue

@@ -244,7 +244,7 @@ extension DocumentWorker {
             batchStates.begin(count: plan.items.count)
         }
         var guards = BatchGuard()
-        var loading: BatchLoading = BatchLoading(engine)
+        var loading = BatchLoading(engine)
         for place: Int in 0..<plan.items.count {
             let item: BatchItem = plan.items[place]
             try budget.spend(2)

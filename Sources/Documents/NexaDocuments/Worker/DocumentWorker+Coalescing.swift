@@ -59,7 +59,7 @@ extension DocumentWorker {
         changes.removeAll()
         pendingValue.removeAll()
         budget.free(.versions)
-        let versions: FinalVersions = FinalVersions(budget)
+        let versions = FinalVersions(budget)
         finalVersions = versions
         changes.indexes.pass = .check
         defer {

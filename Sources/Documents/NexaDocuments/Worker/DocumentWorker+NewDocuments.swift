@@ -71,7 +71,7 @@ extension DocumentWorker {
         writtenKeys.reserveCapacity(plan.items.count)
         let indexes: [Index] = collection.keptIndexes
         // If a unique index was created meanwhile, the record is discarded under the latches.
-        let entries: NewEntries = NewEntries(indexes)
+        let entries = NewEntries(indexes)
         let isGeospatial: Bool = indexes.contains(where: \.definition.isGeospatial)
         let (batch, budget): (WriteBatch, WriteBudget) = (changes.batch, budget)
         for number: Int in 0..<plan.items.count {

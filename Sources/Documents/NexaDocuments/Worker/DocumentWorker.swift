@@ -66,9 +66,9 @@ package final class DocumentWorker {
 
     init(store: DocumentStore) {
         self.store = store
-        let context: WorkContext = WorkContext(store.memory, .committed)
+        let context = WorkContext(store.memory, .committed)
         self.context = context
-        let budget: WriteBudget = WriteBudget(recordByteCountMax: store.engine.recordByteCountMax)
+        let budget = WriteBudget(recordByteCountMax: store.engine.recordByteCountMax)
         budget.context = context
         self.budget = budget
         updateFields = UpdateFields(budget)

@@ -46,7 +46,7 @@ package struct Node {
     package let name: String
     /// It differs from the written stage, so that has to be compiled again.
     package private(set) var isRewritten: Bool = false
-    var lineage: Lineage = Lineage()
+    var lineage = Lineage()
     /// What a map, unwind, window, group or `$facet` reads.
     var reads: FieldSet = .all
     let written: UnsafeRawBufferPointer

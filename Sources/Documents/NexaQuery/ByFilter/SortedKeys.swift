@@ -15,7 +15,7 @@ final class SortedKeys {
     }
 
     private let start: [UInt8]
-    private var keys: ByteArena = ByteArena()
+    private var keys = ByteArena()
     private var heap: ContiguousArray<Match> = []
     private var memory: MemoryReservation?
     /// A key was dropped for lack of memory: the caller has to scan the collection in key order instead.

@@ -137,7 +137,7 @@ package final class IndexBuild {
             }
         }
         let prefix: [UInt8] = collection.keySpace.lower
-        var clock: StepClock = StepClock(StepBudget(nanoseconds: .max), deadline: nil)
+        var clock = StepClock(StepBudget(nanoseconds: .max), deadline: nil)
         var documentByteCount: Int = 0
         let outcome: StepOutcome = try documents!.each(
             &clock, scanContext, replaying: { replay($0, prefix) },
@@ -150,10 +150,10 @@ package final class IndexBuild {
     }
 
     private func beginScan(_ collection: Collection) throws(DocumentError) {
-        let range: KeyRange = KeyRange(lower: position.map(KeyRange.successor))
-        let scan: CollectionScan = CollectionScan(store.engine, collection, range: range, atLeast: store.engine.appliedLSN)
+        let range = KeyRange(lower: position.map(KeyRange.successor))
+        let scan = CollectionScan(store.engine, collection, range: range, atLeast: store.engine.appliedLSN)
         quietLSN = scan.lsn
-        let plan: QueryPlan = QueryPlan(access: .collection, order: .none, isFiltered: false)
+        let plan = QueryPlan(access: .collection, order: .none, isFiltered: false)
         documents = MatchScan(.collection(scan), try CompiledFilter.compile(.none), plan, nil)
     }
 
@@ -161,7 +161,7 @@ package final class IndexBuild {
         let first = entries.count
         if document.lsn <= index.start {
             do throws(DocumentError) { try values.load(document.bytes, flags: document.flags, index) } catch {
-                let key: DocumentKey = DocumentKey(bytes: document.key)
+                let key = DocumentKey(bytes: document.key)
                 throw DocumentError(
                     error.code, "Document '\(key)': \(error.message)", details: [.init("id", key.value)] + error.details)
             }
@@ -173,7 +173,7 @@ package final class IndexBuild {
 
     /// As `take`, for a record of `IndexEncoder`.
     private func replay(_ record: UnsafeRawBufferPointer, _ prefix: [UInt8]) -> StepOutcome? {
-        var fields: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: record[IndexEncoder.headerByteCount...])
+        var fields = UnsafeRawBufferPointer(rebasing: record[IndexEncoder.headerByteCount...])
         let (key, first): (UnsafeRawBufferPointer, Int) = (fields.takeField(), entries.count)
         while !fields.isEmpty { addEntry(fields.takeField(), of: key) }
         notes |= record[17]

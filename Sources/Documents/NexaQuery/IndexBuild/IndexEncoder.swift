@@ -10,7 +10,7 @@ final class IndexEncoder: MorselEncoder {
     static let headerByteCount: Int = 18
 
     private let index: Index
-    private let values: IndexValues = IndexValues()
+    private let values = IndexValues()
 
     init(_ shared: Index) throws(DocumentError) {
         index = try Index(

@@ -34,7 +34,7 @@ final class SortedDistances: NearOrder {
     private var matches: MatchScan
     private let sorter: ExternalSort
     /// What is sorted for a match: `{d: distance}`.
-    private let row: OutputBytes = OutputBytes(capacity: 16)
+    private let row = OutputBytes(capacity: 16)
     private var isScanned: Bool = false
     private var isReturned: Bool = false
 
@@ -52,7 +52,7 @@ final class SortedDistances: NearOrder {
     func park() { matches.park() }
 
     func next() throws(DocumentError) -> NearStep {
-        var clock: StepClock = StepClock(StepBudget(nanoseconds: Self.stepNanoseconds), deadline: nil)
+        var clock = StepClock(StepBudget(nanoseconds: Self.stepNanoseconds), deadline: nil)
         let isReady: Bool = try sorter.resume { count throws(DocumentError) in try clock.isTimeUp(after: count, context) }
         guard isReady else { return .working(Self.stepWork) }
         guard isScanned else {

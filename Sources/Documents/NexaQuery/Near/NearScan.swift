@@ -21,7 +21,7 @@ final class NearScan: DocumentSource, SourceDocuments {
     private var passedByteCount: Int = 0
     private var memory: MemoryReservation
     /// The engine's key of the current document; empty while `order` is working.
-    private var key: DocumentKeys = DocumentKeys()
+    private var key = DocumentKeys()
     private var distance: Double = 0
     /// `distance` is known to be the document's least. Judging it again after each pause could take
     /// every step's whole time.
@@ -113,7 +113,7 @@ extension MatchScan {
         var known: FilterBounds = bounds ?? filter.bounds(coversRegions: false)
         for index: Index in collection.indexes
         where request.hint == nil && index.definition.isUnique && index.usableFrom <= snapshot.lsn {
-            let planned: PlannedIndex = PlannedIndex(index, try index.facts(engine, reader, at: snapshot.lsn))
+            let planned = PlannedIndex(index, try index.facts(engine, reader, at: snapshot.lsn))
             if try IndexBounds(planned, known, PlanRequirements())?.pointCount == planned.keys.count { isSorted = true }
         }
         known.regions = [.everywhere(at: near.path)]
@@ -123,7 +123,7 @@ extension MatchScan {
                 request.hint ?? index.definition.name == index.definition.name
             else { continue }
             let facts: IndexFacts = try index.facts(engine, reader, at: snapshot.lsn)
-            let planned: PlannedIndex = PlannedIndex(index, facts)
+            let planned = PlannedIndex(index, facts)
             // The search needs single values for the fields before the point. The more, the fewer entries.
             guard facts.contains(.isThere), let found = try IndexBounds(planned, known, PlanRequirements()),
                 found.boundCount > place,
@@ -139,19 +139,19 @@ extension MatchScan {
             let matches: MatchScan = try MatchScan(store, collection, filter, unordered, bounds: bounds, keyRange: keyRange)
             var plan: QueryPlan = matches.plan
             (plan.order, plan.isFiltered) = (.memory, true)
-            let order: SortedDistances = SortedDistances(matches, near, request, context)
+            let order = SortedDistances(matches, near, request, context)
             self.init(.near(NearScan(order, repeating: nil, snapshot, reader, collection, context)), filter, plan, nil)
             return
         }
-        let order: NearestEntries = NearestEntries(
+        let order = NearestEntries(
             index, values: found.intervals.map { $0.lower.bytes.dropLast(GeoKey.cellByteCount) }, near,
             behind: request.start.map { ($0.distance, $0.key) }, reader, at: snapshot.lsn, context)
-        var plan: QueryPlan = QueryPlan(
+        var plan = QueryPlan(
             access: .indexes([.init(IndexPath(index: planned, bounds: found, keyRange: keyRange))]), order: .index,
             isFiltered: true)
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
         index.noteUse(at: WallClock.system.microseconds())
-        let scan: NearScan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
+        let scan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
         self.init(.near(scan), filter, plan, presence)
     }
 }

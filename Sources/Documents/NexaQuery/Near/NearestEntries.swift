@@ -59,7 +59,7 @@ final class NearestEntries: NearOrder {
     private var queue: ContiguousArray<Item> = []
     private var byteCount: Int = 0
     private var memory: MemoryReservation
-    private let copied: ShortRange = ShortRange()
+    private let copied = ShortRange()
     private(set) var entryCount: Int = 0
     var scannedCount: Int { 0 }
 
@@ -112,7 +112,7 @@ final class NearestEntries: NearOrder {
     }
 
     /// The key of the entry that was returned last.
-    private let current: OutputBytes = OutputBytes(capacity: 64)
+    private let current = OutputBytes(capacity: 64)
 
     private func key(_ prefix: Int, _ leaf: UInt64) -> [UInt8] { prefixes[prefix] + GeoKey.prefix(ofLeaf: leaf) }
 

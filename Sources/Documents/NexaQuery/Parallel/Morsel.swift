@@ -34,7 +34,7 @@ package final class Morsel {
     var matchedCount: Int = 0
     /// Documents that the records count.
     private var recordedCount: Int = 0
-    private let records: OutputBytes = OutputBytes(capacity: 256)
+    private let records = OutputBytes(capacity: 256)
     private var recordStart: Int = 0
     private var readOffset: Int = 0
 
@@ -117,8 +117,8 @@ extension UnsafeRawBufferPointer {
     /// Removes from a record the bytes that `Morsel.appendField` has written.
     @inline(__always)
     package mutating func takeField() -> UnsafeRawBufferPointer {
-        let length: Int = Int(UInt32(bigEndian: loadUnaligned(as: UInt32.self)))
-        let field: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: baseAddress! + 4, count: length)
+        let length = Int(UInt32(bigEndian: loadUnaligned(as: UInt32.self)))
+        let field = UnsafeRawBufferPointer(start: baseAddress! + 4, count: length)
         self = UnsafeRawBufferPointer(start: baseAddress! + 4 + length, count: count - 4 - length)
         return field
     }

@@ -19,7 +19,7 @@ final class MorselQueue: @unchecked Sendable {
         var isInUse: Bool
     }
 
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     private var morsels: [Morsel] = []
     private var idle: [MorselWorker] = []
     private var busyCount: Int = 0

@@ -16,7 +16,7 @@ final class MorselWorker {
     /// What the encoder may reserve, beside the filter.
     static let allowanceByteCount: Int = 256 << 10
     /// A helper stops between two documents after this time, and fails within one after `timeout`.
-    private static let budget: StepBudget = StepBudget(nanoseconds: 20_000_000)
+    private static let budget = StepBudget(nanoseconds: 20_000_000)
     static let timeoutNanoseconds: UInt64 = 100_000_000
 
     let context: WorkContext
@@ -49,8 +49,8 @@ final class MorselWorker {
 
     private func read(_ documents: EngineIterator, into morsel: Morsel) throws(DocumentError) {
         let (scan, filter, presence, encoder, context) = (scan, filter, presence, encoder, context)
-        var clock: StepClock = StepClock(Self.budget, deadline: nil)
-        var progress: FilterProgress = FilterProgress()
+        var clock = StepClock(Self.budget, deadline: nil)
+        var progress = FilterProgress()
         while documents.isValid {
             let (key, value) = (documents.documentKey, documents.value)
             // The blocks of large documents are not part of the reservation.
@@ -95,7 +95,7 @@ final class DocumentEncoder: MorselEncoder {
 
     @inline(__always)
     static func document(_ record: UnsafeRawBufferPointer) -> DocumentView {
-        var rest: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: record[9...])
+        var rest = UnsafeRawBufferPointer(rebasing: record[9...])
         let key: UnsafeRawBufferPointer = rest.takeField()
         return DocumentView(key: key, bytes: rest, flags: .init(rawValue: record[8]), lsn: record.loadUnaligned(as: LSN.self))
     }

@@ -34,7 +34,7 @@ package final class ParallelScan {
     private let filterByteCount: Int
     private let makeWorker: MakeWorker
     private let cutoff: () -> SortBound?
-    private let queue: MorselQueue = MorselQueue()
+    private let queue = MorselQueue()
     private var memory: MemoryReservation
     /// The end of the current morsel, of the queued ones, and of the scan.
     private var position: [UInt8]
@@ -84,7 +84,7 @@ package final class ParallelScan {
     func advance(scannedCount: Int) -> Bool {
         guard scan.isExhausted, position != end else { return false }
         if let current {
-            let documents: Double = Double(scannedCount - current.scannedCount) / Double(documentCount)
+            let documents = Double(scannedCount - current.scannedCount) / Double(documentCount)
             blockCount = max(1, min(Int(Double(current.blockCount) / max(documents, 0.5)), Self.blockCountMax))
         }
         let morsel: Morsel = queue.takeFirst() ?? split()
@@ -127,7 +127,7 @@ package final class ParallelScan {
         }
         guard position != end, status.busyCount < helperCount, isAvailable else { return }
         if status.idleCount == 0 {
-            let own: WorkContext = WorkContext(
+            let own = WorkContext(
                 context.accountant, .inline, allowanceByteCount: MorselWorker.allowanceByteCount + filterByteCount)
             do throws(DocumentError) { queue.add(try makeWorker(scan.copy(engine), own)) } catch { isCompilable = false }
         }

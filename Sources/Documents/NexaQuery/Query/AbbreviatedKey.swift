@@ -22,7 +22,7 @@ package struct AbbreviatedKey: BitwiseCopyable {
         let isExact: Bool
         switch UpdateNumber(bytes) {
         case .integer(let wide):
-            guard let whole: Int64 = Int64(exactly: wide) else { return }
+            guard let whole = Int64(exactly: wide) else { return }
             isExact = setNumber(Double(whole)) && whole.magnitude <= 1 << 53
         case .float(let number):
             guard !number.isNaN else { return }
@@ -57,7 +57,7 @@ package struct AbbreviatedKey: BitwiseCopyable {
 extension SortOrder {
     @inline(__always)
     func abbreviate(_ bytes: UnsafeRawBufferPointer) -> AbbreviatedKey {
-        let record: SortRecord = SortRecord(bytes: bytes, valueCount: valueCount)
+        let record = SortRecord(bytes: bytes, valueCount: valueCount)
         guard valueCount > 0, case .value(let value) = record.value(0) else { return AbbreviatedKey() }
         let key: UnsafeRawBufferPointer = record.key
         let tie: UInt64 = valueCount == 1 && key.count >= 8 ? UInt64(bigEndian: key.loadUnaligned(as: UInt64.self)) : 0

@@ -7,7 +7,7 @@ import NexaSystem
 package struct DocumentKeys: ~Copyable {
     private static var byteCountMax: Int { 32 << 10 }
 
-    private var arena: ByteArena = ByteArena(capacity: 256)
+    private var arena = ByteArena(capacity: 256)
     private var ranges: ContiguousArray<Range<Int>> = []
 
     package init() {}

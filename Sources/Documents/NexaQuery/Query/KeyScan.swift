@@ -25,11 +25,11 @@ final class KeyScan: DocumentSource, SourceDocuments {
     /// No more documents are read ahead until it is known that some of these do not match.
     private let wantedCount: Int
     /// The engine's keys for a part of `keys`, from `windowStart` on.
-    private var window: DocumentKeys = DocumentKeys()
+    private var window = DocumentKeys()
     private var windowStart: Int = 0
     private var place: Int = 0
     /// The documents from `groupStart` on, as far as they are in memory.
-    private var group: MultiGet = MultiGet()
+    private var group = MultiGet()
     private var groupStart: Int = 0
     private var document: StoredValue?
 

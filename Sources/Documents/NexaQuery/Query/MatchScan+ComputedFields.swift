@@ -79,7 +79,7 @@ extension FilterBounds {
 
     /// Whether a condition asks for other types than that of the computed field.
     fileprivate func excludesComputedValues(_ field: ComputedFields) -> Bool {
-        let numbers: ValueRange = ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_POSITIVE)
+        let numbers = ValueRange(NEXA_ORDER_NAN, through: NEXA_ORDER_POSITIVE)
         let others: [ValueRange] = [NEXA_ORDER_STRING, NEXA_ORDER_EXT].map { ValueRange($0, through: $0) }
         let computed: [ValueRanges] = ([numbers] + (field == .id ? others : [])).map { ValueRanges($0) } + [.missing]
         return conditions.contains { condition in

@@ -42,7 +42,7 @@ package final class Projection {
         case nil, .null:
             return nil
         case .array:
-            var entries: Entries = Entries(filter: filter, collation: collation)
+            var entries = Entries(filter: filter, collation: collation)
             try readList(&reader, into: &entries)
             try entries.operators?.seal()
             let paths: [FieldPath] = entries.flags.map(\.path) + (entries.operators?.paths ?? [])
@@ -60,7 +60,7 @@ package final class Projection {
         var included: [FieldPath] = []
         var excluded: [FieldPath] = []
         var keepsID: Bool?
-        var entries: Entries = Entries(filter: filter, collation: collation)
+        var entries = Entries(filter: filter, collation: collation)
         try readEntries(&reader, below: nil, into: &entries)
         for (path, isWanted) in entries.flags {
             if path.text.elementsEqual("_id".utf8) {

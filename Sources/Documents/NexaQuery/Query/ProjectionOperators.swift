@@ -23,7 +23,7 @@ final class ProjectionOperators {
     private(set) var paths: [FieldPath] = []
     private var operators: [Operator] = []
     /// A leaf's `number` is its place in `operators`.
-    private var root: ProjectionLevel = ProjectionLevel()
+    private var root = ProjectionLevel()
     /// The path before `$`, and for each of its segments the filter's conditions on an array there.
     private var positional: (path: FieldPath, conditions: [PositionalCondition?])?
     /// The entries of a filter with all `$elemMatch`, which has the limits of any filter.
@@ -31,7 +31,7 @@ final class ProjectionOperators {
     /// With inclusion, the fields of `$elemMatch` come last, in the order of the projection.
     private var movesMatches: Bool = false
     private var movedArrays: [UnsafeRawBufferPointer] = []
-    private let copy: OutputBytes = OutputBytes(capacity: 256)
+    private let copy = OutputBytes(capacity: 256)
     private var work: Int = 0
 
     private(set) var hasSlice: Bool = false
@@ -51,7 +51,7 @@ final class ProjectionOperators {
             return number.isNaN ? 0 : Int(min(max(number, Double(Int32.min)), Double(Int32.max)))
         }
         hasSlice = true
-        var reader: MessagePackReader = MessagePackReader(operand)
+        var reader = MessagePackReader(operand)
         if reader.nextKind != .array, let count: Int = integer(&reader) {
             return try add(.slice(skip: min(count, 0), count: abs(count)), at: path)
         }
@@ -131,7 +131,7 @@ final class ProjectionOperators {
     }
 
     private static func filter(of entries: ArraySlice<(path: FieldPath, condition: UnsafeRawBufferPointer)>) -> OutputBytes {
-        let filter: OutputBytes = OutputBytes(capacity: 256)
+        let filter = OutputBytes(capacity: 256)
         filter.writeMapHeader(entries.count)
         for (path, condition) in entries {
             path.text.withUnsafeBytes { filter.writeString(bytes: $0) }
@@ -150,7 +150,7 @@ final class ProjectionOperators {
         defer { copy.removeAll(keepingCapacity: copy.capacityByteCount <= Self.keptByteCountMax) }
         work = 0
         for index in movedArrays.indices { movedArrays[index] = .none }
-        let mark: MapHeaderMark = MapHeaderMark(copy, countMax: walk.fieldCount)
+        let mark = MapHeaderMark(copy, countMax: walk.fieldCount)
         var count: Int = try appendFields(walk, root, segment: hasPositional ? 0 : nil)
         for (index, array) in movedArrays.enumerated() where !array.isEmpty {
             guard case .elemMatch(let condition) = operators[index], let element = try first(condition, in: array) else {
@@ -205,7 +205,7 @@ final class ProjectionOperators {
     }
 
     private func appendArray(_ array: UnsafeRawBufferPointer, _ node: ProjectionLevel.Node) throws(DocumentError) {
-        var reader: MessagePackReader = MessagePackReader(array)
+        var reader = MessagePackReader(array)
         let total: Int = (try? reader.readArrayHeader()) ?? 0
         var kept: Range<Int> = 0..<total
         if node.isLeaf, case .slice(let skip, let count) = operators[node.number] {

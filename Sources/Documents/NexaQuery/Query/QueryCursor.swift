@@ -195,7 +195,7 @@ package final class QueryCursor: TriedRead {
             let keys: [SortSpec.Key] = sortKeys.map { key in
                 SortSpec.Key(path: key.path.text.withUnsafeBytes { FieldPath($0) } ?? key.path, isDescending: key.isDescending)
             }
-            let sorter: ExternalSort = ExternalSort(
+            let sorter = ExternalSort(
                 SortSpec(keys: keys, collation: collation), computing: filter.availableFields, capacity: 0, context)
             return (filter, DocumentEncoder(sorter))
         }

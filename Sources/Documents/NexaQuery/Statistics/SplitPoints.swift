@@ -65,8 +65,8 @@ extension DocumentWorker {
         let space: (lower: [UInt8], upper: [UInt8]) = collection.keySpace
         let documents: EngineIterator = engine.makeReader().makeIterator(
             lowerBound: space.lower, upperBound: space.upper, at: lsn)
-        let search: SplitPointSearch = SplitPointSearch(engine: engine, documents: documents, space: space)
-        let clock: StepClock = StepClock(StepBudget(), deadline: deadline)
+        let search = SplitPointSearch(engine: engine, documents: documents, space: space)
+        let clock = StepClock(StepBudget(), deadline: deadline)
         var points: [DocumentKey] = []
         var last: [UInt8]? = try DocumentError.mapping { () throws(StorageError) in try search.firstKey(from: space.lower) }
         while let start = last, points.count < rangeCount - 1 {

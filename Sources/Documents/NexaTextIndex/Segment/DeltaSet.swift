@@ -116,7 +116,7 @@ private struct Inverter {
 
     mutating func add(_ term: UnsafeRawBufferPointer, _ posting: nexa_posting) {
         let hash = UInt32(truncatingIfNeeded: nexa_xxh3(term.baseAddress, term.count, seed))
-        var slot: Int = Int(hash) & (slots.count - 1)
+        var slot = Int(hash) & (slots.count - 1)
         while slots[slot] >= 0, terms[Int(slots[slot])].hash != hash || !areEqual(terms[Int(slots[slot])].bytes, term) {
             slot = (slot + 1) & (slots.count - 1)
         }
@@ -132,7 +132,7 @@ private struct Inverter {
     private mutating func grow() {
         slots = [Int32](repeating: -1, count: 4 * slots.count)
         for number: Int in terms.indices {
-            var slot: Int = Int(terms[number].hash) & (slots.count - 1)
+            var slot = Int(terms[number].hash) & (slots.count - 1)
             while slots[slot] >= 0 { slot = (slot + 1) & (slots.count - 1) }
             slots[slot] = Int32(number)
         }

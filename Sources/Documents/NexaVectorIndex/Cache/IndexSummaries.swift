@@ -23,7 +23,7 @@ final class IndexSummaries: Sendable {
 
     private let engine: Engine
     private let share: CacheShare
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     nonisolated(unsafe) private var entries: [UInt32: Entry] = [:]  // guarded by `lock`
     /// Confined to the thread that calls `step`.
     nonisolated(unsafe) private var build: (id: UInt32, summary: IndexSummary)?
@@ -36,7 +36,7 @@ final class IndexSummaries: Sendable {
     /// A superset of the entries in `wanted` at `lsn`, which is applied; nil if an index has
     /// no summary for it.
     func select(_ wanted: IndexRanges, in collection: Collection, at lsn: LSN) -> IndexSummary.Selection? {
-        var selection: IndexSummary.Selection = IndexSummary.Selection()
+        var selection = IndexSummary.Selection()
         for (index, ranges) in wanted.parts {
             let summary: IndexSummary? = lock.withLock {
                 entries[index.id, default: Entry(index: index, collection: collection)].isUsed = true

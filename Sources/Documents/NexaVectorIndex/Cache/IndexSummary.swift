@@ -25,7 +25,7 @@ final class IndexSummary: Sendable {
         var hash: UInt32?
     }
 
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     private let share: CacheShare
     private let bucketSize: Int
     private let writeCountMax: Int
@@ -34,7 +34,7 @@ final class IndexSummary: Sendable {
     nonisolated(unsafe) private var reservedByteCount: Int
     nonisolated(unsafe) private var hashes: ContiguousArray<UInt32> = []
     /// The first key of each bucket but the first.
-    nonisolated(unsafe) private var bounds: ByteArena = ByteArena()
+    nonisolated(unsafe) private var bounds = ByteArena()
     nonisolated(unsafe) private var boundEnds: ContiguousArray<UInt32> = [0]
     nonisolated(unsafe) private var watch: KeyWatch?
     // Guarded by `lock`.

@@ -97,7 +97,7 @@ final class PartitionCache: Sendable {
 
     /// Caches a partition read at `lsn`, which is applied, if it is unchanged since and fits.
     func keep(_ vectors: borrowing IVFBlockWriter, at place: Int, lsn: LSN) {
-        let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
+        let format = CachedPartition.Format(table, place: place)
         var copy: CachedPartition? = CachedPartition(
             format, rowCount: vectors.count, keyByteCount: vectors.keyByteCount, share, slabs)
         vectors.forEachVector { copy?.append($0, $1, $2, born: 0, format) }
@@ -126,7 +126,7 @@ final class PartitionCache: Sendable {
     private func apply(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, at lsn: LSN) {
         guard let partition: UInt32 = IVFKey.partition(of: key), case .entry(let documentKey) = IVFKey.part(key) else { return }
         let place: Int = table.place(of: partition) ?? table.partitionCount
-        let format: CachedPartition.Format = CachedPartition.Format(table, place: place)
+        let format = CachedPartition.Format(table, place: place)
         let slot: UnsafeMutablePointer<Slot> = slots + place
         slot.pointee.state.withLock { state in
             state.changedAt = max(state.changedAt, lsn)

@@ -29,7 +29,7 @@ package final class VectorCache: Sendable {
     package let filterMemory: CacheShare
     let summaries: IndexSummaries
     private let engine: Engine
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var entries: [UInt32: Entry] = [:]
     nonisolated(unsafe) private var sweptAt: UInt64?
@@ -44,7 +44,7 @@ package final class VectorCache: Sendable {
     func partitions(of found: VectorSearchPlan.FoundIndex, in collection: Collection) -> PartitionCache {
         let id: UInt32 = found.partitions.id
         if let known: PartitionCache = lock.withLock({ entries[id]?.cache }) { return known }
-        let new: PartitionCache = PartitionCache(engine, id: id, found.table, partitionMemory)
+        let new = PartitionCache(engine, id: id, found.table, partitionMemory)
         return lock.withLock {
             // Another thread may have created it first.
             if let known: Entry = entries[id] { return known.cache }

@@ -66,7 +66,7 @@ struct PartitionCandidates: ~Copyable {
     /// Adds a vector whose bound is within `limit`.
     @inline(__always)
     mutating func add(_ documentKey: UnsafeRawBufferPointer, bound: Float, estimate: Float) {
-        let estimate: Estimate = Estimate(distance: estimate, limit: 2 * estimate - bound)
+        let estimate = Estimate(distance: estimate, limit: 2 * estimate - bound)
         if nearestCount > 0, nearest.count < nearestCount || estimate < nearest[0] {
             nearest.insert(estimate, keeping: nearestCount, isAbove: >)
         }

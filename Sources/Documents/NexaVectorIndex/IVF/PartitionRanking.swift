@@ -46,7 +46,7 @@ struct PartitionRanking {
     mutating func partition(at rank: Int) -> (place: Int, distance: Float)? {
         while ordered.count <= rank {
             guard let nearest = heap.first, nearest.key != Self.taken else { return nil }
-            let place: Int = Int(UInt32(truncatingIfNeeded: nearest.key))
+            let place = Int(UInt32(truncatingIfNeeded: nearest.key))
             ordered.append((place, table!.distance(order: orders![place], square: square)))
             heap[0].key = takeNearest(from: nearest.start)
             heap.siftDown { $0.key < $1.key }

@@ -19,7 +19,7 @@ final class PartitionReader {
     private let cache: PartitionCache?
     private var iterator: EngineIterator?
     /// The keys of a partition's delta entries, which supersede these documents in its blocks.
-    private var newerKeys: ByteArena = ByteArena(capacity: 256)
+    private var newerKeys = ByteArena(capacity: 256)
     private var newerEnds: ContiguousArray<Int> = []
     /// The indexes of the superseded vectors in one block.
     private var replaced: ContiguousArray<Int> = []

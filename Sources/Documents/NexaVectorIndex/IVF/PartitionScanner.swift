@@ -133,14 +133,14 @@ struct PartitionScanner: ~Copyable {
         }
         let codeByteCount: Int = table.codeByteCount
         for number in 0..<count where centroid != nil {
-            let place: Int = Int(places[number])
+            let place = Int(places[number])
             nexa_codes_prefetch(partition.codes + place * codeByteCount, min(codeByteCount, 512))
             nexa_codes_prefetch(partition.a + place, 1)
             nexa_codes_prefetch(partition.b + place, 1)
             if isSketched { nexa_codes_prefetch(partition.rows + place, 1) }
         }
         for number in 0..<count {
-            let place: Int = Int(places[number])
+            let place = Int(places[number])
             let code: UnsafePointer<UInt8> = code(at: place, of: partition.codes, count: partition.capacity)
             estimate(code, partition.a + place, partition.b + place, 1)
             guard bounds[0] <= limit, partition.isVisible(place, at: lsn),
@@ -161,7 +161,7 @@ struct PartitionScanner: ~Copyable {
         // NaN is within no limit.
         for place in replaced { bounds[place] = .nan }
         for number in 0..<nexa_codes_select(bounds, block.count, limit, places) {
-            let place: Int = Int(places[number])
+            let place = Int(places[number])
             let key: UnsafeRawBufferPointer = block.key(at: place)
             guard !key.isEmpty else { return false }
             guard keys?.contains(FilterKeys.hash(key)) ?? true,

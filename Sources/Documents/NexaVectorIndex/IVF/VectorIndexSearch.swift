@@ -65,9 +65,9 @@ final class VectorIndexSearch {
     private var target: Int = 0
     /// Vectors for which the partitions cannot be ranked.
     private var odd: [VectorTarget] = []
-    private let query: PreparedVector = PreparedVector()
-    private var ranking: PartitionRanking = PartitionRanking()
-    private var own: Progress = Progress()
+    private let query = PreparedVector()
+    private var ranking = PartitionRanking()
+    private var own = Progress()
 
     var entryCount: Int { keys?.entryCount ?? 0 }
     var isFilterSummarised: Bool { choice.summarisedCount != nil }

@@ -87,7 +87,7 @@ package final class VectorSearch {
         deadline = spec.deadline
         limit = spec.limit
         effort = spec.effort
-        var tiers: PageTiers = PageTiers(skip: spec.skip, limit: spec.limit)
+        var tiers = PageTiers(skip: spec.skip, limit: spec.limit)
         (plan, way) = try Self.begin(&tiers, source, targets, effort)
         self.tiers = tiers
         reason = plan.choice.reason

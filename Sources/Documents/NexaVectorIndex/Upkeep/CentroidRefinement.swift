@@ -8,7 +8,7 @@ final class CentroidRefinement {
 
     private let table: CentroidTable
     private let sample: TrainingSample
-    private let vector: PreparedVector = PreparedVector()
+    private let vector = PreparedVector()
     /// The sum and the number of each partition's members.
     private var sums: ContiguousArray<Float>
     private var counts: [Int]

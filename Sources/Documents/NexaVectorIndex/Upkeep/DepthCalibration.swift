@@ -76,7 +76,7 @@ final class DepthCalibration {
     func result(unless isStopped: () -> Bool) -> (SearchDepths, StoppingRules?) {
         var counts = SearchDepths.neighbourCounts.map { _ in [Int](repeating: 0, count: table.partitionCount) }
         var ranks = [Int](repeating: 0, count: table.partitionCount)
-        var fit: StoppingFit = StoppingFit()
+        var fit = StoppingFit()
         for (query, found) in zip(queries, neighbours) where table.prepareQuery(query.floats, into: vector) {
             if isStopped() { return (.unmeasured, nil) }
             let square: Float = table.quantisedSquare(of: vector)

@@ -100,7 +100,7 @@ package final class VectorIndexUpkeep {
             return false
         }
         guard mayTrain, let documentCount = try wantedTraining() else { return rest() }
-        let plan: TrainingPlan = TrainingPlan(
+        let plan = TrainingPlan(
             index.definition, store.vectorOptions, documentCount: documentCount,
             byteCountMax: store.memory.policy.requestByteCountMax)
         activity = .training(documentCount: 0)

@@ -55,7 +55,7 @@ final class CommitPipeline: Sendable {
         /// Records come from a leader; commits are refused.
         var isFollowing: Bool
         var waiterCount = 0
-        var delay: CommitDelay = CommitDelay()
+        var delay = CommitDelay()
         /// When a committer first found the log buffers or the ring full; each group resets it.
         var fullSince: UInt64?
         /// A small commit has come since the last large record (`+Turns`).
@@ -233,8 +233,8 @@ final class CommitPipeline: Sendable {
     private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         withUnsafeTemporaryAllocation(of: nexa_entry.self, capacity: MemTable.runCountMax) { run in
             let tally: EntryTally? = table.tally
-            var counter: BatchCounter = BatchCounter()
-            var cursor: BatchCursor = BatchCursor(payload)
+            var counter = BatchCounter()
+            var cursor = BatchCursor(payload)
             var count: Int = 0
             var written: PrefixMask = []
             while let operation: BatchOperation = try! cursor.next() {

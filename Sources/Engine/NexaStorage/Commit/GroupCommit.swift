@@ -46,7 +46,7 @@ final class GroupCommit: Sendable {
         var unsyncedSince: UInt64?
         /// A sync has happened since the last MARK.
         var needsMark = false
-        var speed: LogSpeed = LogSpeed()
+        var speed = LogSpeed()
     }
 
     /// Counters, written by the holder.

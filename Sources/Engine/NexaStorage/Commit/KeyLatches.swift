@@ -18,8 +18,8 @@ package final class KeyLatches: Sendable {
     /// How long an event loop spins for a stripe. A section without I/O takes microseconds.
     private static let patienceNanoseconds: UInt64 = 200_000
 
-    private let locks: NexaLockArray = NexaLockArray(count: stripeCount)
-    private let queueLock: NexaCondition = NexaCondition()
+    private let locks = NexaLockArray(count: stripeCount)
+    private let queueLock = NexaCondition()
     nonisolated(unsafe) private var queue: [LatchedKeys] = []  // guarded by `queueLock`
     /// Whether `queue` has entries: all that a point write pays for it otherwise.
     private let hasQueue: Atomic<Bool> = Atomic(false)
@@ -70,7 +70,7 @@ package final class KeyLatches: Sendable {
     package func withLatches<Result, Failure: Error>(
         _ keyHashes: [UInt64], _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {
-        let stripes: Stripes = Stripes(keyHashes)
+        let stripes = Stripes(keyHashes)
         if keyHashes.count <= Self.stripedKeyCountMax {
             stripes.each { locks.lock($0) }
             defer { stripes.each { locks.unlock($0) } }
@@ -86,7 +86,7 @@ package final class KeyLatches: Sendable {
     package func withLatchesIfSoon<Result, Failure: Error>(
         _ keyHashes: [UInt64], _ body: () throws(Failure) -> Result
     ) throws(Failure) -> Result? {
-        let stripes: Stripes = Stripes(keyHashes)
+        let stripes = Stripes(keyHashes)
         var busy: Int = .max
         stripes.each { if busy == .max, !locks.lock($0, spinningAtMost: Self.patienceNanoseconds) { busy = $0 } }
         defer { stripes.each { if $0 < busy { locks.unlock($0) } } }

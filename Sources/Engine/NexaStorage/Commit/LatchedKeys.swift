@@ -33,7 +33,7 @@ final class LatchedKeys {
     /// The slot that has the fingerprint, or the empty one where it belongs.
     @inline(__always)
     private static func slot(of fingerprint: UInt32, in slots: [UInt32]) -> Int {
-        var slot: Int = Int(fingerprint) & (slots.count - 1)
+        var slot = Int(fingerprint) & (slots.count - 1)
         while slots[slot] != 0, slots[slot] != fingerprint { slot = (slot + 1) & (slots.count - 1) }
         return slot
     }

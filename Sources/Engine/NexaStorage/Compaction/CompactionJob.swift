@@ -109,13 +109,13 @@ extension Engine {
             children.append(LevelIterator(readers, options: reading))
         }
         let below = Array(version.levels.dropFirst(pick.outputLevel + 1))
-        let tableByteCount: UInt64 = UInt64(options.tableByteCount)
+        let tableByteCount = UInt64(options.tableByteCount)
         let plan = MergePlan(
             outputLevel: pick.outputLevel, boundaries: boundaries, tombstones: tombstones, below: below,
             alignment: below.first?.map(\.file) ?? [], tableByteCount: tableByteCount,
             splitPoints: SplitPoints(version, tableByteCount: tableByteCount), effort: effort)
         let read: [TableFile] = pick.inputs + pick.overlapping
-        let entryCount: Double = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
+        let entryCount = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
         var pacer = Pacer(yieldsToReaders: effort == .strong)
         let source = children.count == 1 ? children[0] : MergingIterator(children)
         var fits = true

@@ -37,16 +37,16 @@ struct GarbageSampler {
     /// What cannot be read counts as live.
     mutating func draw(from files: [TableFile], mustStop: () -> Bool) -> [Sample] {
         let tables: [TableHandle] = view.version.handles(of: files)
-        let part: Double = Double(files.byteCount) / Double(Self.sampleCount)
+        let part = Double(files.byteCount) / Double(Self.sampleCount)
         var samples: [Sample] = []
         var (index, start): (Int, UInt64) = (0, 0)
         while !files.isEmpty, samples.count < Self.sampleCount, !mustStop() {
-            let position: UInt64 = UInt64(part * (Double(samples.count) + random()))
+            let position = UInt64(part * (Double(samples.count) + random()))
             while index + 1 < files.count, position >= start + files[index].byteCount {
                 start += files[index].byteCount
                 index += 1
             }
-            let share: Double = Double(position - start) / Double(max(files[index].byteCount, 1))
+            let share = Double(position - start) / Double(max(files[index].byteCount, 1))
             let found = (try? judge(tables[index], at: share)) ?? (isGarbage: false, needsFlush: false)
             samples.append(Sample(table: files[index], isGarbage: found.isGarbage, needsFlush: found.needsFlush))
         }
@@ -58,7 +58,7 @@ struct GarbageSampler {
     ) {
         let reader: TableReader = try table.reader(mayBlock: true)
         guard let index = reader.index else { return (false, false) }
-        let offset: UInt64 = UInt64(Double(index.offset(index.count)) * share)
+        let offset = UInt64(Double(index.offset(index.count)) * share)
         let ordinal: Int = min((0..<index.count).partitioningIndex { index.offset($0 + 1) > offset }, index.count - 1)
         var pin = BlockPin()
         let block = try reader.block(ordinal, of: index, promote: false, mayBlock: true, pin: &pin)
@@ -82,7 +82,7 @@ struct GarbageSampler {
 
     /// Weighted reservoir sampling. The pointers of the returned entry are not valid.
     private mutating func drawEntry(of block: UnsafePointer<nexa_block>) -> (key: [UInt8], entry: nexa_entry) {
-        let capacity: Int = Int(block.pointee.key_len_max) + Int(NEXA_KEY_BUFFER_SLACK)
+        let capacity = Int(block.pointee.key_len_max) + Int(NEXA_KEY_BUFFER_SLACK)
         return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: capacity) { buffer in
             var cursor = nexa_block_cursor()
             cursor.key_buffer = buffer.baseAddress
@@ -93,7 +93,7 @@ struct GarbageSampler {
             var total: Double = 0
             nexa_block_cursor_first(&cursor)
             while cursor.entry.valid {
-                let weight: Double = Double(cursor.entry.key_len) + Double(cursor.entry.value_len) + 1
+                let weight = Double(cursor.entry.key_len) + Double(cursor.entry.value_len) + 1
                 total += weight
                 if random() * total < weight {
                     drawn = (Array(UnsafeBufferPointer(start: cursor.entry.key, count: Int(cursor.entry.key_len))), cursor.entry)

@@ -210,9 +210,9 @@ package final class Maintenance {
         guard tables.byteCount >= garbageByteCountMin else { return }
         let found = Dictionary(grouping: draw(from: tables, of: view).filter(\.isGarbage), by: \.table.number)
         // A table is suspect unless it has enough samples to show that it is not.
-        let byteCountPerSample: Double = Double(tables.byteCount) / Double(GarbageSampler.sampleCount)
+        let byteCountPerSample = Double(tables.byteCount) / Double(GarbageSampler.sampleCount)
         let groups: [[GarbageSampler.Sample]] = found.values.filter { (samples: [GarbageSampler.Sample]) -> Bool in
-            let byteCount: Double = Double(samples.count) * byteCountPerSample
+            let byteCount = Double(samples.count) * byteCountPerSample
             return 2 * byteCount >= Double(samples[0].table.byteCount) * garbageShareMin
         }
         suspects = groups.sorted { ($0.count, $0[0].table.number) < ($1.count, $1[0].table.number) }.map { $0[0].table }
@@ -228,7 +228,7 @@ package final class Maintenance {
         let range: RangeCompaction = makeRange(from: suspect.smallestKey, through: suspect.largestKey)
         guard let tables = rewritten(by: range, in: view.version.files) else { return nil }
         let garbage: [GarbageSampler.Sample] = draw(from: tables, of: view).filter(\.isGarbage)
-        let share: Double = Double(garbage.count) / Double(GarbageSampler.sampleCount)
+        let share = Double(garbage.count) / Double(GarbageSampler.sampleCount)
         guard share >= garbageShareMin, Double(tables.byteCount) * share >= Double(garbageByteCountMin) else {
             // Under load, the next survey is soon enough for those that looked better.
             if !isIdle { suspects.removeAll() }

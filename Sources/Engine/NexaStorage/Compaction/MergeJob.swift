@@ -26,7 +26,7 @@ struct MergePlan {
     var alignment: [TableFile]
     /// Bytes of a table, about.
     var tableByteCount: UInt64
-    var splitPoints: SplitPoints = SplitPoints()
+    var splitPoints = SplitPoints()
     var effort: CompressionEffort = .fast
     /// New blocks go into the cache while it has room.
     var fillsCache: Bool = true
@@ -96,7 +96,7 @@ struct MergeJob {
         var lastLSN: LSN = 0
         var (readCount, sincePause, sinceCheck): (Int, Int, Int) = (0, 0, 0)
         // Small tables are checked more often, so that they keep their size.
-        let checkByteCount: Int = Int(min(plan.tableByteCount / 256, 32 << 10))
+        let checkByteCount = Int(min(plan.tableByteCount / 256, 32 << 10))
         try source.seekToFirst()
         while source.isValid {
             let (key, lsn, value) = (source.key, source.lsn, source.value)

@@ -46,7 +46,7 @@ final class BackgroundWorkers: Sendable {
     /// Memtables with batches up to here are flushed at once.
     private let flushRequest: Atomic<LSN> = Atomic(0)
     /// Held by background work on other threads than these.
-    private let foreignWork: NexaLock = NexaLock()
+    private let foreignWork = NexaLock()
     /// No client writes, but deferred work still waits for readers to pause.
     private let waitsForReaders = Atomic<Bool>(false)
     private let isStopping = Atomic<Bool>(false)

@@ -44,7 +44,7 @@ package struct BlockBatch: ~Copyable {
     package mutating func add(_ key: UnsafeRawBufferPointer) {
         let hash: UInt64 = filterHash(key)
         guard !isFull, case .absent = view.find(key, hash: hash, at: lsn) else { return }
-        var pin: BlockPin = BlockPin()
+        var pin = BlockPin()
         for level: Int in 0..<Version.levelCount {
             for slot in Self.candidates(in: view.version, level: level, for: key) where slot.mayContain(key, hash: hash) {
                 guard let table = open(slot.table.takeUnretainedValue()) else { return }
@@ -66,7 +66,7 @@ package struct BlockBatch: ~Copyable {
 
     /// Adds the blocks that a seek to `key` would miss, one in each sorted run.
     package mutating func add(seeking key: UnsafeRawBufferPointer) {
-        var pin: BlockPin = BlockPin()
+        var pin = BlockPin()
         for level: Int in 0..<Version.levelCount {
             for slot in Self.candidates(in: view.version, level: level, for: key)
             where !isFull && compareBytes(key, slot.smallest) >= 0 && compareBytes(key, slot.largest) <= 0 {
@@ -133,7 +133,7 @@ package struct BlockBatch: ~Copyable {
 
     /// Returns the bytes that were decoded; nil if the block is damaged.
     private func insert(_ stored: UnsafeRawBufferPointer, as block: Block) -> Int? {
-        var pin: BlockPin = BlockPin()
+        var pin = BlockPin()
         var byteCount: Int = 0
         do throws(StorageError) {
             _ = try cache.findOrLoadAtOnce(
@@ -159,7 +159,7 @@ extension TableReader {
 extension Engine {
     /// Reads the blocks that `collect` adds into the cache, in parallel. Waits for the disk.
     package func loadBlocks(at lsn: LSN, _ collect: (inout BlockBatch) -> Void) {
-        var batch: BlockBatch = BlockBatch(views.load().view, at: lsn, tableStore.cache)
+        var batch = BlockBatch(views.load().view, at: lsn, tableStore.cache)
         collect(&batch)
         batch.load(from: tableStore.fileSystem)
     }

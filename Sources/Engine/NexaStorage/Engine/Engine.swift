@@ -230,7 +230,7 @@ package final class Engine: Sendable {
 
     /// A reader for one snapshot, which may be that of a transaction.
     package func makeReader(for snapshot: Snapshot, mayBlock: Bool = true) -> Reader {
-        let reader: Reader = Reader(engine: self, mayBlock: mayBlock)
+        let reader = Reader(engine: self, mayBlock: mayBlock)
         reader.transaction = snapshot.transaction
         return reader
     }

@@ -146,7 +146,7 @@ package final class EngineIterator {
         iterator.runs.skipping = skipping
         iterator.runs.use(skipping?.emptyRanges, at: position, isSettled: isSettled)
         if let transaction, transaction.version > 0 {
-            let overlay: OverlayIterator = OverlayIterator(iterator, transaction)
+            let overlay = OverlayIterator(iterator, transaction)
             iterator = UserIterator(source: overlay, tombstones: [], at: .max, lowerBound: lowerBound, upperBound: upperBound)
             iterator.runs.use(transaction.emptyRanges, at: LSN(transaction.version), isSettled: true)
         }

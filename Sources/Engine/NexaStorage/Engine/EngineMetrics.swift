@@ -67,7 +67,7 @@ package struct EngineMetrics: Sendable {
     package var tableEntryCount: UInt64 = 0
 
     /// Bytes on disk (gauges).
-    package var disk: DiskUsage = DiskUsage()
+    package var disk = DiskUsage()
 
     /// Blocks found in the cache.
     package var cacheHitCount: UInt64 = 0

@@ -44,7 +44,7 @@ final class PressureGauge: Sendable {
         let now: UInt64 = MonotonicClock.nanoseconds()
         paidUntil.max(now, ordering: .relaxed)
         paidUntil.min(now + 50 * Self.burstNanoseconds, ordering: .relaxed)
-        let cost: UInt64 = UInt64(Double(byteCount) * 1e9 / Self.admittedByteRate(at: value))
+        let cost = UInt64(Double(byteCount) * 1e9 / Self.admittedByteRate(at: value))
         let until: UInt64 = paidUntil.add(cost, ordering: .relaxed).newValue
         return min(until - min(until, now + Self.burstNanoseconds), Self.sleepNanosecondsMax)
     }

@@ -104,7 +104,7 @@ package final class Reader {
         let applied: LSN = engine.appliedLSN
         refresh()
         let lsn = transaction?.lsn ?? (lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor))
-        let iterator: EngineIterator = EngineIterator(
+        let iterator = EngineIterator(
             view: view, lowerBound: lowerBound, upperBound: upperBound, at: lsn,
             TableReadOptions(fillCache: fillCache, mayBlock: mayBlock))
         iterator.isSettled = lsn <= applied

@@ -49,7 +49,7 @@ final class EmptyRanges: Sendable {
     /// One bit for each key prefix that may lie in a range: other reads and puts take no lock.
     private let prefixBits: Atomic<UInt64> = Atomic(0)
     /// Taken before the pipeline's gate.
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     /// Disjoint and ascending. Guarded by `lock`, like the next three.
     nonisolated(unsafe) private var entries: [Entry] = []
     nonisolated(unsafe) private var tick: Int = 0
@@ -194,7 +194,7 @@ final class EmptyRanges: Sendable {
     }
 
     private func split(byPutsOf payload: UnsafeRawBufferPointer) {
-        var cursor: BatchCursor = BatchCursor(payload)
+        var cursor = BatchCursor(payload)
         // The payload was applied, so it is a batch.
         while let operation = try? cursor.next() {
             if operation.kind == .put, mayHold(operation.key) { lock.withLock { split(at: operation.key) } }

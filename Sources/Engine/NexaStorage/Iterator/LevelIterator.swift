@@ -16,7 +16,7 @@ package final class LevelIterator: InternalIterator {
     private var pin = BlockPin()
     private var previousPin = BlockPin()
     private var readAhead: TableReadAhead?
-    private var window: ReadAheadWindow = ReadAheadWindow()
+    private var window = ReadAheadWindow()
     /// Where the current block is.
     private var tableIndex = 0
     private var ordinal = 0

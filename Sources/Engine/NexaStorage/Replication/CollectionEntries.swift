@@ -21,7 +21,7 @@ package struct CollectionEntries: Equatable, Sendable {
         guard let state = try? ManifestReader.read(directory: layout.directory, fileSystem: fileSystem)?.state,
             let storeUUID = state.storeUUID
         else { return CollectionEntries() }
-        var entries: CollectionEntries = CollectionEntries()
+        var entries = CollectionEntries()
         for table in state.files.values where !(keyPrefix + [0xFF]).lexicographicallyPrecedes(table.smallestKey) {
             try? entries.addTable(at: layout.tablePath(table.number), fileSystem: fileSystem)
         }
@@ -36,7 +36,7 @@ package struct CollectionEntries: Equatable, Sendable {
 
     /// Adds the entries that the payload of a log record writes.
     package mutating func add(batch payload: UnsafeRawBufferPointer) {
-        var cursor: BatchCursor = BatchCursor(payload)
+        var cursor = BatchCursor(payload)
         while let operation = try? cursor.next() {
             if operation.kind == .put { add(key: operation.key, value: operation.value) }
         }
@@ -76,7 +76,7 @@ package struct CollectionEntries: Equatable, Sendable {
         while offset < bytes.count {
             guard bytes.count - offset >= 8, let start = bytes.baseAddress else { return nil }
             let id: UInt32 = ByteOrder.loadLE(start, at: offset)
-            let byteCount: Int = Int(ByteOrder.loadLE(start, at: offset + 4, as: UInt32.self))
+            let byteCount = Int(ByteOrder.loadLE(start, at: offset + 4, as: UInt32.self))
             offset += 8
             guard bytes.count - offset >= byteCount else { return nil }
             values[id] = Array(bytes[offset..<offset + byteCount])

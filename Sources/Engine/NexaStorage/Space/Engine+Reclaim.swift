@@ -26,7 +26,7 @@ package struct DiskUsage: Equatable, Sendable {
 extension Engine {
     /// Does no I/O.
     package var diskUsage: DiskUsage {
-        var usage: DiskUsage = DiskUsage()
+        var usage = DiskUsage()
         usage.tableByteCount = views.load().view.version.levels.joined().reduce(0) { $0 + $1.file.byteCount }
         usage.obsoleteTableByteCount = tableStore.obsoleteByteCount.load(ordering: .relaxed)
         usage.logByteCount = segments.fileByteCount()

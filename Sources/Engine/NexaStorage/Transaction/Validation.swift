@@ -23,7 +23,7 @@ package final class Validation: Sendable {
     /// Shared with the writers' threads, which may outlive the watch by one call.
     private final class Findings: Sendable {
         let reads: KeyIntervals
-        private let lock: NexaLock = NexaLock()
+        private let lock = NexaLock()
         nonisolated(unsafe) private var first: Conflict?  // guarded by `lock`
 
         init(_ reads: KeyIntervals) { self.reads = reads }
@@ -35,7 +35,7 @@ package final class Validation: Sendable {
         }
 
         func check(_ payload: UnsafeRawBufferPointer) {
-            var cursor: BatchCursor = BatchCursor(payload)
+            var cursor = BatchCursor(payload)
             while let operation = try? cursor.next() {
                 if operation.kind == .rangeDelete {
                     if let read = reads.interval(from: operation.key, below: operation.value) { return add(read.lower, in: read) }
@@ -58,7 +58,7 @@ package final class Validation: Sendable {
 
     /// Checks the writes after `lsn` so far. It reads only memtables and tables that have such writes.
     package init(_ engine: Engine, _ reads: KeyIntervals, after lsn: LSN, mayBlock: Bool) throws(StorageError) {
-        let findings: Findings = Findings(reads)
+        let findings = Findings(reads)
         (self.findings, pipeline) = (findings, engine.pipeline)
         let watchedAfter: LSN
         (token, watchedAfter) = pipeline.watch { findings.check($1) }

@@ -10,7 +10,7 @@ package final class Workspace: @unchecked Sendable {
     package let snapshot: Snapshot
     /// The time at which it began, in microseconds since 1970.
     package let microseconds: Int64
-    package let writes: WriteSet = WriteSet()
+    package let writes = WriteSet()
     /// Nil for a read-only transaction, which is never validated.
     package let reads: ReadSet?
     /// False for a key that only influences how a result is found.
@@ -40,7 +40,7 @@ package final class Workspace: @unchecked Sendable {
         precondition(batch.rangeDeleteCount == 0, "a transaction deletes no range")
         guard batch.count > 0 else { return }
         version += 1
-        var cursor: BatchCursor = BatchCursor(batch.bytes)
+        var cursor = BatchCursor(batch.bytes)
         while let operation = try! cursor.next() {
             writes.insert(
                 operation.key, value: operation.kind == .put ? operation.value : nil, note: operation.note, version: version)

@@ -5,7 +5,7 @@ import Glibc
 /// `@unchecked Sendable`: as `NexaLock`, only touched through pthread calls.
 @usableFromInline
 package final class NexaCondition: @unchecked Sendable {
-    @usableFromInline let lockBelow: NexaLock = NexaLock()
+    @usableFromInline let lockBelow = NexaLock()
     private let condition: UnsafeMutablePointer<pthread_cond_t>
 
     package init() {

@@ -34,7 +34,7 @@ package enum DiskWait {
 
     /// Makes `observer` that of the current thread while `body` runs.
     package static func observed(by observer: any DiskWaitObserver, _ body: () -> Void) {
-        let slot: Slot = Slot(observer)
+        let slot = Slot(observer)
         pthread_setspecific(key, Unmanaged.passUnretained(slot).toOpaque())
         withExtendedLifetime(slot, body)
         pthread_setspecific(key, nil)

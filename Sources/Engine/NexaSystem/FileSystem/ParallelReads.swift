@@ -4,8 +4,8 @@ final class ParallelReads: Sendable {
     /// Each ring takes a descriptor and 16 KiB. Further concurrent batches use the threads.
     private static let ringCountMax: Int = 32
 
-    private let threads: ReadThreads = ReadThreads()
-    private let lock: NexaLock = NexaLock()
+    private let threads = ReadThreads()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var knownMethod: ReadMethod?
     nonisolated(unsafe) private var idleRings: [ReadRing] = []

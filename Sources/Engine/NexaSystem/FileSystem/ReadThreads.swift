@@ -7,7 +7,7 @@ package final class ReadThreads: Sendable {
     /// thread that took its place.
     private final class Batch: @unchecked Sendable {
         private let reads: [FileRead]
-        private let condition: NexaCondition = NexaCondition()
+        private let condition = NexaCondition()
         private var takenCount: Int = 0
         private var finishedCount: Int = 0
         private var results: [Bool]
@@ -44,7 +44,7 @@ package final class ReadThreads: Sendable {
     /// Apart from its owner, so that the threads do not keep the owner alive. `@unchecked Sendable`:
     /// guarded by `condition`.
     private final class Queue: @unchecked Sendable {
-        let condition: NexaCondition = NexaCondition()
+        let condition = NexaCondition()
         /// One entry for each thread that a batch can use.
         var requests: [Batch] = []
         var threads: [NexaThread] = []
@@ -69,7 +69,7 @@ package final class ReadThreads: Sendable {
         }
     }
 
-    private let queue: Queue = Queue()
+    private let queue = Queue()
 
     package init() {}
 
@@ -96,7 +96,7 @@ package final class ReadThreads: Sendable {
             }
         }
         guard !places.isEmpty else { return }
-        let batch: Batch = Batch(places.map { reads[$0] })
+        let batch = Batch(places.map { reads[$0] })
         request(min(places.count - 1, Self.threadCountMax), for: batch)
         let results: [Bool] = DiskWait.during {
             batch.work()

@@ -37,7 +37,7 @@ package final class BlockCache: @unchecked Sendable {
     let vacated = Atomic<Int>(0)
     /// How often a large block was loaded or entered by an iterator.
     package let largeUseCount = Atomic<UInt64>(0)
-    package let reads: ReadCounters = ReadCounters()
+    package let reads = ReadCounters()
     private let flights: [BlockFlights]
 
     /// - Parameters:

@@ -10,7 +10,7 @@ package struct TableReadAhead: ~Copyable {
     private var context: UInt64 = 0
     private var start: UInt64 = 0
     private var filled = 0
-    private var window: ReadAheadWindow = ReadAheadWindow()
+    private var window = ReadAheadWindow()
 
     package init() {}
 

@@ -19,9 +19,9 @@ extension TableReader {
     /// Enough for a copy of a table that has passed `verify`.
     package func verifyChecksums() throws(StorageError) {
         let opening: TableOpening = try TableOpening(path: path, file: file, expecting: info)
-        var check: TableCheck = TableCheck(reader: self)
+        var check = TableCheck(reader: self)
         if let index {
-            var blocks: TableReadAhead = TableReadAhead()
+            var blocks = TableReadAhead()
             for ordinal in 0..<index.count { try check.checksum(ordinal, of: index, &blocks) }
         }
         try check.metadata(opening)

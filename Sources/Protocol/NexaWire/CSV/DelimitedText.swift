@@ -1,6 +1,6 @@
 /// Writes the fields of CSV and TSV (RFC 4180), for `nexadb export` and the shell.
 package enum DelimitedText {
-    private static let quote: UInt8 = UInt8(ascii: "\"")
+    private static let quote = UInt8(ascii: "\"")
 
     /// Appends `field`, in quotes if its content or `isQuoted` requires them.
     package static func write(_ field: some Collection<UInt8>, delimiter: UInt8, isQuoted: Bool, into output: OutputBytes) {

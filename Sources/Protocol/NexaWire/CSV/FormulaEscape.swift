@@ -7,7 +7,7 @@
 /// Invariant: `unescaped` reverses the escape for every string. The decision ignores leading
 /// apostrophes, so it is the same for a text and for its field.
 package enum FormulaEscape {
-    package static let mark: UInt8 = UInt8(ascii: "'")
+    package static let mark = UInt8(ascii: "'")
 
     /// Whether `text` is a formula, or would be read as an escaped one.
     package static func isNeeded(_ text: UnsafeRawBufferPointer) -> Bool {

@@ -98,7 +98,7 @@ package struct DocumentKey: Hashable, Sendable {
 
     private static func encode(_ number: Int128, to target: UnsafeMutableRawPointer) -> Int? {
         guard (Int128(Int64.min)...Int128(UInt64.max)).contains(number) else { return nil }
-        let bits: UInt64 = UInt64(truncatingIfNeeded: number)
+        let bits = UInt64(truncatingIfNeeded: number)
         let count: Int = 8 - (number < 0 ? ~bits : bits).leadingZeroBitCount / 8
         target.storeBytes(of: 0, as: UInt8.self)
         target.storeBytes(of: number < 0 ? zeroTag - 1 - UInt8(count) : zeroTag + UInt8(count), toByteOffset: 1, as: UInt8.self)
@@ -133,7 +133,7 @@ package struct DocumentKey: Hashable, Sendable {
     package static func writeTypedID(_ key: UnsafeRawBufferPointer, to target: UnsafeMutableRawPointer) -> Int {
         func write(_ header: UInt32, _ headerCount: Int, _ body: UnsafeRawPointer, _ count: Int) -> Int {
             for index in 0..<headerCount {
-                let byte: UInt8 = UInt8(truncatingIfNeeded: header >> (8 * (headerCount - 1 - index)))
+                let byte = UInt8(truncatingIfNeeded: header >> (8 * (headerCount - 1 - index)))
                 target.storeBytes(of: byte, toByteOffset: index, as: UInt8.self)
             }
             (target + headerCount).copyMemory(from: body, byteCount: count)
@@ -178,7 +178,7 @@ extension MessagePackValue {
             self = .string(String(decoding: key, as: UTF8.self))
             return
         }
-        let output: OutputBytes = OutputBytes(capacity: DocumentKey.typedIDByteCountMax)
+        let output = OutputBytes(capacity: DocumentKey.typedIDByteCountMax)
         output.writeID(key: key)
         self = output.withUnsafeBytes { try? MessagePackValue(decoding: $0) } ?? .null
     }
@@ -200,7 +200,7 @@ extension MessagePackReader {
     /// Reads an id.
     package mutating func readKey() throws(MessagePackError) -> DocumentKey {
         let start: Int = position
-        guard let key: DocumentKey = DocumentKey(id: try readRawValue()) else { throw MessagePackError(.wrongType, at: start) }
+        guard let key = DocumentKey(id: try readRawValue()) else { throw MessagePackError(.wrongType, at: start) }
         return key
     }
 }

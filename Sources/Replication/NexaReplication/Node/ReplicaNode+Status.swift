@@ -27,7 +27,7 @@ extension ReplicaNode {
         let end = marks.last.byteCount
         let peers = downstreams.map { downstream -> NodeStatus.Peer in
             let lag = end - min(end, marks.byteCount(at: downstream.durable))
-            var peer: NodeStatus.Peer = NodeStatus.Peer(
+            var peer = NodeStatus.Peer(
                 node: downstream.node, name: downstream.name, state: downstream.stateName, written: downstream.written,
                 durable: downstream.durable, applied: downstream.applied, lagByteCount: downstream.durable >= log.end ? 0 : lag,
                 lag: marks.passed(downstream.durable).map { now - min(now, $0) } ?? 0,
@@ -59,7 +59,7 @@ extension ReplicaNode {
         let names: [String] = members + slots.filter { !$0.isActive && !members.contains($0.name) }.map(\.name)
         let end: UInt64 = marks.last.byteCount
         return names.sorted().compactMap { name -> NodeStatus.Peer? in
-            let node: NodeID = NodeID(name: name)
+            let node = NodeID(name: name)
             guard node != setup.id, !downstreams.contains(where: { $0.node == node }) else { return nil }
             guard let durable = durable(on: node) else {
                 let slot: ReplicationSlot.Status? = slots.first { $0.name == name }

@@ -25,7 +25,7 @@ package final class Authenticator: Sendable {
 
     package let mode: AuthenticationMode
     /// How the members of the cluster log in to each other.
-    package let members: MemberRegistry = MemberRegistry()
+    package let members = MemberRegistry()
     private let catalog: Catalog
     private let logger: Logger
     private let threads: WorkPool<Void>

@@ -33,7 +33,7 @@ package final class Compactor: Sendable {
     private let space: SpaceKeeper
     private let running: RunningOperations
     private let logger: Logger
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`. Only the last job can be running.
     nonisolated(unsafe) private var jobs: [Job] = []
     nonisolated(unsafe) private var thread: NexaThread?
@@ -55,8 +55,8 @@ package final class Compactor: Sendable {
             if let last = jobs.last, case .running = last.state { return last }
             // The previous thread has left its last critical section.
             thread.take()?.join()
-            let job: Job = Job(id: running.takeID(), scope: scope, compaction: compaction)
-            let operation: RunningOperation = RunningOperation(
+            let job = Job(id: running.takeID(), scope: scope, compaction: compaction)
+            let operation = RunningOperation(
                 id: job.id, kind: "compaction", user: user, WorkContext(store.memory, .committed), kill: { compaction.cancel() })
             operation.update { ($0.state, $0.database, $0.collection) = (.running, scope.database ?? "", scope.collection ?? "") }
             running.add(operation)

@@ -32,7 +32,7 @@ package final class IndexAdvisor: Sendable {
     func consider(
         _ collection: Collection, examined: Int, found: Int, filter: UnsafeRawBufferPointer, sort: UnsafeRawBufferPointer
     ) {
-        var parts: QueryParts = QueryParts()
+        var parts = QueryParts()
         (parts.filter, parts.sort) = (filter, sort)
         guard examined >= Self.documentCountMin, IndexAdvice.wouldHelp(examined: examined, needed: found),
             let advice = collection.unlessIndexed(NormalizedQuery(parts)?.advice),

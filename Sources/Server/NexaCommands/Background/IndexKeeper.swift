@@ -206,7 +206,7 @@ package final class IndexKeeper: Sendable {
         guard let collection: Collection = store.catalog.view.index(id: index.id)?.collection else { return }
         do throws(DocumentError) {
             let build = try IndexBuild(store, index, parallelism: parallelism)
-            let job: ListedJob = ListedJob("index build", of: collection, build.memory, in: running)
+            let job = ListedJob("index build", of: collection, build.memory, in: running)
             var begin = MonotonicClock.nanoseconds()
             defer { condition.withLock { progress = nil } }
             while try !build.step() {

@@ -17,12 +17,12 @@ package final class SpaceKeeper: Sendable {
     private let checkpoints: HeldCheckpoints
     private let logger: Logger
     /// The engine lets one thread at a time reclaim space.
-    private let reclaiming: NexaLock = NexaLock()
+    private let reclaiming = NexaLock()
     private let condition = NexaCondition()
     // Guarded by `condition`.
     nonisolated(unsafe) private var isStopping: Bool = false
     nonisolated(unsafe) private var thread: NexaThread?
-    nonisolated(unsafe) private var measured: CatalogSizes = CatalogSizes()
+    nonisolated(unsafe) private var measured = CatalogSizes()
     /// Until somebody asks for the sizes, no table is opened for them.
     nonisolated(unsafe) private var isWanted: Bool = false
 
@@ -78,7 +78,7 @@ package final class SpaceKeeper: Sendable {
                 store.engine.viewGeneration, catalog.lsn, condition.withLock { isWanted }
             )
             guard state != seen, start >= nextMeasurement else { continue }
-            let sizes: CatalogSizes = CatalogSizes(catalog, store.engine.tableSizes, mayBlock: state.mayBlock)
+            let sizes = CatalogSizes(catalog, store.engine.tableSizes, mayBlock: state.mayBlock)
             condition.withLock { measured = sizes }
             seen = state
             nextMeasurement = start + min(Self.pauseFactor * (MonotonicClock.nanoseconds() - start), 60 * Self.periodNanoseconds)

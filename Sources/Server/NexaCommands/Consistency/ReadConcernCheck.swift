@@ -76,7 +76,7 @@ struct ReadConcernCheck {
     /// already deposed when it took the snapshot.
     func confirm(_ call: inout Call, _ lsn: LSN, asLeader: Bool) throws(DocumentError) {
         guard node.replication != nil, try Call.writeConcern(fields, node) != .nodes(1) else { return }
-        var request: ReadRequest = ReadRequest()
+        var request = ReadRequest()
         if asLeader { try addReadIndex(&call, &request) }
         call.concern = PendingConcern(
             need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,

@@ -17,7 +17,7 @@ struct ToonImport {
     ///
     /// The parsed text is reserved until this returns; `list` is reserved again by the batch that writes it.
     init(_ text: String, byteCountMax: Int, _ context: WorkContext) throws(DocumentError) {
-        var memory: MemoryReservation = MemoryReservation(context, for: "The import", code: .tooLarge)
+        var memory = MemoryReservation(context, for: "The import", code: .tooLarge)
         let parsedByteCount: Int = Self.parsedByteCount(of: text)
         try memory.grow(to: parsedByteCount)
         let (documents, holdsJSON) = try Self.documents(from: text)

@@ -19,8 +19,8 @@ extension NodeContext {
         var disk: statvfs = statvfs()
         if statvfs(configuration.dataDirectory, &disk) == 0 {
             // Network file systems report sizes beyond `Int.max`.
-            let size: Double = Double(disk.f_blocks) * Double(disk.f_frsize)
-            let available: Double = Double(disk.f_bavail) * Double(disk.f_frsize)
+            let size = Double(disk.f_blocks) * Double(disk.f_frsize)
+            let available = Double(disk.f_bavail) * Double(disk.f_frsize)
             text.gauge("nexadb_filesystem_size_bytes", "Size of the data directory's file system.", size)
             text.gauge("nexadb_filesystem_avail_bytes", "Space available in the data directory's file system.", available)
         }

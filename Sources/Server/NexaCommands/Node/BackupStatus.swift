@@ -47,7 +47,7 @@ package struct BackupStatus: Sendable {
             text.gauge("nexadb_\(name)_timestamp_seconds", "\(help), as Unix time; 0: none.", Double(microseconds ?? 0) / 1e6)
         }
         func setting(_ name: String, _ limit: TimeLimit) {
-            let seconds: Double = Double(limit.milliseconds) / 1e3
+            let seconds = Double(limit.milliseconds) / 1e3
             text.gauge("nexadb_\(name)_interval_seconds", "The setting \(name)-interval; 0: off.", seconds)
         }
         time("restorable_from", "Start of the newest restorable window", restorable?.lowerBound)

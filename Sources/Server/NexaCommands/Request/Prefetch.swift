@@ -42,7 +42,7 @@ extension Executor {
     /// Nil if there is at most one. Overwrites `fields`.
     package func upcomingKeys(in frames: UnsafeRawBufferPointer, _ session: Session) -> UpcomingKeys? {
         guard let first = Self.lookAhead.plainFrame(frames), first.byteCount < frames.count else { return nil }
-        let upcoming: UpcomingKeys = UpcomingKeys()
+        let upcoming = UpcomingKeys()
         var rest: UnsafeRawBufferPointer = frames
         while !upcoming.keys.isFull, let frame = Self.lookAhead.plainFrame(rest), let (id, key) = target(of: frame, session) {
             upcoming.keys.append(key, in: id)
@@ -77,7 +77,7 @@ extension Executor {
 /// The documents of pipelined requests. The pool thread that executes the first request reads the
 /// blocks of all of them in parallel.
 package final class UpcomingKeys {
-    package var keys: DocumentKeys = DocumentKeys()
+    package var keys = DocumentKeys()
 }
 
 /// Collection and key of a request, read without a check of anything but the bounds.

@@ -16,11 +16,11 @@ import NexaSystem
 final class HelperPool: HelperThreads, @unchecked Sendable {
     /// A CPU quota shows no contention until it throttles the whole process, so one core of it is
     /// left unused.
-    private static let shared: HelperPool = HelperPool(threadCount: max(0, UsableCores.count - (UsableCores.isQuota ? 2 : 1)))
+    private static let shared = HelperPool(threadCount: max(0, UsableCores.count - (UsableCores.isQuota ? 2 : 1)))
     private static let sampleNanoseconds: UInt64 = 20_000_000
 
     private let threadCount: Int
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     private var limit: HelperLimit
     private var jobs: [@Sendable () -> Bool] = []
     private var threads: [NexaThread] = []
@@ -79,7 +79,7 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
     private func serve(_ step: () -> Bool) {
         var continues: Bool = true
         while continues {
-            let meter: CoreMeter = CoreMeter()
+            let meter = CoreMeter()
             let hasWorked: Bool = step()
             let isContended: Bool? = meter.isContended
             condition.withLock {

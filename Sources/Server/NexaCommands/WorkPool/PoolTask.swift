@@ -51,7 +51,7 @@ package final class PoolTask: @unchecked Sendable {
     package var concern: PendingConcern?
     /// When the request arrived, in `MonotonicClock`.
     package let arrival: UInt64
-    package var meter: TaskMeter = TaskMeter()
+    package var meter = TaskMeter()
     package let output = OutputBytes(capacity: 512)
     package let context: WorkContext
     /// Its entry in LIST_OPERATIONS; nil for a point request.

@@ -58,7 +58,7 @@ package final class RequestPools: Sendable {
         func makePool(
             _ name: String, spareCount: Int, isBulk: Bool = false, isThrottled: @escaping @Sendable () -> Bool = { false }
         ) -> WorkPool<Executor> {
-            let started: Counter = Counter()
+            let started = Counter()
             return WorkPool(name: name, threadCount: threadCount, spareCount: spareCount, capacity: 65_536) {
                 if isBulk { NexaThread.lowerPriority(to: .bulk) }
                 let isSpare: Bool = started.value.add(1, ordering: .relaxed).newValue > threadCount

@@ -6,7 +6,7 @@ import NexaWire
 /// `PoolTask`.
 package struct TaskMeter {
     /// Without `queue`, which is whatever remains of the duration.
-    package var times: RequestTimes = RequestTimes()
+    package var times = RequestTimes()
     /// The node's sampler has picked the request for a trace.
     package var isSampled: Bool = false
     /// Set by the last turn if the request is traced, or may turn out slow.
@@ -14,7 +14,7 @@ package struct TaskMeter {
     /// 0 until it is known, or if the request has none.
     package internal(set) var collectionID: UInt32 = 0
     /// Slices of the task's payload.
-    var parts: QueryParts = QueryParts()
+    var parts = QueryParts()
     /// The documents that `CollectionLoad` has counted.
     var examinedCount: Int = 0
     var entryCount = 0

@@ -32,7 +32,7 @@ package enum PageCursor: Equatable {
         case UInt8(ascii: "t"): self = .page(token: value)
         case UInt8(ascii: "k"):
             // Bytes that are the key of no id do not survive the round trip.
-            guard let key: DocumentKey = DocumentKey(DocumentKey(bytes: value).value), key.bytes == value else { return nil }
+            guard let key = DocumentKey(DocumentKey(bytes: value).value), key.bytes == value else { return nil }
             self = .behind(key: key)
         case UInt8(ascii: "n"):
             guard let count = Int(String(decoding: value, as: UTF8.self)), count >= 0 else { return nil }

@@ -71,7 +71,7 @@ package struct QueryParameters {
     /// The id that `text` spells in the type of the parameter `id_type`.
     func key(_ text: String) throws(Problem) -> DocumentKey {
         guard let name: String = values["id_type"] else { return DocumentKey(bytes: text.utf8) }
-        guard let type: IDType = IDType(rawValue: name) else {
+        guard let type = IDType(rawValue: name) else {
             throw Self.bad("id_type", "must be one of \(IDType.allCases.map(\.rawValue).joined(separator: ", "))")
         }
         guard let key: DocumentKey = type.key(text) else { throw Self.bad("id_type", "is \(name), which the id is not") }

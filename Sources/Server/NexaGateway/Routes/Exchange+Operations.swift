@@ -13,7 +13,7 @@ extension Exchange {
 
     /// GET /slow-queries
     func slowQueries() async throws(Problem) -> Answer {
-        var request: NodeRequest = NodeRequest(.slowQueries)
+        var request = NodeRequest(.slowQueries)
         if let limit = try parameters.count("limit") { request.add("limit", limit) }
         return try await success(try await ask(request.frame()))
     }

@@ -240,7 +240,7 @@ extension Exchange {
     func materialize(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()
-        var request: NodeRequest = NodeRequest(.materialize)
+        var request = NodeRequest(.materialize)
         request.add(target, self)
         request.add(map)
         try request.addWriteOptions(self)

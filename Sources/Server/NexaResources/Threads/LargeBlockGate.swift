@@ -8,7 +8,7 @@ final class LargeBlockGate: Sendable {
     private static let stallNanosecondsMax: UInt64 = 250_000_000
 
     private let capacity: Int
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     // Guarded by `condition`.
     nonisolated(unsafe) private var count: Int = 0
     nonisolated(unsafe) private var enteredCount: UInt64 = 0

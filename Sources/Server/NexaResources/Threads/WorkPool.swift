@@ -23,7 +23,7 @@ package final class WorkPool<Worker>: Sendable {
     /// belongs to the thread.
     private final class Member: DiskWaitObserver, @unchecked Sendable {
         unowned let pool: WorkPool
-        let wakeUp: NexaCondition = NexaCondition()
+        let wakeUp = NexaCondition()
         var isWoken: Bool = false
         var ends: Bool = false
         var restedAt: UInt64 = 0
@@ -46,7 +46,7 @@ package final class WorkPool<Worker>: Sendable {
         }
     }
 
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var queue = FairQueue<Job>()
     nonisolated(unsafe) private var isStopping = false

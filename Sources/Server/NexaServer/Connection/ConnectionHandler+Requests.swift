@@ -180,7 +180,7 @@ extension ConnectionHandler {
             {
                 return
             }
-            let tag: RequestTag = RequestTag(type: type, collectionID: executor.collectionID)
+            let tag = RequestTag(type: type, collectionID: executor.collectionID)
             let isHeld = self.hold(
                 from: start, until: hold, commitCount: count, concern: concern, requestID: frame.requestID,
                 arrival: arrival, executor.messages.isWrite(type) ? .write : .read, tag: tag)

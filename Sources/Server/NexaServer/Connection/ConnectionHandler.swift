@@ -64,7 +64,7 @@ final class ConnectionHandler {
     /// Requests of this burst whose responses wait for nothing.
     var respondedCount = 0
     /// The last of them.
-    var respondedTag: RequestTag = RequestTag()
+    var respondedTag = RequestTag()
     /// What the loop's sampler has decided for the request that is being served.
     var sample: RequestSampler.Sample = []
     /// When the last traced request was executed, in `MonotonicClock`.

@@ -54,7 +54,7 @@ final class LoopContext {
     private static let delay = TimeAmount.microseconds(20)
     private static let delayedNanoseconds: UInt64 = 1_000_000
     private var commitCount = 0
-    private var readers: RecentReaders = RecentReaders()
+    private var readers = RecentReaders()
     private var isRoundScheduled = false
     private var endRoundTask: (@Sendable () -> Void)!
     private var timer: RepeatedTask?

@@ -76,7 +76,7 @@ package struct ResponseQueue: ~Copyable {
                 }
             }
         }
-        let requests: HeldRequests = HeldRequests(arrival: arrival, tag: tag, latencyClass: latencyClass, count: requestCount)
+        let requests = HeldRequests(arrival: arrival, tag: tag, latencyClass: latencyClass, count: requestCount)
         marks.append(Mark(offset: start + UInt64(byteOffset), lsn: max(lsn, heldLSN), requests: requests))
     }
 
@@ -99,7 +99,7 @@ package struct ResponseQueue: ~Copyable {
     package mutating func passHeld(from byteOffset: Int) {
         guard isHeld, case let first = Int(marks[firstMark].offset - start), bytes.byteCount - first <= 64 << 10 else { return }
         let moved: [UInt8] = Array(bytes.bytes[byteOffset...]) + bytes.bytes[first..<byteOffset]
-        let shift: UInt64 = UInt64(bytes.byteCount - byteOffset)
+        let shift = UInt64(bytes.byteCount - byteOffset)
         bytes.truncate(to: first)
         bytes.append(moved)
         for index: Int in firstMark..<marks.count {

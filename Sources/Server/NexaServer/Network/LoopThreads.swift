@@ -21,7 +21,7 @@ final class LoopThreads: Sendable {
     /// Odd during a call. Whoever makes it even again has the loop.
     private let phase: Atomic<UInt64> = Atomic(0)
     private let isParked: Atomic<Bool> = Atomic(false)
-    private let bell: NexaCondition = NexaCondition()
+    private let bell = NexaCondition()
     // Guarded by `bell`.
     nonisolated(unsafe) private var isStopped: Bool = false
     nonisolated(unsafe) private var threads: [NexaThread] = []

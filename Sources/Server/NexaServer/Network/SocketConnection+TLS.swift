@@ -30,7 +30,7 @@ extension SocketConnection {
 
     /// Replaces the first `count` bytes of `space` with their plaintext, and returns its length.
     func decrypt(_ count: Int, in space: UnsafeMutableRawBufferPointer, _ session: TLSSession) -> Int {
-        let records: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: space[..<count])
+        let records = UnsafeRawBufferPointer(rebasing: space[..<count])
         guard !awaitsHandshake else {
             continueHandshake(session, Array(records))
             return 0
@@ -49,7 +49,7 @@ extension SocketConnection {
     func sendEncrypted(_ bytes: UnsafeRawBufferPointer, _ session: TLSSession, corks: Bool) -> Int {
         var done: Int = 0
         while done < bytes.count, unsent.readableBytes == 0, !isClosed {
-            let part: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: bytes[done...].prefix(Self.partByteCountMax))
+            let part = UnsafeRawBufferPointer(rebasing: bytes[done...].prefix(Self.partByteCountMax))
             do { try session.encrypt(part) } catch { abort(session) }
             if corks, !isClosed { cork(session.takeOutput()) } else { sendOutput(of: session) }
             done += part.count
@@ -88,7 +88,7 @@ extension SocketConnection {
         guard awaitsHandshake else { return }
         // Unread input would turn the close into a reset, which discards the response.
         _ = recv(descriptor, loop.inputSpace.baseAddress, loop.inputSpace.count, 0)
-        let output: OutputBytes = OutputBytes(capacity: 256)
+        let output = OutputBytes(capacity: 256)
         output.writeErrorFrame(
             WireError(.unsupported, "This node requires TLS on this port: connect with nexadbs://, or pass --tls to a tool"))
         noteFailedHandshake("plaintext on the TLS port")

@@ -36,7 +36,7 @@ final class SocketConnection: PolledDescriptor {
     /// The node has sent its part of the handshake.
     var hasReplied: Bool = false
     /// TLS records or corked responses that the socket has not taken yet.
-    var unsent: ByteBuffer = ByteBuffer()
+    var unsent = ByteBuffer()
     /// `unsent` waits for the loop's `CorkedSends`, and not for the socket.
     var isCorked: Bool = false
     var plaintextLease: ServerTLS.PlaintextLease?

@@ -27,7 +27,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     private let pollDescriptor: Int32
     private let wakeDescriptor: Int32
-    private let threads: LoopThreads = LoopThreads()
+    private let threads = LoopThreads()
     private let stalls: StallMonitor
 
     // From other threads
@@ -67,7 +67,7 @@ package final class SocketLoop: @unchecked Sendable {
     private var hasSearched: Bool = false
     /// The CPU time spent polling.
     private let polled: Atomic<UInt64> = Atomic(0)
-    private var polling: IdlePolling = IdlePolling()
+    private var polling = IdlePolling()
     /// When the first requests were served since the turn began or paused; 0 before that.
     private var partStart: UInt64 = 0
     /// See `LogSyncPolicy`.
@@ -77,7 +77,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// Set before the first connection comes.
     var balancer: LoopBalancer?
     private var isStopping = false
-    private var stallWatch: StallMonitor.Watch = StallMonitor.Watch()
+    private var stallWatch = StallMonitor.Watch()
     /// When the loop last woke or paused.
     private var busySince: UInt64 = 0
     /// A short blocking call, which must not touch the loop's state, and what follows it on the

@@ -42,7 +42,7 @@ final class StallMonitor: NIOEventLoopMetricsDelegate {
     }
 
     func processedTick(info: NIOEventLoopTickInfo) {
-        let busy: UInt64 = UInt64(clamping: (info.endTime - info.startTime - info.sleepTime).nanoseconds)
+        let busy = UInt64(clamping: (info.endTime - info.startTime - info.sleepTime).nanoseconds)
         watches.withLock {
             $0[info.eventLoopID, default: Watch()].turnEnded(at: info.endTime.uptimeNanoseconds, after: busy, self)
         }

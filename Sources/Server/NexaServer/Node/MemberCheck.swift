@@ -182,7 +182,7 @@ struct MemberCheck: Sendable {
         if let user = own.user, let password = own.password {
             fields += [.init("username", .string(user)), .init("password", .string(String(decoding: password, as: UTF8.self)))]
         }
-        let output: OutputBytes = OutputBytes(capacity: 256)
+        let output = OutputBytes(capacity: 256)
         let mark = output.beginFrame(.connect)
         MessagePackValue.map(fields).encode(into: output)
         output.endFrame(mark)
@@ -202,8 +202,8 @@ private final class CheckHandler: ChannelInboundHandler {
 
     private let request: ByteBuffer
     private let response: EventLoopPromise<CheckResponse>
-    private let parser: FrameParser = FrameParser(payloadByteCountMax: 64 << 10, acceptedFlags: [])
-    private var input: ByteBuffer = ByteBuffer()
+    private let parser = FrameParser(payloadByteCountMax: 64 << 10, acceptedFlags: [])
+    private var input = ByteBuffer()
 
     init(request: ByteBuffer, response: EventLoopPromise<CheckResponse>) {
         self.request = request

@@ -86,7 +86,7 @@ package final class NexaNode: Sendable {
         let cores = UsableCores.count
         let pools = RequestPools(context, threadCount: workerCount(configuration))
         let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
-        let stalls: StallMonitor = StallMonitor(context)
+        let stalls = StallMonitor(context)
         let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount, metricsDelegate: stalls)
         let sockets = SocketLoops()
         do {

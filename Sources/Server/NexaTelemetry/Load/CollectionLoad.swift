@@ -11,7 +11,7 @@ package struct LoadCounts: Equatable, Sendable {
 /// meters have evicted. Memory is proportional to the number of existing collections.
 package final class CollectionLoad: Sendable {
     private let exists: @Sendable (UInt32) -> Bool
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var meters: [LoadMeter] = []
     nonisolated(unsafe) private var evicted: [UInt32: LoadCounts] = [:]
@@ -23,7 +23,7 @@ package final class CollectionLoad: Sendable {
 
     /// `slotCount` is a power of two. The meter must not outlive this object.
     package func makeMeter(slotCount: Int) -> LoadMeter {
-        let meter: LoadMeter = LoadMeter(self, slotCount: slotCount)
+        let meter = LoadMeter(self, slotCount: slotCount)
         lock.withLock { meters.append(meter) }
         return meter
     }

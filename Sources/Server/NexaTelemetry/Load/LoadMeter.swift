@@ -67,9 +67,9 @@ package final class LoadMeter: @unchecked Sendable {
     }
 
     private static func add(_ slot: UnsafeMutablePointer<Atomic<UInt64>>, to totals: inout [UInt32: LoadCounts]) {
-        let id: UInt32 = UInt32(truncatingIfNeeded: slot.pointee.load(ordering: .relaxed))
+        let id = UInt32(truncatingIfNeeded: slot.pointee.load(ordering: .relaxed))
         guard id != 0 else { return }
-        var counts: LoadCounts = LoadCounts()
+        var counts = LoadCounts()
         for index in 0..<slotWordCount - 1 { counts.cells[index] = slot[1 + index].load(ordering: .relaxed) }
         totals[id, default: LoadCounts()].cells &+= counts.cells
     }

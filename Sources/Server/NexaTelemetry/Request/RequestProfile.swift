@@ -8,7 +8,7 @@ package final class RequestProfile: @unchecked Sendable {
     package let type: MessageType
     /// In `MonotonicClock`.
     package let arrival: UInt64
-    package var times: RequestTimes = RequestTimes()
+    package var times = RequestTimes()
     /// When its response was ready, if that was then held; in `MonotonicClock`.
     package var readyAt: UInt64 = 0
     package var database: String?
@@ -34,7 +34,7 @@ package final class RequestProfile: @unchecked Sendable {
     }
 
     var span: RequestSpan {
-        var span: RequestSpan = RequestSpan(parent: trace, startNanoseconds: arrival, operation: type.name)
+        var span = RequestSpan(parent: trace, startNanoseconds: arrival, operation: type.name)
         (span.queueNanoseconds, span.executeNanoseconds) = (times.queue, times.execute)
         (span.diskNanoseconds, span.replicationNanoseconds) = (times.disk, times.replication)
         (span.database, span.collection, span.user, span.client) = (database, collection, user, client)

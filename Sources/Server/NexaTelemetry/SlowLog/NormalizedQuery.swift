@@ -18,7 +18,7 @@ package struct NormalizedQuery: Equatable, Sendable {
     /// but need not be a valid query.
     package init?(_ parts: QueryParts) {
         guard parts.filter != nil || parts.sort != nil || parts.pipeline != nil || parts.field != nil else { return nil }
-        var walk: ShapeWalk = ShapeWalk()
+        var walk = ShapeWalk()
         var members: [MessagePackValue.Entry] = []
         func add(_ name: String, _ bytes: UnsafeRawBufferPointer?, as role: ShapeWalk.Role) {
             if let bytes { members.append(.init(name, walk.shape(of: bytes, as: role))) }
@@ -82,7 +82,7 @@ private struct ShapeWalk {
     mutating func shape(of bytes: UnsafeRawBufferPointer, as role: Role) -> MessagePackValue {
         nodeCountLeft -= 1
         guard role != .value, nodeCountLeft >= 0 else { return .null }
-        var reader: MessagePackReader = MessagePackReader(bytes)
+        var reader = MessagePackReader(bytes)
         switch (reader.nextKind, role) {
         case (.map, _): return (try? object(&reader, role)) ?? .null
         case (.array, .filters): return (try? array(&reader, of: .filter)) ?? .null

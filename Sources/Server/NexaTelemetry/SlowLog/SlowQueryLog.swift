@@ -66,11 +66,11 @@ package struct SlowQueryLog: Sendable {
     package mutating func add(_ profile: RequestProfile, at time: Double) -> SlowQuery {
         var name: String = [profile.type.name, profile.database, profile.collection, profile.shape].map { $0 ?? "" }
             .joined(separator: "\n")
-        let query: SlowQuery = SlowQuery(
+        let query = SlowQuery(
             id: count + 1, time: time, shapeID: name.withUTF8 { nexa_xxh3($0.baseAddress, $0.count, 0) }, profile: profile)
         if ring.count < Self.queryCountMax { ring.append(query) } else { ring[Int(count % UInt64(Self.queryCountMax))] = query }
         count += 1
-        let key: Key = Key(shapeID: query.shapeID, user: profile.user)
+        let key = Key(shapeID: query.shapeID, user: profile.user)
         if totals[key]?.merge(ShapeTotals(query)) == nil {
             if totals.count == Self.shapeCountMax, let oldest = totals.min(by: { $0.value.last.id < $1.value.last.id }) {
                 totals[oldest.key] = nil

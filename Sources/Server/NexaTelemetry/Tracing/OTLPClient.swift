@@ -28,7 +28,7 @@ final class OTLPClient: Sendable {
 
     /// For connecting, sending and receiving together; the default of OpenTelemetry's exporters.
     private static let timeoutSeconds: Int64 = 10
-    private static let aborted: Failure = Failure(reason: "no response before the node stopped")
+    private static let aborted = Failure(reason: "no response before the node stopped")
 
     let endpoint: OTLPEndpoint
     private let headersFile: String?
@@ -136,7 +136,7 @@ final class OTLPClient: Sendable {
     private final class ResponseReader: ChannelInboundHandler {
         typealias InboundIn = HTTPClientResponsePart
 
-        static let closed: Failure = Failure(reason: "the receiver closed the connection", isClosure: true)
+        static let closed = Failure(reason: "the receiver closed the connection", isClosure: true)
         /// The rest of a body is discarded.
         private static let bodyByteCountMax: Int = 64 << 10
 

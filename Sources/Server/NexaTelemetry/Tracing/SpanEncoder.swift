@@ -46,8 +46,8 @@ struct SpanEncoder {
     }
 
     private let resource: TraceResource
-    private let random: RandomBits = RandomBits()
-    private let writer: ProtobufWriter = ProtobufWriter(output: OutputBytes())
+    private let random = RandomBits()
+    private let writer = ProtobufWriter(output: OutputBytes())
 
     init(_ resource: TraceResource) { self.resource = resource }
 
@@ -157,7 +157,7 @@ struct SpanEncoder {
         keyValue("client.address") {
             writer.nested(1) {
                 for index: UInt32 in 0..<4 {
-                    let octet: UInt8 = UInt8(truncatingIfNeeded: address >> (24 - 8 * index))
+                    let octet = UInt8(truncatingIfNeeded: address >> (24 - 8 * index))
                     if index > 0 { writer.output.appendU8(UInt8(ascii: ".")) }
                     if octet >= 100 { writer.output.appendU8(UInt8(ascii: "0") + octet / 100) }
                     if octet >= 10 { writer.output.appendU8(UInt8(ascii: "0") + octet / 10 % 10) }

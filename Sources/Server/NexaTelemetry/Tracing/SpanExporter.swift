@@ -16,7 +16,7 @@ struct SpanExporter {
     private let encoder: SpanEncoder
     private let counters: TraceCounters
     private let logger: Logger
-    private var body: ByteBuffer = ByteBuffer()
+    private var body = ByteBuffer()
     /// Consecutive temporary failures, over all batches.
     private var failureCount: Int = 0
     private var nextWarningNanoseconds: UInt64 = 0

@@ -13,7 +13,7 @@ final class SpanQueue: @unchecked Sendable {
     private static let batchCount: Int = 1_024
     private static let delayNanoseconds: UInt64 = 500_000_000
 
-    private let condition: NexaCondition = NexaCondition()
+    private let condition = NexaCondition()
     private var spans: [RequestSpan] = []
     private var textByteCount: Int = 0
     private var isClosed: Bool = false

@@ -28,7 +28,7 @@ package struct TraceContext: Sendable, Equatable {
     /// Nil if the value is malformed; the specification then has the receiver ignore it. A later
     /// version may append fields after a dash. Does not allocate.
     package init?(traceparent text: UnsafeRawBufferPointer) {
-        let dash: UInt8 = UInt8(ascii: "-")
+        let dash = UInt8(ascii: "-")
         guard text.count >= Self.byteCount, text[2] == dash, text[35] == dash, text[52] == dash,
             let version = Self.hex(text, 0..<2), version != 0xFF,
             text.count == Self.byteCount || (version > 0 && text[Self.byteCount] == dash),

@@ -9,10 +9,10 @@ import NexaSettings
 import NexaSystem
 
 package final class Tracer: Sendable {
-    package let counters: TraceCounters = TraceCounters()
+    package let counters = TraceCounters()
     private let ratio: Double
-    private let random: RandomBits = RandomBits()
-    private let queue: SpanQueue = SpanQueue()
+    private let random = RandomBits()
+    private let queue = SpanQueue()
     private let client: OTLPClient
     private let thread: NexaThread
 

@@ -40,7 +40,7 @@ extension ShellParser {
         }
         let common: [MessagePackValue.Entry] =
             [.init("collection", .string(collection))] + (options?.mapValue ?? []).filter { $0.key != "ordered" }
-        var bulk: BulkWrite = BulkWrite(isOrdered: isOrdered)
+        var bulk = BulkWrite(isOrdered: isOrdered)
         for operation in operations {
             let (name, given) = try bulkOperation(operation, at: arguments.offset)
             if let document: MessagePackValue = given["document"] {

@@ -9,7 +9,7 @@ struct PlainTable {
     }
 
     private let form: Form
-    private let output: OutputBytes = OutputBytes()
+    private let output = OutputBytes()
     /// Number of CSV fields that need a formula escape.
     private(set) var formulaCount: Int = 0
 
@@ -30,7 +30,7 @@ struct PlainTable {
         guard case .csv(let isVisible, let isRaw) = form else {
             return "| " + texts.map { Self.marked(TerminalText.visible($0), "|", by: "\\") }.joined(separator: " | ") + " |"
         }
-        let comma: UInt8 = UInt8(ascii: ",")
+        let comma = UInt8(ascii: ",")
         output.removeAll()
         for (index, text) in texts.enumerated() {
             if index > 0 { output.appendU8(comma) }

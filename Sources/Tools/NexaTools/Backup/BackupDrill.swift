@@ -9,7 +9,7 @@ import NexaWire
 
 /// `nexadb backup drill REPOSITORY`.
 struct BackupDrill: ParsableCommand {
-    static let configuration: CommandConfiguration = CommandConfiguration(
+    static let configuration = CommandConfiguration(
         commandName: "drill",
         abstract: "Rehearse a restore: restore the present to a scratch directory and compare it with a node.",
         discussion: """
@@ -39,7 +39,7 @@ struct BackupDrill: ParsableCommand {
     func run() throws {
         let start: ContinuousClock.Instant = .now
         let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-drill", features: ["restore"])
-        let topology: Topology = Topology([try node.endpoint()], options)
+        let topology = Topology([try node.endpoint()], options)
         let isEqual: Bool = try ToolExit.backingUp {
             let opened: BackupRepository = try repository.open()
             // Fails early on what can be known without hashing.
@@ -49,7 +49,7 @@ struct BackupDrill: ParsableCommand {
             guard history.epoch(at: lsn) == Epoch(clamping: expected["epoch"]?.intValue ?? 0) else {
                 throw BackupError.missing("a failover has rolled back LSN \(lsn): repeat the drill")
             }
-            let signals: StopSignals = StopSignals()
+            let signals = StopSignals()
             let plan: RecoveryPlan = try awaitPlan(lsn, history, opened, signals)
             let scratch: ScratchDirectory = try ScratchDirectory(in: scratchDir)
             defer { withExtendedLifetime(scratch) {} }
@@ -108,7 +108,7 @@ struct BackupDrill: ParsableCommand {
         let engine: Engine = try Engine.open(
             directory: directory, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
         defer { try? engine.close() }
-        let walk: ContentWalk = ContentWalk(engine, at: engine.makeSnapshot())
+        let walk = ContentWalk(engine, at: engine.makeSnapshot())
         var parts: [ContentWalk.Part] = []
         while !walk.isDone {
             if signals.isRaised { throw .closed }

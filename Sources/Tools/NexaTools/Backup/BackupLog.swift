@@ -6,7 +6,7 @@ extension LogListing.Operation: ExpressibleByArgument {}
 
 /// `nexadb backup log REPOSITORY`.
 struct BackupLog: ParsableCommand {
-    static let configuration: CommandConfiguration = CommandConfiguration(
+    static let configuration = CommandConfiguration(
         commandName: "log", abstract: "List what the WAL records, to find the moment before a mistake.",
         discussion: """
             A row counts the writes of one kind to one collection within one second. TIME and LSN are those of its first \
@@ -45,7 +45,7 @@ struct BackupLog: ParsableCommand {
         let period: ClosedRange<Int64> = try period()
         var (hasGap, isEmpty): (Bool, Bool) = (false, true)
         try ToolExit.backingUp {
-            var listing: LogListing = LogListing(try reader())
+            var listing = LogListing(try reader())
             if !json { say(["TIME", "LSN", "LAST-LSN", "OPERATION", "COUNT", "TARGET"]) }
             try listing.run(during: period, byRecord: records) { gap in
                 hasGap = true
@@ -77,7 +77,7 @@ struct BackupLog: ParsableCommand {
             Console.note("this is the timeline of epoch \(timeline.epoch); others: \(epochs)")
         }
         for step in timeline.steps.suffix(10) { Console.note("the clock jumped \(step.description)") }
-        let reader: LogReader = LogReader(opened, timeline, local: local)
+        let reader = LogReader(opened, timeline, local: local)
         try reader.checkLocalLog()
         if let local, let backup = timeline.backups.first, local.last < backup.lsn {
             Console.note("the WAL in \(local.directory) ends before the oldest backup: it may be of another store")

@@ -11,7 +11,7 @@ import NexaWire
 
 /// `nexadb backup restore REPOSITORY [NAME] [DATA-DIR]`.
 struct BackupRestoreCommand: ParsableCommand {
-    static let configuration: CommandConfiguration = CommandConfiguration(
+    static let configuration = CommandConfiguration(
         commandName: "restore", abstract: "Restore a backup, or any moment after one, into a data directory or a running node.",
         discussion: """
             Name a backup, a recovery target (--to, --to-lsn, --before-lsn), or both. A target is reached by replaying \
@@ -95,7 +95,7 @@ struct BackupRestoreCommand: ParsableCommand {
     }
 
     func run() throws {
-        let signals: StopSignals = StopSignals()
+        let signals = StopSignals()
         let (target, (name, directory)): (RecoveryTarget?, (BackupName?, String?)) = (try target(), try operands())
         try ToolExit.backingUp {
             let opened: BackupRepository = try repository.open(with: name.map { [$0] } ?? [])
@@ -123,11 +123,11 @@ struct BackupRestoreCommand: ParsableCommand {
                     } else {
                         try BackupRestore(name!, of: opened, into: directory, fileSystem: PosixFileSystem(), options)
                     }
-                let line: RestoreProgress = RestoreProgress(isAsked: progress)
+                let line = RestoreProgress(isAsked: progress)
                 defer { line.end() }
                 return try restore.run(progress: line.show, isInterrupted: { signals.isRaised })
             }
-            var options: BackupRestore.Options = BackupRestore.Options(seconds: Int64(time(nil)))
+            var options = BackupRestore.Options(seconds: Int64(time(nil)))
             guard let directory else {
                 let backup: BackupManifest = try plan?.backup ?? opened.manifest(name!)
                 let lsn: LSN = plan?.lsn ?? backup.lsn

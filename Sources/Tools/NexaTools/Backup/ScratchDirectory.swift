@@ -31,7 +31,7 @@ struct ScratchDirectory: ~Copyable {
         for _ in 0..<3 {
             var template: [CChar] = Array(Path.join(parent, prefix + "XXXXXX").utf8CString)
             guard mkdtemp(&template) != nil else { break }
-            let path: String = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
             if let descriptor = lock(path) { return (path, descriptor) }
             let reason: Int32 = errno
             rmdir(path)

@@ -72,7 +72,7 @@ private struct MemberRequest {
     func run() throws {
         try ToolExit.guarded {
             let deadline = ContinuousClock.now + .seconds(timeout)
-            let topology: Topology = Topology([node.endpoint], try NodeAddress.clientOptions(timeout: 10))
+            let topology = Topology([node.endpoint], try NodeAddress.clientOptions(timeout: 10))
             var connection: ClientConnection = try topology.connect()
             var reported: String = ""
             while true {
@@ -93,7 +93,7 @@ private struct MemberRequest {
     /// Returns nil when the change is done, otherwise the reason to try again.
     private func attempt(_ connection: ClientConnection) throws -> String? {
         guard connection.isLeader || !connection.isClustered else { return "\(connection.endpoint) is not the leader" }
-        let leader: NodeAddress = NodeAddress(connection.endpoint)
+        let leader = NodeAddress(connection.endpoint)
         let response: MessagePackValue = try leader.administer(timeout: max(10, timeout)).request(
             .changeMembers, ["action": .string(action), "name": .string(name), "address": .string(address)]
         ).payload

@@ -27,7 +27,7 @@ struct ClusterStatus: ParsableCommand {
     }
 
     func run() throws {
-        var health: ClusterHealth = ClusterHealth([])
+        var health = ClusterHealth([])
         while true {
             health = nodes.count == 1 ? discover(known: health.members) : ClusterHealth(nodes.map { report(of: $0.endpoint) })
             if watch != nil, Console.isOutputTerminal { print("\u{1B}[2J\u{1B}[H", terminator: "") }
@@ -46,7 +46,7 @@ struct ClusterStatus: ParsableCommand {
     /// Asks the seed, its leader, and then the members. `known` keeps `--watch` going when the seed is down.
     private func discover(known: [NodeReport.Member]) -> ClusterHealth {
         let seed: NodeReport = report(of: nodes[0].endpoint)
-        var health: ClusterHealth = ClusterHealth([seed])
+        var health = ClusterHealth([seed])
         if seed.role != "leader", let address = seed.leaderAddress, let endpoint = Endpoint(parsing: address),
             endpoint != seed.endpoint
         {
@@ -65,9 +65,9 @@ struct ClusterStatus: ParsableCommand {
     }
 
     private func report(of endpoint: Endpoint) -> NodeReport {
-        let node: NodeAddress = NodeAddress(endpoint)
+        let node = NodeAddress(endpoint)
         do throws(ClientError) {
-            var report: NodeReport = NodeReport(endpoint, status: try node.connect(timeout: timeout).request(.status).payload)
+            var report = NodeReport(endpoint, status: try node.connect(timeout: timeout).request(.status).payload)
             // Older versions report their cluster only in NODE_STATUS, which needs the right to replicate.
             if report.name != nil, report.clusterID == nil,
                 case .binary(let id)? = try? node.administer(timeout: timeout).request(.nodeStatus).payload["cluster"]

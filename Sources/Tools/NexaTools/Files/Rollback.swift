@@ -75,7 +75,7 @@ struct RollbackFiles {
             Console.complain("there is no directory \(directory)")
             throw ToolExit.usage
         }
-        let layout: StoreLayout = StoreLayout(directory: directory)
+        let layout = StoreLayout(directory: directory)
         guard [layout.logDirectory, layout.tableDirectory, layout.rollbackDirectory].contains(where: fileSystem.exists) else {
             Console.complain("\(directory) is not the data directory of a node")
             throw ToolExit.usage

@@ -134,7 +134,7 @@ struct RollbackExport: ParsableCommand {
 
     /// In the style of `nexadb export`, which an import reads back unchanged.
     private static func importLine(_ document: MessagePackValue) -> String {
-        let output: OutputBytes = OutputBytes()
+        let output = OutputBytes()
         do {
             try document.encoded().withUnsafeBytes { try JSONText.write($0, into: output, style: .file) }
         } catch {
@@ -156,11 +156,11 @@ struct RollbackExport: ParsableCommand {
     private func visitWrites(
         warns: Bool = true, _ body: @escaping (RolledBackWrites.Write, NexaStorage.BatchOperation, RecordHeader) -> Void
     ) throws {
-        let fileSystem: PosixFileSystem = PosixFileSystem()
+        let fileSystem = PosixFileSystem()
         var unnamedCount: UInt64 = 0
         try RollbackFiles(directory: directory, only: file).visit { path, read throws(StorageError) in
             // Files of older versions have no names of their own.
-            var writes: RolledBackWrites = RolledBackWrites(
+            var writes = RolledBackWrites(
                 try RollbackFile.collections(path, fileSystem: fileSystem)
                     ?? CollectionEntries.read(StoreLayout(directory: directory), fileSystem: fileSystem))
             _ = try read { record, payload in

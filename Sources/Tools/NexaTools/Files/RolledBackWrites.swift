@@ -24,7 +24,7 @@ struct RolledBackWrites {
 
     /// Passes each write of a record's payload to `body`, with the operation that it came from.
     mutating func decode(_ payload: UnsafeRawBufferPointer, _ body: (Write, NexaStorage.BatchOperation) -> Void) {
-        var cursor: BatchCursor = BatchCursor(payload)
+        var cursor = BatchCursor(payload)
         while let operation = try? cursor.next() { learnName(operation) }
         cursor = BatchCursor(payload)
         while let operation = try? cursor.next() {
@@ -43,7 +43,7 @@ struct RolledBackWrites {
 
     private func write(_ operation: NexaStorage.BatchOperation) -> Write? {
         guard operation.kind != .rangeDelete, operation.key.count > 4 else { return nil }
-        let space: UInt32 = UInt32(bigEndian: operation.key.loadUnaligned(as: UInt32.self))
+        let space = UInt32(bigEndian: operation.key.loadUnaligned(as: UInt32.self))
         if space == 0 { return catalogChange(operation) }
         guard space & Self.indexBit == 0 else { return nil }
         return .document(
@@ -54,7 +54,7 @@ struct RolledBackWrites {
     /// Never includes the value of an entry: that of a user holds password hashes.
     private func catalogChange(_ operation: NexaStorage.BatchOperation) -> Write? {
         let verb: String = operation.kind == .put ? "put" : "drop"
-        let key: String = String(decoding: operation.key[5...], as: UTF8.self)
+        let key = String(decoding: operation.key[5...], as: UTF8.self)
         let entry: MessagePackValue? = Self.map(operation.kind == .put ? operation.value : operation.note)
         switch Unicode.Scalar(operation.key[4]) {
         case "d": return .catalog(op: verb + "_database", database: key, collection: nil, name: nil)

@@ -5,7 +5,7 @@ import NexaWire
 
 /// `nexadb compact`: starts a manual compaction on one node and follows it to its end.
 struct Compact: ParsableCommand {
-    static let configuration: CommandConfiguration = CommandConfiguration(
+    static let configuration = CommandConfiguration(
         abstract: "Compact a node's tables now and return their free space to the file system.",
         discussion: """
             A node does this by itself; use the command to get the space at once. It compacts exactly the node named, leader or \
@@ -38,7 +38,7 @@ struct Compact: ParsableCommand {
         try ToolExit.guarded {
             let connection: ClientConnection = try ClientConnection.open(
                 node.endpoint(), node.clientOptions(name: "nexadb-compact").askingForPassword())
-            let display: ByteProgress = ByteProgress("compacting", isAsked: progress)
+            let display = ByteProgress("compacting", isAsked: progress)
             defer { display.end() }
             var job: CompactionProgress = try connection.startCompaction(database: database, collection: collection)
             Console.note("compacting on \(connection.endpoint); only `nexadb ops kill \(job.id)` stops it")

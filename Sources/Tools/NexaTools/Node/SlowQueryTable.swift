@@ -25,7 +25,7 @@ enum SlowQueryTable {
             "RESULT",
         ]
         return lines(response, header, queries, shownCount: Int64(queries.count)) { query in
-            let time: TimeOfDay = TimeOfDay(seconds: Int(query["time"]?.doubleValue ?? 0), nanoseconds: 0)
+            let time = TimeOfDay(seconds: Int(query["time"]?.doubleValue ?? 0), nanoseconds: 0)
             let phases: [String] = ["duration", "queue", "execute", "disk", "replication"].map {
                 duration(query[$0 + "_ms"]?.doubleValue)
             }

@@ -39,7 +39,7 @@ struct Top: ParsableCommand {
             for index in 0..<(count ?? .max) {
                 usleep(useconds_t(interval * 1_000_000))
                 let current: MessagePackValue = try connection.collectionLoad()
-                let rates: LoadRates = LoadRates(from: previous, to: current)
+                let rates = LoadRates(from: previous, to: current)
                 previous = current
                 let time: String = TimeOfDay.now().text.prefix(19) + "Z"
                 if json {

@@ -36,7 +36,7 @@ struct Watch: ParsableCommand {
 
     func run() throws {
         try ToolExit.guarded {
-            let topology: Topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
+            let topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
             let stream: ResumingChangeStream = try ResumingChangeStream(
                 topology, fields: fields, resumeAfter: token, notify: Console.note)
             for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()), style: .exact(.named))) }

@@ -30,7 +30,7 @@ extension ShellSession {
 
     /// Shows the sums even if it fails, since the writes before a failure remain.
     func runBulkWrite(_ bulk: BulkWrite) throws -> Int {
-        var totals: BulkTotals = BulkTotals()
+        var totals = BulkTotals()
         var index: Int = 0
         for step: BulkWrite.Step in bulk.steps where totals.errors.isEmpty || !bulk.isOrdered {
             do {

@@ -82,7 +82,7 @@ struct Export: ParsableCommand {
 
     private func plan() throws -> ExportPlan {
         let compression: ExportCompression? = ExportCompression(fileName: file)
-        let innerName: String = String(file.dropLast(compression?.rawValue.count ?? 0))
+        let innerName = String(file.dropLast(compression?.rawValue.count ?? 0))
         if format == nil, let ending = [".xlsx", ".bson", ".geojson"].first(where: innerName.lowercased().hasSuffix) {
             throw ValidationError("\(ending) files can be imported, but not exported: use .csv or .jsonl")
         }
@@ -143,7 +143,7 @@ struct Export: ParsableCommand {
                     : "cells with an apostrophe added, so that a spreadsheet does not evaluate them as formulas: \(count); "
                         + "nexadb import removes it, --raw-cells omits it")
         }
-        let innerName: String = String(file.dropLast(ExportCompression(fileName: file)?.rawValue.count ?? 0))
+        let innerName = String(file.dropLast(ExportCompression(fileName: file)?.rawValue.count ?? 0))
         if format == nil, TransferFormat(fileName: innerName) == nil, innerName.split(separator: "/").last?.contains(".") == true
         {
             notes.append(

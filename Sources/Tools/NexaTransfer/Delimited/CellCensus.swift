@@ -21,7 +21,7 @@ package struct CellCensus: Sendable {
 
     private struct Tally: Sendable {
         var count: UInt64 = 0
-        var first: Example = Example()
+        var first = Example()
 
         var example: String {
             let place: String = first.line.map { "on line \($0)" } ?? "in record \(first.record)"

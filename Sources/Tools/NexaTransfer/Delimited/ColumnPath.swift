@@ -16,7 +16,7 @@ struct ColumnPath {
     init(_ name: String) {
         self.name = name
         segments = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).map { bytes in
-            let text: String = String(decoding: bytes, as: UTF8.self)
+            let text = String(decoding: bytes, as: UTF8.self)
             return Segment(name: text, index: Int(text).flatMap { $0 >= 0 && String($0) == text ? $0 : nil })
         }
     }
@@ -43,7 +43,7 @@ struct ColumnPath {
     func forEachValue(in value: UnsafeRawBufferPointer, from depth: Int = 0, _ visit: (UnsafeRawBufferPointer) -> Void) {
         guard depth < segments.count else { return visit(value) }
         if let next = Self.field(segments[depth].name, of: value) { return forEachValue(in: next, from: depth + 1, visit) }
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else { return }
         for index in 0..<count {
             let isMap: Bool = reader.nextKind == .map
@@ -66,7 +66,7 @@ struct ColumnPath {
     }
 
     private static func element(_ index: Int?, of array: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        var reader: MessagePackReader = MessagePackReader(array)
+        var reader = MessagePackReader(array)
         guard let index, let count = try? reader.readArrayHeader(), index < count else { return nil }
         for _ in 0..<index { try? reader.skipValue() }
         return try? reader.readRawValue()

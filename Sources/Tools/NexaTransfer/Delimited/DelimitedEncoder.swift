@@ -20,7 +20,7 @@ struct DelimitedEncoder {
         /// For each column, where its value is in `flat`; empty if it has none. Only for nesting.
         var ranges: [Range<Int>] = []
         var kinds: [(column: Int, kind: CellCensus.Kind)] = []
-        let flat: OutputBytes = OutputBytes()
+        let flat = OutputBytes()
     }
 
     private let delimiter: UInt8
@@ -34,7 +34,7 @@ struct DelimitedEncoder {
     /// Nil if the documents are flat.
     private let layout: ColumnLayout?
     private let field = OutputBytes()
-    private let row: Row = Row()
+    private let row = Row()
 
     init(_ input: InputPlan, columns: [String]) {
         delimiter = input.delimiter
@@ -155,7 +155,7 @@ struct DelimitedEncoder {
         let start: Int = output.byteCount
         try type.write(cell, column: columns[column].name, forms, into: output)
         guard type == .auto || type == .double else { return }
-        var value: MessagePackReader = MessagePackReader(output.bytes, position: start)
+        var value = MessagePackReader(output.bytes, position: start)
         switch value.nextKind {
         case .bool: row.kinds.append((column, .boolean))
         case .string where !cell.bytes.isEmpty: row.kinds.append((column, .string))

@@ -203,7 +203,7 @@ struct DelimitedHead {
     }
 
     private mutating func findPaths() throws(TransferError) {
-        let layout: ColumnLayout = ColumnLayout(columns)
+        let layout = ColumnLayout(columns)
         func listed(_ names: [String]) -> String {
             printable(names.map { "'\($0)'" }.joined(separator: ", "), characterCountMax: 200)
         }

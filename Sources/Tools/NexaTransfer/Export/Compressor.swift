@@ -74,11 +74,11 @@ private final class ZstdCompressor: Compressor {
     deinit { ZSTD_freeCCtx(context) }
 
     func compress(_ input: UnsafeRawBufferPointer, isLast: Bool, into output: OutputBytes) throws(TransferError) {
-        var source: ZSTD_inBuffer = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
+        var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
         var pending: Int = 0
         repeat {
             output.append(atMost: stepByteCount) { start in
-                var target: ZSTD_outBuffer = ZSTD_outBuffer(dst: start, size: stepByteCount, pos: 0)
+                var target = ZSTD_outBuffer(dst: start, size: stepByteCount, pos: 0)
                 pending = ZSTD_compressStream2(context, &target, &source, isLast ? ZSTD_e_end : ZSTD_e_continue)
                 return start + target.pos
             }

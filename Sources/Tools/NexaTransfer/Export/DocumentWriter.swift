@@ -17,7 +17,7 @@ struct DocumentWriter {
     private(set) var missingFields: [ColumnPath]
     private(set) var census: ExportCensus
     private let scratch = OutputBytes()
-    private let selected: OutputBytes = OutputBytes()
+    private let selected = OutputBytes()
 
     /// `foundFields`: the columns of a delimited file for which the plan has none.
     init(_ plan: ExportPlan, foundFields: [String]? = nil) {

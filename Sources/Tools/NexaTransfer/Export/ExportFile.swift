@@ -14,7 +14,7 @@ package final class ExportFile {
     private let descriptor: Int32
     let buffer = OutputBytes(capacity: 2 * blockByteCount)
     private let compressor: (any Compressor)?
-    private let compressed: OutputBytes = OutputBytes()
+    private let compressed = OutputBytes()
     private(set) var byteCount: UInt64 = 0
 
     init(path: String, compression: ExportCompression? = nil) throws(TransferError) {

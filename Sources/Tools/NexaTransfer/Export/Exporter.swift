@@ -48,13 +48,13 @@ package struct Exporter {
         // The envelope dialect adds no `id` to documents.
         options.dialect = "envelope"
         options.features = ["stream"]
-        let topology: Topology = Topology([endpoint], options)
+        let topology = Topology([endpoint], options)
         var hasOutput: Bool = false
         let result: Result<ExportSummary, TransferError>
         do throws(ClientError) {
             result = try FailoverConnection(topology, notify: notify).read(hasOutput: hasOutput) {
                 connection throws(ClientError) in
-                var exporter: Exporter = Exporter(plan, connection)
+                var exporter = Exporter(plan, connection)
                 let result: Result<ExportSummary, TransferError> = Result { () throws(TransferError) in try exporter.run(tick) }
                 hasOutput = exporter.hasOutput
                 if case .failure(.client(let error)) = result { throw error }
@@ -71,7 +71,7 @@ package struct Exporter {
 
     private mutating func run(_ tick: (UInt64, Duration) -> Bool) throws(TransferError) -> ExportSummary {
         let began = ContinuousClock.now
-        let catalog: ExportCatalog = ExportCatalog(plan: plan, connection: connection)
+        let catalog = ExportCatalog(plan: plan, connection: connection)
         let omitted = try client { () throws(ClientError) in try catalog.read() }
         if plan.format.isDelimited && plan.fields.isEmpty { spool = try DocumentSpool() }
         let file = try ExportFile(path: plan.path, compression: plan.compression)

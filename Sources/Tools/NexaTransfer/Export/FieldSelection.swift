@@ -27,7 +27,7 @@ struct FieldSelection {
     /// Appends the selected parts of a map, or of the maps in an array.
     func write(_ value: UnsafeRawBufferPointer, into output: OutputBytes) throws(MessagePackError) {
         if isWhole { return output.writeRaw(value) }
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         var count: Int = 0
         if reader.nextKind == .array {
             let start: Int = output.writeOpenArrayHeader()
@@ -42,7 +42,7 @@ struct FieldSelection {
         let start: Int = output.byteCount
         output.writeMapHeader(0)
         for _ in 0..<(try reader.readMapHeader()) {
-            var key: MessagePackReader = MessagePackReader(try reader.readRawValue())
+            var key = MessagePackReader(try reader.readRawValue())
             let field: UnsafeRawBufferPointer = try reader.readRawValue()
             guard let name = try? key.readStringBytes(), let child = children.first(where: { $0.key.elementsEqual(name) })?.value,
                 child.selects(field)

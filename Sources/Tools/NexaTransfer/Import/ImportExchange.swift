@@ -22,8 +22,8 @@ final class ImportExchange: @unchecked Sendable {
     private let rejects: RejectsFile?
     private let keepsOnError: Bool
     private var samples: [Reject] = []
-    private var cells: CellCensus = CellCensus()
-    private var found: InputFindings = InputFindings()
+    private var cells = CellCensus()
+    private var found = InputFindings()
     private var writtenID: DocumentKey?
     private var idTypes: IDTypes?
     private var failure: TransferError?

@@ -45,7 +45,7 @@ package struct InputPlan: Sendable {
     package var skipsEmpty = false
     /// Whether the types of Extended JSON and BSON are kept: `JSONExtensions.keptTypes`.
     package var keepsTypes = false
-    package var cells: CellOptions = CellOptions()
+    package var cells = CellOptions()
     /// A file of vectors: the field for them, and the ids of the documents; nil: the numbers of the rows.
     package var vectorField = "vector"
     package var ids: RowIDs?

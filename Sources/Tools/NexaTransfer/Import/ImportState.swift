@@ -23,7 +23,7 @@ package struct ImportState: Equatable, Sendable {
     /// A resumed run may have executed batches before `position` again, and so undone updates by the batches from there to this
     /// number. Those have to be rewritten (`RecordBatch.Rewrite`).
     var rewriteBefore: UInt64 = 0
-    var target: ImportTarget = ImportTarget()
+    var target = ImportTarget()
 
     /// The state as readable JSON.
     package var text: String {

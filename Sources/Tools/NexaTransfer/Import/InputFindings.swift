@@ -42,7 +42,7 @@ struct InputFindings: Sendable {
     /// False for an empty value, and for the node's format, 2026-12-31T08:30:00.000000.
     private static func isOwnTime(_ value: UnsafeRawBufferPointer?) -> Bool {
         guard let value else { return false }
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         guard reader.nextKind == .string, let text = try? reader.readStringBytes() else { return reader.nextKind != .null }
         if text.count != 26 { return !text.isEmpty }
         return text[10] != UInt8(ascii: "T") || text[19] != UInt8(ascii: ".")

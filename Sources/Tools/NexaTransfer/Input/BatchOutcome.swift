@@ -5,8 +5,8 @@ package struct BatchOutcome: Sendable {
     /// Documents that were written when the same batch was sent before.
     package var present = 0
     package var rejects: [Reject] = []
-    var cells: CellCensus = CellCensus()
-    var findings: InputFindings = InputFindings()
+    var cells = CellCensus()
+    var findings = InputFindings()
 
     package init() {}
 }

@@ -179,7 +179,7 @@ struct RecordEncoder {
 
     /// The id for the value of the id field: its text, unless types are kept.
     private func id(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> MessagePackValue {
-        guard MessagePackReader(value).nextKind != .float, let key: DocumentKey = DocumentKey(id: value), !key.bytes.isEmpty
+        guard MessagePackReader(value).nextKind != .float, let key = DocumentKey(id: value), !key.bytes.isEmpty
         else { throw RecordProblem("'\(name)' is neither a string nor an integer, so it cannot be an id") }
         if keepsTypes { return key.value }
         if MessagePackReader(value).nextKind != .string { log.append(.idField) }

@@ -32,7 +32,7 @@ package struct WebIdentity: Equatable, Sendable {
             "WebIdentityToken": token,
         ]
         let body: [UInt8] = Array(form.map { "\($0.key)=\(Text.percentEncoded($0.value))" }.joined(separator: "&").utf8)
-        var request: S3Request = S3Request("POST", key: nil)
+        var request = S3Request("POST", key: nil)
         (request.headers["content-type"], request.timeoutSeconds) = ("application/x-www-form-urlencoded", 10)
         let response: HTTPResponse = try body.span.withUnsafeBytes { [request] body throws(S3Failure) in
             try connection.perform(

@@ -14,7 +14,7 @@ final class HTTPConnection: @unchecked Sendable {
 
         let cancellation: Cancellation
         let bodyByteCountMax: Int
-        var response: HTTPResponse = HTTPResponse(status: 0)
+        var response = HTTPResponse(status: 0)
         var headerByteCount: Int = 0
         /// libcurl 7.88 reports success if the connection closes within the header.
         var isHeaderComplete: Bool = false
@@ -74,7 +74,7 @@ final class HTTPConnection: @unchecked Sendable {
             strings.append(strdup(text))
             return UnsafePointer(strings.last)
         }
-        let receiver: Receiver = Receiver(cancellation: cancellation, bodyByteCountMax: request.responseByteCountMax)
+        let receiver = Receiver(cancellation: cancellation, bodyByteCountMax: request.responseByteCountMax)
         let headers: [UnsafePointer<CChar>?] = request.headers.map { copy("\($0.key): \($0.value)") } + [nil]
         var status: Int = 0
         let outcome: nexa_http_outcome = headers.withUnsafeBufferPointer { lines in

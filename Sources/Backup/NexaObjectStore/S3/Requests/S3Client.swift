@@ -8,9 +8,9 @@ final class S3Client: @unchecked Sendable {
     private static let idleConnectionCountMax: Int = 8
 
     let url: S3URL
-    let cancellation: Cancellation = Cancellation()
+    let cancellation = Cancellation()
     private let source: any ConfigurationSource
-    private let lock: NexaLock = NexaLock()
+    private let lock = NexaLock()
     private var configuration: S3Configuration
     private var idleConnections: [HTTPConnection] = []
     private var hasEverAnswered: Bool = false
@@ -18,7 +18,7 @@ final class S3Client: @unchecked Sendable {
     private var clockCorrection: Int64 = 0
     /// Held while a role is assumed, so that concurrent requests share one session. Guards
     /// `session`.
-    private let sessionLock: NexaLock = NexaLock()
+    private let sessionLock = NexaLock()
     /// In `Cancellation.now`.
     private var session: (renewAt: Double, expiresAt: Double) = (0, 0)
 

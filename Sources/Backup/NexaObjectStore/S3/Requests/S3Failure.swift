@@ -41,7 +41,7 @@ package struct S3Failure: Error, Equatable, Sendable {
         }
         let key: String? = response.status == 200 ? error?["Key"] : nil
         let parts: [String] = ["HTTP \(response.status)", code, key, error?["Message"]].compactMap { $0 }.filter { !$0.isEmpty }
-        let answer: String = String(configuration.credentials.redacting(parts.joined(separator: ": ")).prefix(400))
+        let answer = String(configuration.credentials.redacting(parts.joined(separator: ": ")).prefix(400))
         let advice: String = Self.advice(code, kind, response, error, configuration).map { $0.prefix(400) + "; " } ?? ""
         reason = Text.oneLine(advice + "the server said " + answer)
     }

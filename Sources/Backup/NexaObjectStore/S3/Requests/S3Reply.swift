@@ -27,7 +27,7 @@ package struct S3Reply: Sendable {
             guard request.method == "DELETE" || etag != nil else { throw Self.foreign(configuration) }
             return
         }
-        let failure: S3Failure = S3Failure(response, error: error, configuration: configuration)
+        let failure = S3Failure(response, error: error, configuration: configuration)
         guard request.expectedCodes.contains(failure.code) else { throw failure }
         errorCode = failure.code
     }

@@ -42,7 +42,7 @@ package struct XMLTree: Equatable, Sendable {
     /// Refuses a DOCTYPE, so that no entity can expand the input. Skips the white space with which
     /// S3 keeps a slow response alive.
     package static func parse(_ bytes: [UInt8]) throws(Failure) -> XMLTree {
-        let builder: Builder = Builder()
+        let builder = Builder()
         defer { withExtendedLifetime(builder) {} }
         XML_SetUserData(builder.parser, Unmanaged.passUnretained(builder).toOpaque())
         XML_SetElementHandler(
@@ -50,7 +50,7 @@ package struct XMLTree: Equatable, Sendable {
             { builder, _ in Builder.from(builder).end() })
         XML_SetCharacterDataHandler(builder.parser) { pointer, text, count in
             let builder: Builder = Builder.from(pointer)
-            let piece: String = String(decoding: UnsafeRawBufferPointer(start: text, count: Int(count)), as: UTF8.self)
+            let piece = String(decoding: UnsafeRawBufferPointer(start: text, count: Int(count)), as: UTF8.self)
             builder.open[builder.open.count - 1].text += piece
         }
         XML_SetStartDoctypeDeclHandler(builder.parser) { builder, _, _, _, _ in XML_StopParser(Builder.from(builder).parser, 0) }

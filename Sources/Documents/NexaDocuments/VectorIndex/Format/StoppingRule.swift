@@ -21,7 +21,7 @@ package struct StoppingRule: Sendable, Equatable {
     package static func cost(rank: Int, centroidDistance: Float, resultDistance: Float, exponent: Int) -> Float {
         guard centroidDistance > 0 else { return 0 }
         let ratio: Float = centroidDistance / max(0, resultDistance)
-        var cost: Float = Float(rank)
+        var cost = Float(rank)
         for _ in 0..<exponent { cost *= ratio }
         return cost
     }

@@ -44,7 +44,7 @@ struct CompactCommand {
     }
 
     private func startCompaction(_ session: Session) throws(DocumentError) -> Compactor.Job {
-        var scope: Compactor.Scope = Compactor.Scope()
+        var scope = Compactor.Scope()
         let view: CatalogView = node.store.catalog.view
         var compaction: ManualCompaction = node.engine.makeCompaction()
         if try fields.text(.collection) != nil {

@@ -64,7 +64,7 @@ extension RequestFields {
         var field: Bytes?
         eachOther(in: payload) { name, value in if name.isEqual(to: "operation") { field = value } }
         guard let field else { return nil }
-        var reader: MessagePackReader = MessagePackReader(field)
+        var reader = MessagePackReader(field)
         guard let id = try? reader.readUInt64() else { throw Self.badOperationNumber }
         return id
     }

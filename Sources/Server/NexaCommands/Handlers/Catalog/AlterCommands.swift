@@ -15,7 +15,7 @@ extension Executor {
         _ = try fields.text(.database)
         let (database, collection): CollectionNames = fields.requestedNames(session)
         guard !collection.isEmpty else { throw DocumentError(RequestFields.missing(.collection)) }
-        let name: CollectionName = CollectionName(database: database, collection: collection)
+        let name = CollectionName(database: database, collection: collection)
         try call.applyWriteConcern(fields, node)
         try replicationState.requireCurrentFormats(for: call.type.name)
         let durability: Durability = try fields.catalogDurability(node)

@@ -44,7 +44,7 @@ extension Executor {
         let view = node.store.catalog.view
         let count: Int = view.collectionCount(of: database)
         if !mayBlock, count > Self.inlineNameCountMax { throw .wouldBlock }
-        var memory: MemoryReservation = MemoryReservation(worker.context, for: "The list of collections")
+        var memory = MemoryReservation(worker.context, for: "The list of collections")
         try memory.grow(to: count * Self.listedNameByteCount)
         let names: [String] = try view.collections(of: database, worker.context).map(\.name)
         try memory.grow(to: count * Self.listedNameByteCount + 2 * names.reduce(0) { $0 + $1.utf8.count + 2 })

@@ -38,7 +38,7 @@ extension Executor {
     private func wantsScan(_ payload: Bytes) throws(DocumentError) -> Bool {
         var wantsScan: Bool? = true
         fields.eachOther(in: payload) { name, value in
-            var reader: MessagePackReader = MessagePackReader(value)
+            var reader = MessagePackReader(value)
             if name.isEqual(to: "scan"), value[0] != 0xC0 { wantsScan = try? reader.readBool() }
         }
         guard let wantsScan else {
@@ -51,7 +51,7 @@ extension Executor {
         _ scan: StatisticsScan, _ database: String, _ collection: Collection?, _ call: Call, _ session: Session,
         _ output: OutputBytes
     ) {
-        var total: CollectionStatistics = CollectionStatistics()
+        var total = CollectionStatistics()
         var largest: Largest<Int> = Largest(countMax: Self.largestCountMax)
         for (place, one) in scan.statistics.enumerated() {
             total.documentCount += one.documentCount

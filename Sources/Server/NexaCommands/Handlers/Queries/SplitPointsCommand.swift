@@ -14,7 +14,7 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         var count: Int64?
         fields.eachOther(in: payload) { name, value in
-            var reader: MessagePackReader = MessagePackReader(value)
+            var reader = MessagePackReader(value)
             if name.isEqual(to: "count") { count = try? reader.readInt64() }
         }
         guard let count, (1...Self.rangeCountMax).contains(count) else {

@@ -65,7 +65,7 @@ struct SearchBuilder {
         (text.skip, text.limit, vector.skip, vector.limit) = (0, depth, 0, depth)
         let vectorSearch: VectorSearch = try makeVector(collection, vector)
         let textSearch: TextSearch = try executor.worker.makeTextSearch(collection, text, at: vectorSearch.snapshot)
-        let hybrid: HybridSearch = HybridSearch(
+        let hybrid = HybridSearch(
             text: textSearch, vector: vectorSearch, own.fusion, page: page,
             fieldCheck: try fieldCheck(collection, vector, vectorSearch))
         var results: SearchResults = try results(of: hybrid, textSearch.query, text.shape)
@@ -97,7 +97,7 @@ struct SearchBuilder {
     private func results(of search: any RankedSearch, _ query: TextQuery, _ shape: DocumentShape) throws(DocumentError)
         -> SearchResults
     {
-        var results: SearchResults = SearchResults(search: search, shape: shape)
+        var results = SearchResults(search: search, shape: shape)
         if let options: TextHighlight.Options = own.highlight { results.highlighter = (query, options) }
         if let bytes: Bytes = fields.raw(.projection) {
             results.projection = try Projection.compile(bytes, shape: shape, filter: fields.raw(.filters) ?? .none)
@@ -106,7 +106,7 @@ struct SearchBuilder {
     }
 
     private func textSpec(_ session: Session) throws(DocumentError) -> TextSearchSpec {
-        var spec: TextSearchSpec = TextSearchSpec(text: own.text)
+        var spec = TextSearchSpec(text: own.text)
         spec.match = own.match
         spec.scoreMin = own.scoreMin
         if let filter: Bytes = try fields.mapBytes(.filters) { spec.filter = filter }

@@ -12,11 +12,11 @@ struct SearchFields {
     /// A search stage takes only these of the indexed fields: the others belong to the AGGREGATE.
     private static let stageFields: [RequestField] = [.limit, .skip, .filters, .vector, .field, .metric]
 
-    private(set) var text: Bytes = Bytes(start: nil, count: 0)
+    private(set) var text = Bytes(start: nil, count: 0)
     private(set) var match: TextQuery.Match = .any
     private(set) var scoreMin: Double?
     private(set) var highlight: TextHighlight.Options?
-    private(set) var fusion: RankFusion = RankFusion()
+    private(set) var fusion = RankFusion()
     private(set) var candidateCount: Int?
 
     /// `type` is TEXT_SEARCH, HYBRID_SEARCH or, for a stage, VECTOR_SEARCH. The executor has
@@ -73,7 +73,7 @@ struct SearchFields {
     }
 
     private mutating func read(_ option: Option, _ value: Bytes) throws(DocumentError) {
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         switch option {
         case .text:
             guard let bytes = try? reader.readStringBytes() else { throw Self.wrong("text", "a string") }
@@ -97,10 +97,10 @@ struct SearchFields {
 
     private static func highlight(_ value: Bytes) throws(DocumentError) -> TextHighlight.Options? {
         typealias Options = TextHighlight.Options
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         if let isWanted = try? reader.readBool() { return isWanted ? Options() : nil }
         guard var walk = FieldWalk(value) else { throw wrong("highlight", "true, false or {passages, length}") }
-        var options: Options = Options()
+        var options = Options()
         while walk.next() {
             if walk.isNamed("passages") {
                 options.fragmentCount = try integer(walk.value, "highlight.passages", in: Options.fragmentCountRange)
@@ -120,7 +120,7 @@ struct SearchFields {
             guard isText || walk.isNamed("vector") else {
                 throw Self.unknown(walk.name, in: "weights", known: "'text' and 'vector'")
             }
-            var reader: MessagePackReader = MessagePackReader(walk.value)
+            var reader = MessagePackReader(walk.value)
             guard let weight = try? reader.readDouble(), (0...Double(Self.weightMax)).contains(weight) else {
                 throw Self.wrong(isText ? "weights.text" : "weights.vector", "a number from 0 to \(Self.weightMax)")
             }
@@ -130,7 +130,7 @@ struct SearchFields {
     }
 
     private static func integer(_ value: Bytes, _ name: String, in range: ClosedRange<Int>) throws(DocumentError) -> Int {
-        var reader: MessagePackReader = MessagePackReader(value)
+        var reader = MessagePackReader(value)
         guard let number = try? reader.readInt64(), range.contains(Int(number)) else {
             throw wrong(name, "an integer from \(range.lowerBound) to \(range.upperBound)")
         }

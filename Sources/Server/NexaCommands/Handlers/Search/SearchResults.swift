@@ -40,7 +40,7 @@ struct SearchResults {
         let document: DocumentView = search.document(at: index)
         guard var walk = FieldWalk(document.bytes) else { return output.append(document.bytes) }
         var count: Int = 1 + (hybrid == nil ? 0 : 1) + (highlighter == nil ? 0 : 1)
-        let header: MapHeaderMark = MapHeaderMark(output, countMax: walk.fieldCount + count)
+        let header = MapHeaderMark(output, countMax: walk.fieldCount + count)
         while walk.next() {
             let isReplaced: Bool =
                 walk.isNamed("_score") || (hybrid != nil && walk.isNamed("_rankings"))
@@ -91,7 +91,7 @@ struct SearchResults {
 package final class SearchResponse {
     let results: SearchResults
     /// The elements of the result array.
-    let encoded: OutputBytes = OutputBytes(capacity: 4 << 10)
+    let encoded = OutputBytes(capacity: 4 << 10)
     private let byteCountMax: Int
     private let deadline: UInt64?
     private var memory: MemoryReservation
@@ -106,7 +106,7 @@ package final class SearchResponse {
     }
 
     func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
-        let clock: StepClock = StepClock(budget, deadline: deadline)
+        let clock = StepClock(budget, deadline: deadline)
         if encodedCount == nil {
             guard try results.search.step(budget: budget) == .done else { return .paused }
             encodedCount = 0
@@ -126,7 +126,7 @@ package final class SearchResponse {
 /// The results of a search as the input of a pipeline.
 final class SearchRows: PipelineInput {
     private let results: SearchResults
-    private let row: OutputBytes = OutputBytes()
+    private let row = OutputBytes()
     private var nextIndex: Int = 0
 
     init(_ results: SearchResults) { self.results = results }

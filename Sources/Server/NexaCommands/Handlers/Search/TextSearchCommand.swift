@@ -23,7 +23,7 @@ extension Executor {
         if !mayBlock, !takeSpareTime() { throw .wouldBlock }
         let (builder, collection) = try prepareSearch(call.type, &call, payload, session)
         if mayBlock {
-            let response: SearchResponse = SearchResponse(
+            let response = SearchResponse(
                 try builder.make(collection, session), byteCountMax: node.limits.frameByteCountMax, deadline: builder.deadline,
                 worker.context)
             return .work(LongWork(.textSearch(response, collection: collection)))
@@ -73,7 +73,7 @@ extension Executor {
             }
         let collection: Collection = if let found { found } else { try existingCollection(session) }
         do throws(DocumentError) {
-            let stageFields: RequestFields = RequestFields()
+            let stageFields = RequestFields()
             try RequestFields.reading { () throws(WireError) in try stageFields.parse(payload, type: type, acceptsCompact: false)
             }
             var builder: SearchBuilder = try SearchBuilder(self, type, stageFields, payload, isStage: true)

@@ -46,7 +46,7 @@ extension Executor {
             !options.isReadOnly && mayWrite(session, in: .database($0.collection.database))
         }
         if !targets.isEmpty, call.wait.claimOwner == nil {
-            let request: Claims.Request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
+            let request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
             if claims.mustWait(request, claimsIfFree: options.retry.isStarving) {
                 call.concern = nil
                 return .wait(RequestWait(event: .claim, deadline: deadline, claim: request))
@@ -59,7 +59,7 @@ extension Executor {
                 claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
                 node.store.memory
             ) { [running = node.running] in running.remove(id) }
-            let operation: RunningOperation = RunningOperation(
+            let operation = RunningOperation(
                 id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
             ) { [weak open] in open?.abort(DocumentError(.cancelled, "It was killed (KILL_OPERATION)")) }
             operation.update { $0.state = .idle }

@@ -93,7 +93,7 @@ extension Executor {
     func respondToSearch(
         _ search: VectorSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
-        var memory: MemoryReservation = MemoryReservation(worker.context, for: "The result")
+        var memory = MemoryReservation(worker.context, for: "The result")
         let byteCount: Int = min(responseByteCount(of: search), node.limits.frameByteCountMax)
         // The response exists twice while it is copied to its connection.
         try memory.grow(to: 2 * byteCount)
