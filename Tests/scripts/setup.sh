@@ -68,6 +68,8 @@ group_test() {
     group_python_client
 }
 
+group_launcher() { environment .venv-e2e Tests/e2e/requirements-core.txt; }
+
 group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
 
 # `make test-all`.
@@ -113,6 +115,7 @@ group_javascript() {
     want npm command -v npm
     want node-typescript command -v tsc
     environment .venv-clients-javascript clients/javascript/test/requirements.txt
+    group_launcher
 }
 
 group_spark() {
@@ -123,7 +126,6 @@ group_spark() {
 # The libraries serve where the clients' own registries cannot be reached.
 group_clients() {
     group_javascript
-    environment .venv-e2e Tests/e2e/requirements-core.txt
     want golang-go command -v go
     want openjdk-17-jdk-headless command -v javac
     want maven command -v mvn

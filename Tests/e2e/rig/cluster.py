@@ -4,14 +4,18 @@ import itertools
 import math
 import signal
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from . import wire
-from .network import Network
 from .node import Node, tool
 from .ports import free_ports
-from .proxy import Proxy, Way
 from .waiting import ticks, wait_until
 
+if TYPE_CHECKING:
+    from .network import Network
+    from .proxy import Proxy, Way
+
+SMALL = ("--memory", "64MiB", "--threads", "1", "--workers", "2")
 #: For tests that hold or stop the followers: the leader keeps its role, and no timeout starts an election.
 PATIENT = ("--failover-timeout", "600s")
 
@@ -33,7 +37,9 @@ class ClusterNode(Node):
         command[command.index("--port") + 1] = str(self.fixed_port)
         if self.advertised != self.address:
             command += ["--advertise", self.advertised]
-        return command + ["--node-name", self.name, *(["--follow", self.follows] if self.follows else [])]
+        if self.name:
+            command += ["--node-name", self.name]
+        return command + (["--follow", self.follows] if self.follows else [])
 
     def status(self) -> dict:
         with self.wire(timeout=5) as link:
@@ -60,11 +66,50 @@ class ClusterNode(Node):
         return sum(int(row.rsplit(" ", 1)[1]) for row in rows)
 
 
-class Cluster:
+class Members:
+    """Nodes of one cluster, however they were started."""
+
+    def __init__(self, nodes: list[ClusterNode]):
+        self.nodes = nodes
+
+    def leader(self) -> ClusterNode | None:
+        """The node that leads the newest epoch that any node knows of, if there is one."""
+        leading, newest = [], 0
+        for node in self.nodes:
+            try:
+                state = node.replication() if node.alive else {}
+            except (OSError, wire.Closed):
+                continue
+            newest = max(newest, state.get("promised_epoch", 0))
+            if state.get("role") == "leader":
+                leading.append((state["epoch"], node))
+        return next((node for epoch, node in leading if epoch == newest), None)
+
+    def assert_nobody_crashed(self):
+        """Nodes end when they are told to, or are killed by a test; nothing else ends them."""
+        for node in self.nodes:
+            code = node.process.poll() if node.process else None
+            assert code is None or code >= 0 or code == -signal.SIGKILL, \
+                f"{node.name} crashed: {signal.Signals(-code).name}\n{node.output()[-2000:]}"
+
+    def tails(self) -> list[str]:
+        """The last words of each node."""
+        return [f"--- {node.name}\n{node.output()[-2500:]}" for node in self.nodes]
+
+    def wait(self, condition, what: str, within: float = 60, every: float = 0.02):
+        """As `wait_until`; a node that is unreachable counts as not yet, and one that crashed fails at once."""
+        def check():
+            self.assert_nobody_crashed()
+            with contextlib.suppress(OSError, wire.Closed):
+                return condition()
+        return wait_until(check, lambda: "\n".join([what, *self.tails()]), within, every)
+
+
+class Cluster(Members):
     """`names[0]` leads at first."""
 
     def __init__(self, directory: Path, count: int = 3, options: tuple[str, ...] = (), with_members: bool = True,
-                 proxy: Proxy | None = None, network: Network | None = None):
+                 proxy: "Proxy | None" = None, network: "Network | None" = None):
         """With a proxy the nodes know each other by its addresses only; clients go to the nodes themselves. In a network each has a host."""
         names = [f"n{index + 1}" for index in range(count)]
         ports = free_ports(2 * count if proxy else count)
@@ -73,9 +118,8 @@ class Cluster:
         addresses = [f"{host.address if host else '127.0.0.1'}:{front}" for host, front in zip(hosts, fronts, strict=True)]
         members = ",".join(f"{name}={address}" for name, address in zip(names, addresses, strict=True))
         more = ("--members", members) if with_members else ()
-        self.nodes = [ClusterNode(Path(directory) / name, name, port, "--memory", "64MiB", "--threads", "1", "--workers", "2",
-                                  *more, *options, host=host)
-                      for name, port, host in zip(names, ports, hosts, strict=False)]
+        super().__init__([ClusterNode(Path(directory) / name, name, port, *SMALL, *more, *options, host=host)
+                          for name, port, host in zip(names, ports, hosts, strict=False)])
         self.proxy, self.elects_by_majority = proxy, with_members and count > 2
         for node, front, address in zip(self.nodes, fronts, addresses, strict=True):
             node.advertised = address
@@ -101,24 +145,11 @@ class Cluster:
         for node in self.nodes:
             node.kill()
 
-    def ways(self, node: ClusterNode, direction: str = "both") -> list[Way]:
+    def ways(self, node: ClusterNode, direction: str = "both") -> list["Way"]:
         """Between a node and all others: what it sends ("out"), what is sent to it ("in"), or both."""
         others = [other.name for other in self.nodes if other is not node]
         out, into = [self.proxy.way(node.name, other) for other in others], [self.proxy.way(other, node.name) for other in others]
         return {"out": out, "in": into, "both": out + into}[direction]
-
-    def leader(self) -> ClusterNode | None:
-        """The node that leads the newest epoch that any node knows of, if there is one."""
-        leading, newest = [], 0
-        for node in self.nodes:
-            try:
-                state = node.replication() if node.alive else {}
-            except (OSError, wire.Closed):
-                continue
-            newest = max(newest, state.get("promised_epoch", 0))
-            if state.get("role") == "leader":
-                leading.append((state["epoch"], node))
-        return next((node for epoch, node in leading if epoch == newest), None)
 
     def wait_leader(self, within: float = 60) -> ClusterNode:
         return self.wait(self.leader, "a leader", within)
@@ -187,25 +218,6 @@ class Cluster:
         for node in others:
             self.wait(lambda: follows(node), f"{node.name} behind {leader.name}", within)
         self.wait_caught_up(*others, leader=leader, within=within)
-
-    def assert_nobody_crashed(self):
-        """Nodes end when they are told to, or are killed by a test; nothing else ends them."""
-        for node in self.nodes:
-            code = node.process.poll() if node.process else None
-            assert code is None or code >= 0 or code == -signal.SIGKILL, \
-                f"{node.name} crashed: {signal.Signals(-code).name}\n{node.output()[-2000:]}"
-
-    def tails(self) -> list[str]:
-        """The last words of each node."""
-        return [f"--- {node.name}\n{node.output()[-2500:]}" for node in self.nodes]
-
-    def wait(self, condition, what: str, within: float = 60, every: float = 0.02):
-        """As `wait_until`; a node that is unreachable counts as not yet, and one that crashed fails at once."""
-        def check():
-            self.assert_nobody_crashed()
-            with contextlib.suppress(OSError, wire.Closed):
-                return condition()
-        return wait_until(check, lambda: "\n".join([what, *self.tails()]), within, every)
 
 
 def admin(node: ClusterNode, *command: str, timeout: float = 30):

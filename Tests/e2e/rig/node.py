@@ -12,10 +12,14 @@ import subprocess
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from . import wire
-from .network import Host
 from .waiting import Value, ticks, wait_until
+
+# network.py imports pytest, which would double the start-up time of the launcher.
+if TYPE_CHECKING:
+    from .network import Host
 
 ROOT = Path(__file__).resolve().parents[3]
 BINARY = Path(os.environ.get("NEXADB_BIN", ROOT / ".build/release/nexadb"))
@@ -56,8 +60,9 @@ def ports_of(line: str) -> tuple[int, int] | None:
 class Node:
     def __init__(self, data: Path, *options: str, env: dict | None = None, wrapper: list[str] | None = None,
                  output: Path | None = None, file_size_limit: int | None = None, descriptor_limit: int | None = None,
-                 host: Host | None = None):
-        """Without a `host` it listens on loopback."""
+                 host: "Host | None" = None, binary: Path | str | None = None):
+        """Without a `host` it listens on loopback. Without a `binary` it runs BINARY."""
+        self.binary = binary
         self.host, self.ip = host, host.address if host else "127.0.0.1"
         self.data, self.options, self.wrapper = Path(data), list(options), wrapper or []
         self.env, self.file_size_limit, self.descriptor_limit = env or {}, file_size_limit, descriptor_limit
@@ -68,7 +73,7 @@ class Node:
     # Life
 
     def command(self) -> list[str]:
-        return [*self.wrapper, str(BINARY), "serve", "--data-dir", str(self.data), "--host", self.ip, "--port", "0",
+        return [*self.wrapper, str(self.binary or BINARY), "serve", "--data-dir", str(self.data), "--host", self.ip, "--port", "0",
                 "--admin-port", "0", *(["--insecure", "--admin-host", self.ip] if self.host else []), *MORE_FLAGS, *self.options]
 
     def start(self) -> "Node":

@@ -11,7 +11,7 @@ import os
 import socket
 from collections.abc import Iterator
 
-FIRST_PORT, LAST_PORT, BLOCK_SIZE = 20_000, 32_000, 500
+FIRST_PORT, LAST_PORT, BLOCK_SIZE = 20_000, 32_000, 250
 
 
 def lock_block() -> tuple[int, range]:
