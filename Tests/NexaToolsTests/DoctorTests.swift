@@ -61,9 +61,9 @@ import Testing
     @Test func syncsAreToldInReadableTimes() {
         #expect(
             SyncCheck.finding(seconds: [0.0234, 0.0006, 0.00061]).found
-                == "half of 3 syncs took up to 0.61 ms, the slowest 23.4 ms")
+                == "3 syncs, median 0.61 ms, maximum 23.4 ms")
         #expect(
-            SyncCheck.finding(seconds: [0.000_001_5]).found.hasPrefix("half of 1 syncs took up to 1.5 us, the slowest 1.5 us"))
+            SyncCheck.finding(seconds: [0.000_001_5]).found.hasPrefix("1 syncs, median 1.5 us, maximum 1.5 us"))
     }
 
     @Test func theClockIsRightAndQuick() {

@@ -125,7 +125,7 @@ package final class ClientConnection {
     /// One request and the first frame of its answer.
     func beginRequest(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
         try expectUsable()
-        precondition(owed == 0, "answers to pipelined requests are still to be received")
+        precondition(owed == 0, "responses to pipelined requests are still pending")
         // A node without the feature would ignore the field.
         if payload["collation"] ?? .null != .null, serverInfo["features"]?.arrayValue?.contains("collation") != true {
             throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": "The node is too old for 'collation'"]))
@@ -294,7 +294,7 @@ package final class ClientConnection {
     }
 
     private func expectUsable() throws(ClientError) {
-        guard !isBroken else { throw .disconnected(operation: "using a connection", reason: "it failed before") }
+        guard !isBroken else { throw .disconnected(operation: "using a connection", reason: "it has already failed") }
     }
 
     /// Runs `body`; when it fails the connection is closed, which cancels its requests on the node.

@@ -183,7 +183,7 @@ package final class FailoverConnection {
     private func moveToLeader(until deadline: ContinuousClock.Instant) throws(ClientError) -> Bool {
         var hasNotified: Bool = false
         let leader: ClientConnection? = try topology.waitForLeader(until: deadline, suspecting: current.endpoint) {
-            if !hasNotified { notify("no node leads: waiting for the next leader") }
+            if !hasNotified { notify("there is no leader: waiting for the next leader") }
             hasNotified = true
             return interruption?.take() != true
         }

@@ -56,7 +56,7 @@ extension NexaClient {
 
     private func apiKey(_ request: Request) async throws(NexaError) -> String {
         guard let key = try await perform(request).document()["api_key"]?.stringValue else {
-            throw NexaError(.protocolViolation, "The answer holds no api_key")
+            throw NexaError(.protocolViolation, "The response has no api_key")
         }
         return key
     }

@@ -85,7 +85,7 @@ public final class NexaClient: Service, Sendable {
                 .validation, "TLS needs a transport: import NexaClientTLS and set configuration.transport = NexaTLSTransport()")
         }
         guard configuration.apiKey == nil || configuration.username == nil else {
-            throw NexaError(.validation, "either a user or an API key, not both")
+            throw NexaError(.validation, "specify either a user or an API key, not both")
         }
         if let database = configuration.database { try Request.check(database, isName: "database") }
         self.configuration = configuration

@@ -41,7 +41,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         let reply = try await client.write(request)
         let id = try reply.value()
         guard let text = (id.documentValue?["id"] ?? id.documentValue?["_id"] ?? id).keyText else {
-            throw NexaError(.protocolViolation, "CREATE answered no id")
+            throw NexaError(.protocolViolation, "The response to CREATE has no id")
         }
         return text
     }
@@ -103,7 +103,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
             .count(database: database, collection: name, filters: filter, hint: hint).collated(collation)
         ).value()
         guard let count = value.intValue ?? value.documentValue?["count"]?.intValue else {
-            throw NexaError(.protocolViolation, "COUNT answered no number")
+            throw NexaError(.protocolViolation, "The response to COUNT has no count")
         }
         return count
     }

@@ -2,5 +2,5 @@
 package struct AddressError: Error {
     package let message: String
 
-    init(_ what: String) { message = "Bad address: \(what)" }
+    init(_ what: String) { message = "Invalid address: \(what)" }
 }

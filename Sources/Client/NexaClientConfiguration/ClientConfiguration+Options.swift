@@ -31,7 +31,7 @@ extension ClientConfiguration {
         case "retryWrites": retriesWrites = try Self.flag(name, value)
         case "w": writeConcern = value == "majority" ? .majority : .nodes(try Self.number(name, value, in: 1...Int(Int32.max)))
         case "compress":
-            guard value == "lz4" || value == "none" else { throw AddressError("option compress is lz4 or none") }
+            guard value == "lz4" || value == "none" else { throw AddressError("option compress must be lz4 or none") }
             compresses = value == "lz4"
         case "appName": applicationName = value
         case "tls":
@@ -42,7 +42,7 @@ extension ClientConfiguration {
         case "tlsCAFile", "tlsCertFile", "tlsKeyFile": break
         default:
             let hint: String = Self.nearestOption(to: name).map { "; did you mean \($0)?" } ?? ""
-            throw AddressError("option \(name) is not known\(hint)")
+            throw AddressError("unknown option \(name)\(hint)")
         }
     }
 
@@ -61,7 +61,7 @@ extension ClientConfiguration {
     ) throws(AddressError) -> Word where Word.RawValue == String {
         guard let word = Word(rawValue: value) else {
             let known = Word.allCases.map(\.rawValue).joined(separator: ", ")
-            throw AddressError("option \(name) is one of \(known)")
+            throw AddressError("option \(name) must be one of \(known)")
         }
         return word
     }
@@ -70,7 +70,7 @@ extension ClientConfiguration {
         _ name: String, _ value: String, in range: ClosedRange<Int> = 0...Int(Int32.max)
     ) throws(AddressError) -> Int {
         guard value.utf8.allSatisfy({ (0x30...0x39).contains($0) }), let number = Int(value), range.contains(number) else {
-            throw AddressError("option \(name) is a whole number from \(range.lowerBound) to \(range.upperBound)")
+            throw AddressError("option \(name) must be an integer from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
     }
@@ -79,7 +79,7 @@ extension ClientConfiguration {
         switch value {
         case "true": true
         case "false": false
-        default: throw AddressError("option \(name) is true or false")
+        default: throw AddressError("option \(name) must be true or false")
         }
     }
 }

@@ -46,7 +46,7 @@ package struct ConnectionString: Sendable {
             rest = rest.dropFirst(scheme.count)
             return isSecure
         }
-        throw AddressError("the scheme is nexadb:// or nexadbs://")
+        throw AddressError("the scheme must be nexadb:// or nexadbs://")
     }
 
     /// The text before the first `separator`, and the text after it; nil if there is no separator.
@@ -82,7 +82,7 @@ package struct ConnectionString: Sendable {
                 continue
             }
             guard let high = rest.popFirst().flatMap(digit), let low = rest.popFirst().flatMap(digit) else {
-                throw AddressError("an escape is % and two hexadecimal digits; the sign % itself is written %25")
+                throw AddressError("an escape must be % and two hexadecimal digits; write % itself as %25")
             }
             bytes.append(high << 4 | low)
         }
@@ -107,16 +107,16 @@ package struct ConnectionString: Sendable {
             let name = try Self.decode(rawName)
             guard !name.isEmpty else { throw AddressError("an option without a name") }
             guard let rawValue, !rawValue.isEmpty else { throw AddressError("option \(name) has no value") }
-            guard !options.contains(where: { $0.name == name }) else { throw AddressError("option \(name) stands twice") }
+            guard !options.contains(where: { $0.name == name }) else { throw AddressError("option \(name) is given twice") }
             let value = try Self.decode(rawValue)
             try configuration.apply(option: name, value, isSecure: isSecure)
             options.append((name, value))
         }
         let files = options.filter { $0.name.hasPrefix("tls") && $0.name != "tls" }
-        if !files.isEmpty, configuration.tls == nil { warnings.append("options of TLS on a connection without it") }
+        if !files.isEmpty, configuration.tls == nil { warnings.append("TLS options require nexadbs:// or tls=true") }
         for (name, value) in files { configuration.tls?.apply(option: name, value) }
         if options.contains(where: { $0.name == "tlsKeyFile" }) != options.contains(where: { $0.name == "tlsCertFile" }) {
-            throw AddressError("tlsCertFile and tlsKeyFile stand together")
+            throw AddressError("tlsCertFile and tlsKeyFile must be given together")
         }
         if options.contains(where: { $0 == ("tlsInsecure", "true") }) {
             warnings.append("tlsInsecure: certificates are not verified")

@@ -18,19 +18,19 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
             guard let close = text.firstIndex(of: "]") else { throw AddressError("a bracket of a host is not closed") }
             let inside = text[text.index(after: text.startIndex)..<close]
             let address = inside.prefix { $0 != "%" }
-            guard IPv6Text.isValid(address) else { throw AddressError("the host in brackets is no IPv6 address") }
+            guard IPv6Text.isValid(address) else { throw AddressError("the host in brackets is not an IPv6 address") }
             let rest = text[text.index(after: close)...]
-            guard rest.isEmpty || rest.first == ":" else { throw AddressError("there is text behind the brackets of a host") }
+            guard rest.isEmpty || rest.first == ":" else { throw AddressError("unexpected text after the brackets of a host") }
             self.init(host: address + (try Self.zone(inside[address.endIndex...])), port: try Self.port(rest))
             return
         }
         let colon = text.firstIndex(of: ":") ?? text.endIndex
         let name = text[..<colon]
         guard !name.isEmpty else { throw AddressError("a host is empty") }
-        guard name.utf8.allSatisfy(Self.isNameByte) else { throw AddressError("a host has a character that no host has") }
+        guard name.utf8.allSatisfy(Self.isNameByte) else { throw AddressError("a host contains an invalid character") }
         let rest = text[colon...]
         guard !rest.dropFirst().contains(":") else {
-            throw AddressError("a host with several colons: an IPv6 address stands in [brackets]")
+            throw AddressError("a host with several colons: an IPv6 address must be in [brackets]")
         }
         self.init(host: String(name), port: try Self.port(rest))
     }
@@ -41,7 +41,7 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
         let bare = text.dropFirst()
         let name = bare.hasPrefix("25") && bare.utf8.count > 2 ? try ConnectionString.decode(bare.dropFirst(2)) : String(bare)
         guard (1...64).contains(name.utf8.count), name.utf8.allSatisfy(isZoneByte) else {
-            throw AddressError("the zone of a host is the name of an interface")
+            throw AddressError("the zone of a host must be the name of an interface")
         }
         return "%" + name
     }
@@ -59,7 +59,7 @@ public struct HostAddress: Sendable, Hashable, CustomStringConvertible {
         let digits = text.dropFirst()
         guard !digits.isEmpty, digits.utf8.allSatisfy({ (0x30...0x39).contains($0) }), let number = UInt16(digits), number > 0
         else {
-            throw AddressError("a port is a number from 1 to 65535")
+            throw AddressError("a port must be a number from 1 to 65535")
         }
         return Int(number)
     }

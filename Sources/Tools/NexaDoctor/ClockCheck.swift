@@ -23,15 +23,15 @@ package enum ClockCheck {
 
     package static func finding(_ facts: ClockFacts) -> Finding {
         let name = "clock"
-        let follow = "let systemd-timesyncd or chrony set it: timedatectl set-ntp true"
+        let follow = "synchronise it with systemd-timesyncd or chrony: timedatectl set-ntp true"
         if facts.now < plausibleMin {
-            return .problem(name, "it is years behind: certificates are refused and documents do not expire", do: follow)
+            return .problem(name, "it is years in the past: certificates are rejected and documents do not expire", do: follow)
         }
         if let source = facts.source, !quickSources.contains(source) {
             return .remark(
-                name, "the system reads it from \(source), which takes a system call each time",
+                name, "the clock source is \(source), which requires a system call for each read",
                 do:
-                    "see /sys/devices/system/clocksource/clocksource0/available_clocksource, and why the kernel gave up a quicker one (dmesg)"
+                    "see /sys/devices/system/clocksource/clocksource0/available_clocksource, and why the kernel disabled a faster source (dmesg)"
             )
         }
         switch facts.isSynchronized {

@@ -25,14 +25,14 @@ package enum FileSystemCheck {
         let (kind, kindName) = kinds[facts.magic] ?? (.other, "an unknown type")
         let found =
             "\(directory) is on \(kindName), \(Text.bytes(facts.freeByteCount)) of \(Text.bytes(facts.byteCount)) free"
-        let move = "choose another data-dir, on a disk of this machine with ext4 or XFS"
+        let move = "choose another data-dir, on a local disk with ext4 or XFS"
         if facts.isReadOnly { return .problem(name, found + ", mounted read-only", do: "mount it writable, or \(move)") }
         switch kind {
-        case .memory: return .problem(name, found + ": it is memory, and empty after a restart of the machine", do: move)
+        case .memory: return .problem(name, found + ": it is in memory, so a reboot loses the data", do: move)
         case .network:
             return .remark(
-                name, found + ": each write waits for a network, and a lock may not keep a second node out", do: move)
-        case .layered: return .remark(name, found + ": it is deleted with its container", do: "put a volume at \(directory)")
+                name, found + ": each write waits for the network, and file locks may not exclude a second node", do: move)
+        case .layered: return .remark(name, found + ": it is deleted with its container", do: "mount a volume at \(directory)")
         case .other: return .remark(name, found, do: "the node is tested on ext4; \(move)")
         case .disk where facts.freeByteCount < freeByteCountMin:
             return .remark(
@@ -64,18 +64,18 @@ package enum SyncCheck {
     package static func finding(seconds: [Double]) -> Finding {
         let (name, sorted) = ("sync", seconds.sorted())
         guard let worst = sorted.last else {
-            return .remark(name, "not measured: no file could be written there", do: "run this as the user who runs the node")
+            return .remark(name, "not measured: could not write a test file", do: "run this as the user who runs the node")
         }
         let median = sorted[sorted.count / 2]
-        let found = "half of \(sorted.count) syncs took up to \(Text.time(median)), the slowest \(Text.time(worst))"
+        let found = "\(sorted.count) syncs, median \(Text.time(median)), maximum \(Text.time(worst))"
         if median < plausibleMin {
             return .remark(
-                name, "\(found): no disk is as fast, so a power cut may take what was acknowledged",
+                name, "\(found): too fast for a disk, so a power failure may lose acknowledged writes",
                 do: "configure the disk, or the hypervisor, to honour flushes")
         }
         if median > slowMedian || worst > slowest {
             return .remark(
-                name, "\(found): each write waits for one, unless others wait with it",
+                name, "\(found): each commit waits for a sync, which concurrent commits share",
                 do:
                     "use a dedicated SSD with power-loss protection; durability = os acknowledges before the sync"
             )

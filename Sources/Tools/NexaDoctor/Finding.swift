@@ -1,7 +1,7 @@
 /// The result of one check of `nexadb doctor`: what it found, and what the user can do about it.
 ///
 /// The checks in this module are functions of measured values, so that tests can check machines that do not exist. The
-/// measurements are in `Sources/nexadb/Doctor`.
+/// measurements are in `NexaTools`.
 package struct Finding: Equatable, Sendable {
     package enum Verdict: String, Sendable {
         case good = "ok"

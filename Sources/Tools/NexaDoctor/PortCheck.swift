@@ -15,15 +15,15 @@ package enum PortCheck {
         let place = "\(host.contains(":") ? "[\(host)]" : host):\(port)"
         switch state {
         case .free: return .good(setting, "\(place) is free")
-        case .taken where nodeRuns: return .good(setting, "\(place) is taken, and a node runs on this data directory")
+        case .taken where nodeRuns: return .good(setting, "\(place) is in use, and a node runs on this data directory")
         case .taken:
             return .problem(
-                setting, "\(place) is taken by another program",
+                setting, "\(place) is in use by another process",
                 do: "ss -ltnp 'sport = :\(port)' shows the process; or choose another \(setting)")
         case .refused(let reason):
             return .problem(
                 setting, "cannot listen on \(place): \(reason)",
-                do: "give \(setting) a port from 1024 on, and host an address of this machine")
+                do: "set \(setting) to 1024 or higher, and host to a local address")
         }
     }
 }

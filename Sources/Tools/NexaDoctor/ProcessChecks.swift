@@ -10,10 +10,10 @@ package enum OpenFilesCheck {
         let found = "at most \(limit), \(reserve) of them reserved"
         guard free < connectionCountMax else { return .good("open files", found) }
         return .remark(
-            "open files", "\(found): \(free) connections, where the settings allow \(connectionCountMax)",
+            "open files", "\(found): \(free) connections, but the settings allow \(connectionCountMax)",
             do:
-                "raise the hard limit above \(connectionCountMax + min(reserve * 2, 4_096)): LimitNOFILE= in the unit of systemd, "
-                + "`ulimit -Hn` in a shell, --ulimit nofile= of a container; or lower max-connections")
+                "raise the hard limit above \(connectionCountMax + min(reserve * 2, 4_096)): LimitNOFILE= in the systemd unit, "
+                + "`ulimit -Hn` in a shell, --ulimit nofile= for a container; or lower max-connections")
     }
 }
 
@@ -25,7 +25,7 @@ package enum MemoryCheck {
     ///   - advice: what to change if `peak` exceeds `limit`; the node logs the same.
     package static func finding(memory: Int, isFitted: Bool, peak: Int, limit: Int, isGroup: Bool, advice: String?) -> Finding {
         let place: String = (isGroup ? "the limit of the cgroup is " : "the machine has ") + Text.bytes(UInt64(limit))
-        let setting: String = "memory \(Text.bytes(UInt64(memory)))\(isFitted ? ", fitted to that" : "")"
+        let setting: String = "memory \(Text.bytes(UInt64(memory)))\(isFitted ? ", fitted to this limit" : "")"
         let found: String = "\(place), the settings allow \(Text.bytes(UInt64(peak))) (\(setting))"
         guard let advice else { return .good("memory", found) }
         // The caches alone reach `memory`, without any heavy request.
@@ -42,14 +42,14 @@ package enum HugePagesCheck {
             let mode = setting.split(whereSeparator: { "[]".contains($0) }).dropFirst(setting.first == "[" ? 0 : 1).first
         else { return .good(name, "this system has no transparent huge pages") }
         let change =
-            "echo madvise >/sys/kernel/mm/transparent_hugepage/enabled, and transparent_hugepage=madvise for the kernel's command line"
+            "echo madvise >/sys/kernel/mm/transparent_hugepage/enabled, and transparent_hugepage=madvise on the kernel command line"
         switch mode {
-        case "madvise": return .good(name, "madvise: the node asks for them where they help")
+        case "madvise": return .good(name, "madvise: the node requests them where they help")
         case "always":
             return .remark(
-                name, "always: memory that is hardly used takes 2 MiB at a time, and requests wait while the system makes room",
+                name, "always: sparsely used memory is allocated 2 MiB at a time, and requests stall during memory compaction",
                 do: change)
-        default: return .remark(name, "\(mode): the memory that writes go to is slower without them", do: change)
+        default: return .remark(name, "\(mode): writes to memtables are slower without them", do: change)
         }
     }
 }

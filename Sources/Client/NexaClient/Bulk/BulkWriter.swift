@@ -46,7 +46,7 @@ public actor BulkWriter<Element: Codable & Sendable> {
     private var summary = Summary()
 
     init(_ collection: NexaCollection<Element>, _ options: Options) {
-        precondition(options.batchCount > 0 && options.batchByteCount > 0 && options.concurrency > 0, "a bulk writer of nothing")
+        precondition(options.batchCount > 0 && options.batchByteCount > 0 && options.concurrency > 0, "limits must be positive")
         self.collection = collection
         self.options = options
     }

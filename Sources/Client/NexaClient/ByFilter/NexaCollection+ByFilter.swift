@@ -145,7 +145,7 @@ extension NexaCollection {
             do throws(NexaError) {
                 if try progress.take(await client.write(next, deadline: deadline).document()) { return progress.result }
                 guard NIODeadline.now().uptimeNanoseconds < deadline - answerNanoseconds else {
-                    throw NexaError(.timeout, "the time is over")
+                    throw NexaError(.timeout, "the operation timed out")
                 }
             } catch {
                 throw client.scope == nil ? progress.ended(by: error) : client.failedWrite(error)

@@ -30,7 +30,7 @@ package struct ChangeProgress {
     /// Adds the counts of an answer, or of the details of an error.
     package mutating func count(_ answer: Document) throws(NexaError) {
         guard let modified = (answer["deleted"] ?? answer["modified"])?.intValue else {
-            throw NexaError(.protocolViolation, "The node did not say how many documents it changed")
+            throw NexaError(.protocolViolation, "The response lacks a document count")
         }
         matched += answer["matched"]?.intValue ?? modified
         self.modified += modified
@@ -43,7 +43,7 @@ package struct ChangeProgress {
         try count(answer)
         if answer["done"]?.boolValue == true { return true }
         guard answer["next"]?.keyText != nil else {
-            throw NexaError(.protocolViolation, "The node did not finish, and did not say where it stands")
+            throw NexaError(.protocolViolation, "The node stopped a write without returning its position")
         }
         return false
     }
@@ -58,7 +58,7 @@ package struct ChangeProgress {
         guard progress.matched > 0, let next = progress.next else { return error }
         return NexaError(
             .incompleteWrite,
-            "\(progress.matched) documents were dealt with, up to the key '\(next.keyText ?? "")', and then: \(error.message)",
+            "\(progress.matched) documents were processed, up to the key '\(next.keyText ?? "")', before this error: \(error.message)",
             code: error.code, isTimeout: error.isTimeout,
             details: [
                 "matched": .int(Int64(progress.matched)), "modified": .int(Int64(progress.modified)), "next": next,

@@ -56,7 +56,7 @@ final class EventSource: @unchecked Sendable {
                 switch error?.kind {
                 case .cancelled: return nil
                 case .connection: try await rest()
-                default: throw error ?? NexaError(.protocolViolation, "A subscription ended without a word")
+                default: throw error ?? NexaError(.protocolViolation, "A subscription ended unexpectedly")
                 }
             }
         }
@@ -97,7 +97,7 @@ final class EventSource: @unchecked Sendable {
                 return nil
             default: throw refusal
             }
-        default: throw NexaError(.protocolViolation, "\(reply.type.name) is no event")
+        default: throw NexaError(.protocolViolation, "\(reply.type.name) is not an event")
         }
     }
 
@@ -108,7 +108,7 @@ final class EventSource: @unchecked Sendable {
         let connection = try await client.topology.acquire(.read(preference), deadline: deadline)
         guard connection.hello.hasRequestIDs else {
             throw NexaError(
-                .validation, "\(connection.host) knows no request ids, which subscriptions on a shared connection need")
+                .validation, "\(connection.host) lacks request ids, which subscriptions on a shared connection need")
         }
         let request = Request.subscribeChanges(
             database: database, collection: collection, operations: options.operations.map { .array($0.map { .string($0) }) },

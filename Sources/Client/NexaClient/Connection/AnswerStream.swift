@@ -140,5 +140,5 @@ package final class AnswerStream: Sendable {
 extension NexaError {
     package static let cancelled = NexaError(.cancelled, "The task was cancelled")
     package static let cancelledWrite = NexaError(
-        .cancelled, "The task was cancelled while a write was on its way: it may or may not have happened")
+        .cancelled, "The task was cancelled while a write was in flight: it may or may not have been applied")
 }

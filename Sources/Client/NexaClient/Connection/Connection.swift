@@ -92,11 +92,11 @@ package final class Connection: Sendable {
     ) -> NexaError? {
         if waiter != nil, inFlight.add(1, ordering: .relaxed).newValue > queueLimit {
             settled(1)
-            return NexaError(.queueFull, "\(queueLimit) operations wait for \(host) already (maxQueue)")
+            return NexaError(.queueFull, "\(queueLimit) operations are already waiting for \(host) (maxQueue)")
         }
         if unsentByteCount.load(ordering: .relaxed) > Self.unsentByteCountMax {
             if waiter != nil { settled(1) }
-            return NexaError(.queueFull, "\(Self.unsentByteCountMax) bytes wait for \(host), which does not read")
+            return NexaError(.queueFull, "\(Self.unsentByteCountMax) bytes are queued for \(host), which is not reading")
         }
         let placed = outbox.place(waiter, ticket: ticket, deadline: deadline) { output in
             encode(request, attempt, standing, hasAnswer: waiter != nil, into: output)
@@ -138,7 +138,7 @@ package final class Connection: Sendable {
             output.abandonFrame(mark)
             return .failure(
                 NexaError(
-                    .tooLarge, "A request of \(length) bytes; the node takes frames of \(hello.frameByteCountMax) (max_frame)"))
+                    .tooLarge, "The request has \(length) bytes; the node's limit is \(hello.frameByteCountMax) (max_frame)"))
         }
         if compresses { output.endFrameCompressed(mark) } else { output.endFrame(mark) }
         return .success(mark.offset)

@@ -173,7 +173,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
 
     private func reply(_ frame: Frame, _ slice: ByteBuffer?) -> Reply? {
         guard let type = frame.type, !type.isRequest, var payload = slice else {
-            violated("type \(frame.header.type) is no answer")
+            violated("type \(frame.header.type) is not a response")
             return nil
         }
         if frame.inflatedByteCount != nil {
@@ -205,7 +205,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
             if reply.type == .error {
                 fail(lastWords(reply.refusal))
             } else {
-                violated("an answer to a request that was never sent")
+                violated("a response to a request that was never sent")
             }
             return 0
         case .nobody(let id):
@@ -214,7 +214,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
                 // end would take the connection's capacity from other requests.
                 strayFrameCount += 1
                 if strayFrameCount > 16 * (1 + table.tombstoneCount) {
-                    fail(NexaError(.connection, "\(host) goes on with a stream that was cancelled"))
+                    fail(NexaError(.connection, "\(host) continued a stream that was cancelled"))
                 }
                 return 0
             }
@@ -224,7 +224,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
             return 1
         case .waiter(.once(let continuation), let id):
             guard isLast else {
-                violated("\(reply.type.name) answers a request that has one answer")
+                violated("\(reply.type.name) in response to a request without a stream")
                 return 0
             }
             table.release(id)
@@ -237,7 +237,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
             return 1
         case .waiter(.stream(let stream), let id):
             guard stream.add(reply) else {
-                violated("more of a stream than it was given credit for")
+                violated("the credit of a stream was exceeded")
                 return 0
             }
             guard isLast, !(stream.isSubscription && reply.type == .success) else { return 0 }
@@ -254,11 +254,11 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func lastWords(_ refusal: NexaError) -> NexaError {
         if refusal.kind == .authentication || refusal.kind == .permission { return refusal }
         return NexaError(
-            .connection, "\(host) ends the connection: \(refusal.message)", code: refusal.code, details: refusal.details)
+            .connection, "\(host) closed the connection: \(refusal.message)", code: refusal.code, details: refusal.details)
     }
 
     private func welcome(_ reply: Reply) {
-        guard case .greeting = phase else { return violated("an answer before anything was asked") }
+        guard case .greeting = phase else { return violated("a response before any request") }
         do throws(NexaError) {
             ready.succeed(try Handshake.welcome(reply))
         } catch {
@@ -286,7 +286,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func cancel(_ id: UInt32) {
         guard case .ready(let connection) = phase, connection.hello.hasRequestIDs, let context else { return }
         guard table.tombstoneCount <= Self.tombstoneCountMax else {
-            return fail(NexaError(.connection, "\(host) owes \(table.tombstoneCount) answers that nobody waits for any more"))
+            return fail(NexaError(.connection, "\(host) has not responded to \(table.tombstoneCount) abandoned requests"))
         }
         let output = OutputBytes(capacity: 64)
         let own = table.insert(.nobody, ticket: 0, deadline: .max)
@@ -317,7 +317,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func expire() {
         for (waiter, id) in table.expire(NIODeadline.now().uptimeNanoseconds) {
             if case .once(let continuation) = waiter { continuation.resume(returning: .timedOut(sent: true)) }
-            if case .stream(let stream) = waiter { stream.finish(NexaError(.timeout, "\(host) did not answer in time")) }
+            if case .stream(let stream) = waiter { stream.finish(NexaError(.timeout, "\(host) did not respond in time")) }
             cancel(id)
         }
         if let context { armTimer(context) }
@@ -335,7 +335,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
                 if probed == nil { probe(connection, context) }
                 let unanswered = now - (probed ?? now)
                 if unanswered >= Self.unansweredMax {
-                    return fail(NexaError(.connection, "\(host) is silent and owes answers"))
+                    return fail(NexaError(.connection, "\(host) is not responding to pending requests"))
                 }
                 onSilence(connection, unanswered)
             }

@@ -24,7 +24,7 @@ struct ConnectionOpener: Sendable {
             onSilence: onSilence, onClose: onClose)
         let limit = TimeAmount.nanoseconds(configuration.connectTimeout.nanoseconds)
         let timeout = loop.scheduleTask(in: limit) {
-            handler.fail(NexaError(.connection, "\(host) did not take the connection within \(configuration.connectTimeout)"))
+            handler.fail(NexaError(.connection, "\(host) did not accept the connection within \(configuration.connectTimeout)"))
         }
         ClientBootstrap(group: loop)
             .connectTimeout(limit)
@@ -64,6 +64,6 @@ struct ConnectionOpener: Sendable {
     private static func reason(_ error: any Error) -> String {
         guard let failure = error as? NIOConnectionError else { return "\(error)" }
         if let first = failure.connectionErrors.first { return "\(first.error)" }
-        return "the name is not known"
+        return "unknown host name"
     }
 }

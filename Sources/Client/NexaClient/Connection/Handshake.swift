@@ -27,7 +27,7 @@ package enum Handshake {
         switch reply.type {
         case .success: return try ServerHello(try reply.document())
         case .error: throw reply.refusal
-        default: throw NexaError(.protocolViolation, "\(reply.type.name) answers no CONNECT")
+        default: throw NexaError(.protocolViolation, "\(reply.type.name) in response to CONNECT")
         }
     }
 }
@@ -68,10 +68,10 @@ package struct ServerHello: Sendable {
 
     package init(_ answer: Document) throws(NexaError) {
         guard let granted = answer["features"]?.arrayValue?.compactMap(\.stringValue) else {
-            throw NexaError(.protocolViolation, "The answer to CONNECT tells no features; is this an older server?")
+            throw NexaError(.protocolViolation, "The response to CONNECT lists no features; is this an older server?")
         }
         guard answer["dialect"]?.stringValue ?? "plain" == "plain" else {
-            throw NexaError(.protocolViolation, "The node does not speak the plain dialect")
+            throw NexaError(.protocolViolation, "The node does not support the plain dialect")
         }
         role = Self.role(answer["role_in_cluster"]?.stringValue)
         isInCluster = answer["role_in_cluster"]?.stringValue ?? "single" != "single"

@@ -50,7 +50,7 @@ package struct Reply: Sendable {
     package func check(_ raw: UnsafeRawBufferPointer, is kind: MessagePackKind) throws(NexaError) {
         // The answer's own maps and lists add levels of nesting around the documents.
         guard MessagePackReader(raw).nextKind == kind, payloadIsValid(raw, depthMax: nestingDepthMax + 10) else {
-            throw NexaError(.protocolViolation, "The payload of a \(type.name) answer is not what it should be")
+            throw NexaError(.protocolViolation, "Invalid payload in a \(type.name) response")
         }
     }
 

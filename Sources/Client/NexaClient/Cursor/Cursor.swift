@@ -144,7 +144,7 @@ final class ChunkSource: @unchecked Sendable {
                     try await again(.refused(refusal, hadOperationID: false), on: connection)
                 default:
                     giveUp()
-                    throw NexaError(.protocolViolation, "\(reply.type.name) answers no QUERY")
+                    throw NexaError(.protocolViolation, "\(reply.type.name) in response to QUERY")
                 }
             }
         }
@@ -181,7 +181,7 @@ final class ChunkSource: @unchecked Sendable {
         guard case .streaming(let connection, _, _, _) = phase else { return .end(nil) }
         let limit = min(deadline, NIODeadline.now().uptimeNanoseconds &+ UInt64(timeout.nanoseconds))
         guard NIODeadline.now().uptimeNanoseconds < deadline else {
-            return .end(NexaError(.timeout, "\(connection.host) did not send all within \(timeout)"))
+            return .end(NexaError(.timeout, "\(connection.host) did not send the whole result within \(timeout)"))
         }
         let timer = connection.loop.scheduleTask(deadline: .uptimeNanoseconds(limit)) {
             stream.stopWaiting(NexaError(.timeout, "\(connection.host) sent nothing within \(timeout)"))

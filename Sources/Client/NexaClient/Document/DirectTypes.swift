@@ -124,7 +124,7 @@ extension Date: DirectlyEncodable, DirectlyDecodable {
     func encodeDirectly(into output: OutputBytes) throws {
         let whole = timeIntervalSince1970.rounded(.down)
         guard let seconds = Int64(exactly: whole) else {
-            throw EncodingError.invalidValue(self, .init(codingPath: [], debugDescription: "a date that is no point in time"))
+            throw EncodingError.invalidValue(self, .init(codingPath: [], debugDescription: "the date is not finite"))
         }
         let timestamp = Timestamp(seconds: seconds, nanoseconds: nanoseconds(from: whole))
         timestamp.body.withUnsafeBytes { output.writeExt(type: -1, $0) }

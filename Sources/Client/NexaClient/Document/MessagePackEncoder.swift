@@ -49,7 +49,7 @@ package final class MessagePackEncoder {
     fileprivate func advance(_ handle: ScopeHandle, _ value: Any, _ path: [any CodingKey]) throws {
         guard handle.index < scopes.count, scopes[handle.index].serial == handle.serial else {
             throw EncodingError.invalidValue(
-                value, .init(codingPath: path, debugDescription: "a nested container was written to after its parent went on"))
+                value, .init(codingPath: path, debugDescription: "a nested container was written to after its parent continued"))
         }
         close(downTo: handle.index + 1)
         scopes[handle.index].count += 1

@@ -27,7 +27,7 @@ extension Reply {
         try payload.withUnsafeReadableBytes { raw throws(NexaError) in
             try check(raw, is: .map)
             guard let reader = Document.find(name, in: raw), reader.nextKind == .array else {
-                throw NexaError(.protocolViolation, "A \(self.type.name) answer has no list '\(name)'")
+                throw NexaError(.protocolViolation, "A \(self.type.name) response has no array '\(name)'")
             }
             return try Reply.elements(of: type, raw, at: reader.position)
         }
@@ -71,7 +71,7 @@ extension Reply {
     func value() throws(NexaError) -> DocumentValue {
         try payload.withUnsafeReadableBytes { raw throws(NexaError) in
             guard let kind = MessagePackReader(raw).nextKind else {
-                throw NexaError(.protocolViolation, "A \(type.name) answer without a payload")
+                throw NexaError(.protocolViolation, "A \(type.name) response has no payload")
             }
             try check(raw, is: kind)
             return try Reply.decoding {

@@ -29,7 +29,7 @@ extension ExtensionValue {
     init(textFrom decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
         guard let value = Self(try container.decode(String.self)) else {
-            throw DecodingError.dataCorruptedError(in: container, debugDescription: "not the text of a \(Self.self)")
+            throw DecodingError.dataCorruptedError(in: container, debugDescription: "not a valid string for a \(Self.self)")
         }
         self = value
     }
@@ -132,7 +132,7 @@ extension DocumentValue {
     public var objectIDValue: ObjectID? { typed.flatMap { ObjectID($0) } }
 
     private init(typed: TypedValue) {
-        guard case .ext(let type, let body) = typed.value else { preconditionFailure("a typed value is an extension") }
+        guard case .ext(let type, let body) = typed.value else { preconditionFailure("a typed value must be an extension") }
         self = .ext(type, body)
     }
 

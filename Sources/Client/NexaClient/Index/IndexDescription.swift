@@ -82,7 +82,7 @@ public struct IndexDescription: Sendable {
 
     init(_ document: Document) throws(NexaError) {
         guard let name = document["name"]?.stringValue, let state = document["state"]?.stringValue.flatMap(State.init(rawValue:))
-        else { throw NexaError(.protocolViolation, "The node told of an index without its name or state") }
+        else { throw NexaError(.protocolViolation, "The node listed an index without its name or state") }
         self.name = name
         self.state = state
         keys = (document["keys"]?.arrayValue ?? []).compactMap { key in

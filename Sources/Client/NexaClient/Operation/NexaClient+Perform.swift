@@ -116,7 +116,7 @@ extension NexaClient {
                 let pause = connection.slowDown.pause
                 if pause > .zero { try await rest(pause, deadline: deadline, isInDoubt: retries?.isInDoubt == true) }
                 if let retries, retries.isInDoubt, !connection.takesForRepetition(since: began) {
-                    throw .inDoubt(NexaError(.connection, "\(connection.host) would take its repetition for another write"))
+                    throw .inDoubt(NexaError(.connection, "\(connection.host) would not recognize a retry"))
                 }
                 if request.hasGuards, !connection.hello.hasGuards {
                     let message: String = "The node \(connection.host) is too old for a guard on an operation of a batch"
@@ -191,9 +191,9 @@ extension NexaClient {
 
     func timeOver(isInDoubt: Bool, _ host: String) -> NexaError {
         let budget = configuration.timeout.map { "\($0)" } ?? "its limit"
-        guard isInDoubt else { return NexaError(.timeout, "\(host) did not answer within \(budget)") }
+        guard isInDoubt else { return NexaError(.timeout, "\(host) did not respond within \(budget)") }
         return NexaError(
-            .unknownOutcome, "\(host) did not answer within \(budget): the write may or may not have happened", isTimeout: true)
+            .unknownOutcome, "No response from \(host) within \(budget): the write may have been applied", isTimeout: true)
     }
 }
 
@@ -201,7 +201,7 @@ extension NexaError {
     /// The same error; if the node does not know `type`, the message says so.
     func naming(_ type: MessageType) -> NexaError {
         guard code == "UNKNOWN_TYPE" else { return self }
-        return NexaError(kind, "The node is too old for this call: it does not know \(type.name)", code: code, details: details)
+        return NexaError(kind, "The node is too old for this call: it lacks \(type.name)", code: code, details: details)
     }
 }
 

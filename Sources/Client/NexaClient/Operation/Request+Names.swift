@@ -21,7 +21,7 @@ extension Request {
         case .int, .uint: break
         default:
             guard key.uuidValue != nil || key.objectIDValue != nil else {
-                throw NexaError(.validation, "A key is a string, an integer, a UUID or an ObjectId")
+                throw NexaError(.validation, "A key must be a string, an integer, a UUID or an ObjectId")
             }
         }
     }
@@ -29,7 +29,7 @@ extension Request {
     static func check(key: String) throws(NexaError) {
         guard !key.isEmpty else { throw missing("key") }
         guard key.utf8.count <= keyByteCountMax else {
-            throw NexaError(.tooLarge, "A key has at most \(keyByteCountMax) bytes, not \(key.utf8.count)")
+            throw NexaError(.tooLarge, "A key must have at most \(keyByteCountMax) bytes, not \(key.utf8.count)")
         }
     }
 
@@ -42,7 +42,7 @@ extension Request {
         guard !name.isEmpty else { throw missing(what) }
         guard NameSyntax.isValid(name) else {
             throw NexaError(
-                .validation, "A \(what) is a name of letters, digits, '_', '.' and '-', at most 120: '\(name.prefix(60))'")
+                .validation, "A \(what) must be a name of at most 120 letters, digits, '_', '.' and '-': '\(name.prefix(60))'")
         }
     }
 

@@ -100,7 +100,7 @@ package struct RetryState: Sendable {
         isInDoubt = true
         if !hadOperationID { mayHaveHappened = true }
         guard error.kind == .connection, retriesLost, !mayHaveHappened, lostCount < Self.lostWriteCountMax else {
-            return .fail(NexaError(.unknownOutcome, "The write may or may not have happened: \(error.message)"))
+            return .fail(NexaError(.unknownOutcome, "The write may or may not have been applied: \(error.message)"))
         }
         lostCount += 1
         return .retry(after: .zero)
@@ -135,7 +135,7 @@ package struct RetryState: Sendable {
         case "TIMEOUT" where isWrite:
             return .fail(
                 NexaError(
-                    .unknownOutcome, "The write may or may not have happened: \(error.message)", code: error.code,
+                    .unknownOutcome, "The write may or may not have been applied: \(error.message)", code: error.code,
                     isTimeout: true,
                     details: error.details))
         default: return .fail(error)
@@ -168,7 +168,7 @@ extension NexaError {
     /// The error of a write that ended with `error` after an earlier attempt was sent and not answered.
     static func inDoubt(_ error: NexaError) -> NexaError {
         NexaError(
-            .unknownOutcome, "A write was sent, its answer never came, and then: \(error.message)", code: error.code,
+            .unknownOutcome, "A write was sent and no response arrived: \(error.message)", code: error.code,
             isTimeout: error.isTimeout, details: error.details)
     }
 }

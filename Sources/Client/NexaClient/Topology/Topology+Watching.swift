@@ -128,7 +128,7 @@ extension Topology {
         }
         guard let isReplaced else { return }
         if isReplaced && time >= Self.unansweredMax {
-            connection.close(NexaError(.connection, "\(connection.host) is silent, and another node leads"))
+            connection.close(NexaError(.connection, "\(connection.host) is silent, and another node is the leader"))
         } else {
             refreshRoles()
         }

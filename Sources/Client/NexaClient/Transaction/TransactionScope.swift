@@ -282,7 +282,7 @@ final class TransactionScope: Sendable {
             if Task.isCancelled { throw .cancelledWrite }
         }
         throw NexaError(
-            .unknownOutcome, "The outcome of the transaction is unknown: COMMIT was sent, and then: \(last.message)",
+            .unknownOutcome, "The outcome of the transaction is unknown: an error followed COMMIT: \(last.message)",
             isTimeout: NIODeadline.now().uptimeNanoseconds >= plan.deadline)
     }
 }
