@@ -1,107 +1,79 @@
-#!/usr/bin/env python3
 """Measures what WAL archiving costs durable writes, and a restore against a plain copy.
 
 Two nodes, one of which archives to a directory on the same disk, take the same load in turn; each
 round is compared with the other node's beside it. Restores run at two sizes, each beside `cp -r` and
 `sync` of the same bytes, with a warm page cache. Figures are medians.
 """
-import argparse
-import contextlib
-import json
+
 import os
-import pathlib
 import shutil
-import statistics
 import subprocess
-import tempfile
 import time
+from pathlib import Path
 
-import compare
-import peers
+import options
+from generators import CHANGE_HEAD, preload, throughput_changes
+from options import Option
+from report import figure, table
+from runner import Bench
+from systems import Nexa
 
-
-def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--nexadb", type=compare.executable, default=str(compare.ROOT / ".build/release/nexadb"))
-    parser.add_argument("--mixes", default="create,update,batch", help="mixes of `nexadb bench`, or none (create,update,batch)")
-    parser.add_argument("--rounds", type=compare.positive, default=9, help="for each mix (9)")
-    parser.add_argument("--seconds", type=float, default=2, help="length of a round (2)")
-    parser.add_argument("--records", type=int, default=500_000, help="of 1,000 bytes, in the smaller store; 0: no restores (500000)")
-    parser.add_argument("--output", type=pathlib.Path, default=compare.ROOT / ".bench", help="for scratch data; on a real disk")
-    return parser.parse_args()
-
-
-def run(*command: object) -> str:
-    return subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True).stdout
+OPTIONS = [
+    Option("--mixes", ["create", "update", "batch"], "mixes of `nexadb bench`, or none"),
+    Option("--rounds", 9, "for each mix", quick=2),
+    options.seconds(2, quick=0.5),
+    Option("--records", 500_000, "of 1,000 bytes, in the smaller store; 0: no restores", quick=200, type=int),
+]
 
 
-def start(cleanup: contextlib.ExitStack, program: str, directory: pathlib.Path, *settings: str) -> peers.Nexa:
-    node: peers.Nexa = peers.Nexa(program, directory, *settings)
-    cleanup.callback(node.stop)
-    node.wait_for_port()
-    return node
+def archiving(bench: Bench, mix: str) -> list[list[str]]:
+    with bench.scope():
+        repository = bench.scratch / "repository"
+        bench.cleanup.callback(shutil.rmtree, repository, ignore_errors=True)
+        nodes = [Nexa(bench, name="plain"), Nexa(bench, "--backup-repository", repository, name="archiving")]
+        records = 1000 if bench.quick else 100_000
+        for node in [] if mix in ("create", "batch") else nodes:
+            preload(node, records)
+        return throughput_changes(nodes, mix, "--records", records)
 
 
-def archiving(options: argparse.Namespace, scratch: pathlib.Path, mix: str) -> None:
-    with contextlib.ExitStack() as cleanup:
-        nodes: list[peers.Nexa] = [
-            start(cleanup, options.nexadb, scratch / "plain"),
-            start(cleanup, options.nexadb, scratch / "archiving", "--backup-repository", str(scratch / "repository"))]
-        rates: list[list[float]] = [[], []]
-        for number in range(max(2, options.rounds)):
-            for index in (number % 2, 1 - number % 2):
-                peers.settle(nodes)
-                output: str = run(options.nexadb, "bench", *nodes[index].bench_arguments(), "--mix", mix, "-c", 16, "-d", 16, "--json", "-",
-                                  "--duration", options.seconds, "--warm-up", options.seconds / 5, *(["--no-load"] if number else []))
-                rates[index].append(json.loads(output)["requests_per_second"])
-    low, median, high = statistics.quantiles([100 * (rate / base - 1) for base, rate in zip(*rates, strict=True)])
-    print(f"{mix:8} {statistics.median(rates[0]):12,.0f}/s, with archiving {median:+5.1f} % ({low:+.1f} to {high:+.1f})", flush=True)
-
-
-def timed(target: pathlib.Path, *command: object) -> tuple[float, float]:
+def written(target: Path, *command: object) -> tuple[float, float]:
     """Seconds until `target` is written and synced, and the command's peak memory in MiB."""
     os.sync()
-    begin: float = time.monotonic()
-    process: subprocess.Popen = subprocess.Popen([str(word) for word in command], stdout=subprocess.DEVNULL)
+    begin = time.monotonic()
+    process = subprocess.Popen([str(word) for word in command], stdout=subprocess.DEVNULL)
     _, process.returncode, usage = os.wait4(process.pid, 0)
     assert process.returncode == 0, command
     os.sync()
-    seconds: float = time.monotonic() - begin
+    seconds = time.monotonic() - begin
     shutil.rmtree(target)
     return seconds, usage.ru_maxrss / 1024
 
 
-def restores(options: argparse.Namespace, scratch: pathlib.Path, records: int) -> None:
-    repository, target = scratch / "repository", scratch / "target"
-    with contextlib.ExitStack() as cleanup:
-        node: peers.Nexa = start(cleanup, options.nexadb, scratch / "source", "--backup-repository", str(repository), "--backup-interval", "off")
-        run(options.nexadb, "backup", "create", repository, "--port", node.port, "--name", "empty")
-        documents: pathlib.Path = scratch / "documents.jsonl"
+def restores(bench: Bench, records: int) -> None:
+    repository, target, documents = (bench.scratch / name for name in ("repository", "target", "documents.jsonl"))
+    with bench.scope():
+        node = Nexa(bench, "--backup-repository", repository, "--backup-interval", "off", directory=bench.scratch / "source")
+        node.tool("backup", "create", repository, "--name", "empty")
         with documents.open("w") as file:
             file.writelines(f'{{"_id": "k{number:09}", "pad": "{os.urandom(500).hex()}"}}\n' for number in range(records))
-        run(options.nexadb, "import", "--port", node.port, "--quiet", "load", documents)
+        node.tool("import", "--quiet", "load", documents)
         documents.unlink()
-        run(options.nexadb, "backup", "create", repository, "--port", node.port, "--name", "full")
+        node.tool("backup", "create", repository, "--name", "full")
     for name, folder, choice in (("backup", "objects", ["full", target]), ("WAL replay", "log", ["empty", target, "--to", "latest"])):
-        mebibytes: float = sum(path.stat().st_size for path in (repository / folder).rglob("*")) / (1 << 20)
-        rounds: list[tuple[float, ...]] = [
-            (timed(target, "cp", "-r", "--reflink=never", repository / folder, target)[0],
-             *timed(target, options.nexadb, "backup", "restore", repository, *choice)) for _ in range(3)]
-        copy, restore, memory = map(statistics.median, zip(*rounds, strict=True))
-        print(f"{name:10} {mebibytes:7,.0f} MiB: {mebibytes / restore:5,.0f} MiB/s, {copy / restore:.2f} of a copy, {memory:.0f} MiB of memory",
-              flush=True)
+        mebibytes = sum(path.stat().st_size for path in (repository / folder).rglob("*")) / (1 << 20)
+        for _ in range(3):
+            copy, _ = written(target, "cp", "-r", "--reflink=never", repository / folder, target)
+            restore, memory = written(target, bench.options.nexadb, "backup", "restore", repository, *choice)
+            bench.keep(what=name, mebibytes=mebibytes, copy=copy, restore=restore, memory=memory)
+    for directory in (repository, node.directory):
+        shutil.rmtree(directory)
 
 
-def main() -> None:
-    options: argparse.Namespace = arguments()
-    options.output.mkdir(parents=True, exist_ok=True)
-    for mix in [] if options.mixes == "none" else options.mixes.split(","):
-        with tempfile.TemporaryDirectory(dir=options.output) as scratch:
-            archiving(options, pathlib.Path(scratch), mix)
-    for records in (options.records, 10 * options.records) if options.records else ():
-        with tempfile.TemporaryDirectory(dir=options.output) as scratch:
-            restores(options, pathlib.Path(scratch), records)
-
-
-if __name__ == "__main__":
-    main()
+def run(bench: Bench) -> None:
+    bench.write(table(CHANGE_HEAD, [row for mix in bench.options.mixes if mix != "none" for row in archiving(bench, mix)]))
+    for records in filter(None, (bench.options.records, 10 * bench.options.records)):
+        restores(bench, records)
+    bench.write(table(["restore of", "MiB", "MiB/s", "of a copy", "peak memory, MiB"], (
+        [what, figure(size), figure(size / runs.median("restore")), f"{runs.median('copy') / runs.median('restore'):.2f}",
+         figure(runs.median("memory"))] for (what, size), runs in bench.results.groups("what", "mebibytes").items())))

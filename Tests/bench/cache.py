@@ -4,11 +4,8 @@ import hashlib
 import json
 import pathlib
 import shutil
-import sys
 
-
-def note(text: str) -> None:
-    print(text, file=sys.stderr, flush=True)
+from runner import progress
 
 
 class Entry:
@@ -25,7 +22,7 @@ class Entry:
         self.is_complete = self._path.exists()
         self.facts: dict = json.loads(self._path.read_text()) if self.is_complete else {}
         if not self.is_complete:
-            note(f"  building {self.key} ...")
+            progress(f"  building {self.key} ...")
             shutil.rmtree(self.directory, ignore_errors=True)
             self.directory.mkdir(parents=True)
 

@@ -3,8 +3,8 @@
 import math
 from typing import NamedTuple
 
-import markdown_table
-from soak_report import GRID, LINE, MEAN, TEXT, polyline, text
+from chart import GRID, LINE, MEAN, TEXT, WIDTH, polyline, svg, text
+from report import table
 
 TARGET_MS = 20
 
@@ -55,12 +55,12 @@ def tables(curves: Curves) -> list[str]:
     rows = [[name, f"{s.rate:,.0f}", f"{s.achieved:,.0f}",
              *(f"{value:,.2f}" for value in (s.p50, s.p99, s.read_p50, s.read_p99, s.write_p50, s.write_p99)),
              f"{s.member_microseconds:,.0f}", f"{s.relay_microseconds:,.0f}", f"{s.generator_cores:.2f}"] for name, steps in curves.items() for s in steps]
-    return [*markdown_table.table(["server", f"requests/s at a p99 of {TARGET_MS} ms", "NexaDB's ratio", "highest requests/s", "NexaDB's ratio"], summary),
-            *markdown_table.table(["server", "offered/s", "achieved/s", "p50, ms", "p99, ms", "read p50", "read p99", "write p50", "write p99",
-                                   "members' CPU, µs/request", "relay's CPU, µs/request", "generator, cores"], rows)]
+    return [*table(["server", f"requests/s at a p99 of {TARGET_MS} ms", "NexaDB's ratio", "highest requests/s", "NexaDB's ratio"], summary),
+            *table(["server", "offered/s", "achieved/s", "p50, ms", "p99, ms", "read p50", "read p99", "write p50", "write p99",
+                    "members' CPU, µs/request", "relay's CPU, µs/request", "generator, cores"], rows)]
 
 
-WIDTH, HEIGHT, LEFT, RIGHT, TOP, BOTTOM = 860, 460, 64, 30, 64, 48
+HEIGHT, LEFT, RIGHT, TOP, BOTTOM = 460, 64, 30, 64, 48
 COLORS = [LINE, MEAN, "#6e7781"]
 DASHED = 'stroke-dasharray="5 4"'
 
@@ -73,7 +73,7 @@ def log_ticks(values: list[float], factors: tuple[int, ...]) -> list[float]:
 
 
 def chart(curves: Curves) -> str:
-    """An SVG with logarithmic axes, on a white ground so that it reads in a dark theme."""
+    """An SVG with logarithmic axes."""
     steps = [step for each in curves.values() for step in each if step.achieved]
     rates = log_ticks([step.achieved for step in steps], (1, 2, 5))
     latencies = log_ticks([TARGET_MS, *(value for step in steps for value in (step.p50, step.p99))], (1,))
@@ -85,9 +85,7 @@ def chart(curves: Curves) -> str:
         return HEIGHT - BOTTOM - (HEIGHT - TOP - BOTTOM) * math.log(latency / latencies[0], latencies[-1] / latencies[0])
 
     title = "Latency against throughput in the deployed case"
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" width="{WIDTH}" height="{HEIGHT}" '
-             f'font-family="Helvetica, Arial, DejaVu Sans, sans-serif" font-size="12" fill="{TEXT}">', f"<title>{title}</title>",
-             '<rect width="100%" height="100%" fill="white"/>', text(LEFT, 22, f"{title}, ms: p99 solid, p50 dashed", style='font-size="13"'),
+    parts = [text(LEFT, 22, f"{title}, ms: p99 solid, p50 dashed", style='font-size="13"'),
              text((LEFT + WIDTH - RIGHT) / 2, HEIGHT - 10, "achieved throughput, requests/s", "middle")]
     for rate in rates:
         parts += [polyline([(x(rate), TOP), (x(rate), HEIGHT - BOTTOM)], GRID, 0.7), text(x(rate), HEIGHT - BOTTOM + 18, f"{rate:,g}", "middle")]
@@ -101,4 +99,4 @@ def chart(curves: Curves) -> str:
                   polyline([(x(step.achieved), y(step.p99)) for step in shown], color, 2),
                   f"<g {DASHED}>{polyline([(x(step.achieved), y(step.p50)) for step in shown], color, 1)}</g>",
                   *(f'<circle cx="{x(step.achieved):.1f}" cy="{y(step.p99):.1f}" r="{5 if step is top else 2.5}" fill="{color}"/>' for step in shown)]
-    return "\n".join([*parts, "</svg>", ""])
+    return svg(title, HEIGHT, parts)

@@ -1,134 +1,190 @@
-"""The comparison with Redis and Valkey: what it measures, and the tables that it becomes.
+"""The parts of `make bench` that `nexadb bench` drives, beside Redis and Valkey, and their tables.
 
-A piece is one run of one mix with documents of one size, over all cells (connections x requests in flight), on servers that begin empty.
+A cell is a number of connections with a number of requests in flight on each.
 """
 
 import itertools
+import shutil
 import statistics
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-#: Part of the comparison: (mix of `nexadb bench`, name in the tables).
+from generators import generate, preload
+from report import Results, divide, figure, ratio, spread, table, thousands
+from runner import Bench, execute, in_turn, turns
+from systems import Nexa, Redis, Server, Valkey
+from systems.server import Tls, settle
+
+#: By part, the mix of `nexadb bench` and its name in the tables.
 MIXES = {"reads": ("get", "read"), "creates": ("create", "create"), "updates": ("update", "update"), "ycsb-a": ("ycsb-a", "YCSB A")}
-NAMES = {"nexadb": "NexaDB", "redis": "Redis", "valkey": "Valkey"}
+PEERS = ["NexaDB", "Redis", "Valkey"]
+MEASURES = {"rate": "operations/s", "p99": "p99", "cpu": "server CPU"}
 
 
 class Piece(NamedTuple):
+    """The unit of --resume: a part, or one run of a mix over all cells, on servers that begin empty."""
+
     part: str
     run: int = 0
     document_bytes: int = 0
 
-    @property
-    def key(self) -> str:
-        return f"{self.part}-{self.document_bytes}-{self.run}" if self.part in MIXES else self.part
-
 
 def pieces(parts: list[str], sizes: list[int], runs: int) -> list[Piece]:
-    """Run by run, so that an interrupted comparison has whole runs, and what changes on the machine meets all mixes alike."""
-    return [Piece(part, run, size) for run, size, part in itertools.product(range(runs), sizes, parts) if part in MIXES]
+    """Run by run, so that an interrupted comparison has whole runs, and a drift affects all mixes alike."""
+    mixes = [Piece(part, run, size) for run, size, part in itertools.product(range(runs), sizes, parts) if part in MIXES]
+    return sorted([*mixes, *(Piece(part) for part in parts if part not in MIXES)], key=lambda piece: piece.part != "deployed")
 
 
-def in_turn(peers: list, run: int) -> list:
-    """Each is first once."""
-    return peers[run % len(peers):] + peers[:run % len(peers)]
+def record_counts(bench: Bench) -> tuple[int, int]:
+    """Of the mixes, and of the scan."""
+    return (10_000, 20_000) if bench.quick else (100_000, 1_000_000)
 
 
-class Cell(NamedTuple):
-    """Medians over the runs, by peer."""
-    rates: dict[str, list[float]]
-    p50: dict[str, float]
-    p99: dict[str, float]
-    cpu: dict[str, float]
-
-    def better(self, measure: str) -> float | None:
-        """How many times better NexaDB is than the better one of the others; above 1 it is ahead, whatever is measured."""
-        values = {name: statistics.median(rates) for name, rates in self.rates.items()} if measure == "rates" else getattr(self, measure)
-        others = [value for name, value in values.items() if name != "nexadb"]
-        # Too short a run shows no processor time.
-        if not others or not values.get("nexadb") or not min(others):
-            return None
-        return values["nexadb"] / max(others) if measure == "rates" else min(others) / values["nexadb"]
+def start(bench: Bench, *names: str) -> list[Server]:
+    """Those of the servers that this machine has. Redis is required."""
+    tls, servers = Tls(bench) if bench.options.tls else None, []
+    for name in names:
+        if kind := {"Redis": Redis, "Valkey": Valkey}.get(name):
+            if program := kind.find(bench):
+                servers.append(kind(bench, program=program, tls=tls))
+            elif kind is Redis:
+                raise OSError("the comparison needs redis-server")
+        elif name == "NexaDB" or bench.options.baseline:
+            servers.append(Nexa(bench, name=name, tls=tls))
+    return servers
 
 
-def cell_of(results: list[dict], part: str, size: int, connections: int, depth: int) -> Cell:
-    found: dict[str, list[dict]] = {}
-    for r in results:
-        if (r["part"], r["document_bytes"], r["connections"], r["in_flight"]) == (part, size, connections, depth):
-            found.setdefault(r["peer"], []).append(r)
+def measure(servers: list[Server], server: Server, mix: str, connections: int, depth: int, seconds: float, *arguments: object,
+            quick_requests: int = 300) -> dict[str, Any]:
+    """One run while all `servers` are at rest. A smoke run ends by requests, however slow they are."""
+    bench = server.bench
+    settle(servers)
+    warm_up = min(0.3, bench.options.seconds / 4)
+    if bench.quick:
+        seconds, warm_up, arguments = 60, 0, (*arguments, "--requests", quick_requests)
+    form = ["--compact"] if bench.options.compact and isinstance(server, Nexa) else []
+    result = generate(server, mix, connections, depth, seconds, *form, *arguments, warm_up=warm_up)
+    bench.keep(result, peer=server.name, cell=f"{connections} x {depth}", rate=float(result["rate"]))
+    return bench.results[-1]
 
-    def medians(value) -> dict[str, float]:
-        return {peer: statistics.median(map(value, runs)) for peer, runs in found.items()}
-    return Cell({peer: [r["requests_per_second"] for r in runs] for peer, runs in found.items()},
-                medians(lambda r: r["latency_all_us"]["p50"]), medians(lambda r: r["latency_all_us"]["p99"]),
-                medians(lambda r: r["server_cpu_us_per_request"]))
 
+def run_mix(bench: Bench, piece: Piece) -> None:
+    (mix, _), (records, _), size = MIXES[piece.part], record_counts(bench), ("--document-bytes", piece.document_bytes)
+    servers = start(bench, *PEERS, "baseline")
+    # Apart from the first cell, so that the flush of what was loaded does not fall into it.
+    for server in [] if mix == "create" else servers:
+        preload(server, records, "--mix", mix, *size)
+    for connections, depth in itertools.product(bench.options.connections, bench.options.depth):
+        for server in in_turn(servers, piece.run):
+            measure(servers, server, mix, connections, depth, bench.options.seconds, "--records", records, *size, "--no-load")
+    for server in servers if piece.part == "reads" else []:
+        bench.keep({"part": "memory"}, peer=server.name, document_bytes=piece.document_bytes, resident_mib=server.resident_bytes() >> 20)
+
+
+def run_batch(bench: Bench, _: Piece) -> None:
+    servers = start(bench, "NexaDB", "Redis")
+    for _, server in turns(servers, bench.options.runs):
+        measure(servers, server, "batch", 4, 2, bench.options.long_seconds, "--batch-size", 1000, quick_requests=20)
+
+
+def run_scan(bench: Bench, _: Piece) -> None:
+    servers = start(bench, "NexaDB")
+    for _, server in turns(servers, bench.options.runs):
+        measure(servers, server, "scan", 1, 1, 300, "--collection", "scanned", "--records", record_counts(bench)[1],
+                *([] if bench.quick else ["--requests", 8]), quick_requests=3)
+
+
+def run_check(bench: Bench, _: Piece) -> None:
+    """The same cells by redis-benchmark, to show that both generators measure the same rates."""
+    program = Redis.find(bench) and shutil.which("redis-benchmark")
+    if program is None or bench.options.tls:
+        return
+    redis, = start(bench, "Redis")
+    for depth, (operation, mix) in itertools.product((1, 16), (("GET", "get"), ("SET", "create"))):
+        ours = measure([redis], redis, mix, 64, depth, bench.options.long_seconds, "--records", 100_000)
+        count = (10_000 if bench.quick else 100_000) * (1 if depth == 1 else 4)
+        settle([redis])
+        output = execute(program, "-p", redis.port, "-t", operation.lower(), "-c", 64, "-P", depth, "-n", count, "-r", 100_000, "-d", 58, "--csv")
+        ours["redis-benchmark"] = next((float(line.split(",")[1].strip('"')) for line in output.splitlines()
+                                        if line.startswith(f'"{operation}"')), None)
+
+
+PARTS = {**dict.fromkeys(MIXES, run_mix), "batch": run_batch, "scan": run_scan, "check": run_check}
+
+
+# Tables
 
 def size_name(size: int) -> str:
     return f"{size / 1000:g} KB" if size >= 1000 else f"{size} B"
 
 
-def thousands(value: float | None) -> str:
-    if value is None:
-        return "-"
-    return f"{value / 1e6:.2f} M" if value >= 1e6 else f"{value / 1e3:.1f} k" if value >= 1e3 else f"{value:.0f}"
+def by_mix(results: Results, *fields: str) -> list[tuple[list[str], Results]]:
+    """Groups by size, mix and `fields`, each with its first columns."""
+    return [([size_name(size), MIXES[part][1], *rest], group)
+            for (size, part, *rest), group in results.groups("document_bytes", "part", *fields).items()]
 
 
-def spread(values: list[float]) -> str:
-    if len(values) == 1:
-        return thousands(values[0])
-    return f"{thousands(statistics.median(values))} ({thousands(min(values))}-{thousands(max(values))})"
+def better(cell: Results, field: str) -> float | None:
+    """How many times better NexaDB is than the better peer. Too short a run shows no processor time."""
+    ratios = [cell.against(peer, field) for peer in PEERS[1:] if cell.where(peer=peer)]
+    return None if not ratios or not all(ratios) else min(ratios) if field == "rate" else 1 / max(ratios)
 
 
-def ratio(value: float | None) -> str:
-    """Bold where NexaDB is behind."""
-    return "-" if value is None else f"**{value:.2f}**" if round(value, 2) < 1 else f"{value:.2f}"
+def overview(results: Results) -> list[str]:
+    cells, rows = results.distinct("cell"), []
+    ratios: dict[str, list[float]] = {name: [] for name in MEASURES.values()}
+    for first, mix in by_mix(results):
+        for field, name in MEASURES.items():
+            values = [better(mix.where(cell=cell), field) for cell in cells]
+            ratios[name] += filter(None, values)
+            rows.append([*(first if field == "rate" else ["", ""]), name, *map(ratio, values)])
+    note = "Times better: above 1 NexaDB is ahead, and **bold** marks where it is behind. Columns are connections x requests in flight."
+    return [*table(["documents", "", "", *cells], rows, "NexaDB against the better one of its peers", note),
+            *table(["", "geometric mean", "cells behind", "worst cell"], (
+                [name, f"{statistics.geometric_mean(values):.2f}", f"{sum(round(value, 2) < 1 for value in values)} of {len(values)}",
+                 f"{min(values):.2f}"] for name, values in ratios.items() if values))]
 
 
-def overview(results: list[dict], parts: list[str], sizes: list[int], cells: list[tuple[int, int]]) -> list[str]:
-    """All cells at a glance: how many times better than the better one of the peers."""
-    lines = ["### NexaDB against the better one of its peers", "",
-             "Times better, so above 1 NexaDB is ahead, in each row; **bold** where it is behind. Columns: connections x requests in flight.", "",
-             f"| documents | | | {' | '.join(f'{c} x {d}' for c, d in cells)} |", f"|---|---|---|{'---|' * len(cells)}"]
-    ratios: dict[str, list[float]] = {"rates": [], "p99": [], "cpu": []}
-    for size, part in itertools.product(sizes, parts):
-        rows = [cell_of(results, part, size, c, d) for c, d in cells]
-        for measure, name in (("rates", "operations/s"), ("p99", "p99"), ("cpu", "server CPU")):
-            values = [row.better(measure) for row in rows]
-            ratios[measure] += [value for value in values if value]
-            first = (size_name(size), MIXES[part][1]) if measure == "rates" else ("", "")
-            lines.append(f"| {' | '.join([*first, name, *map(ratio, values)])} |")
-    lines += ["", "| | geometric mean | cells behind | worst cell |", "|---|---|---|---|"]
-    for name, values in zip(("operations/s", "p99", "server CPU"), ratios.values(), strict=True):
-        if values:
-            behind = sum(round(value, 2) < 1 for value in values)
-            lines.append(f"| {name} | {statistics.geometric_mean(values):.2f} | {behind} of {len(values)} | {min(values):.2f} |")
-    return [*lines, ""]
+def details(results: Results) -> list[str]:
+    peers = [peer for peer in PEERS if results.where(peer=peer)]
+    head = ["documents", "", "connections x in flight", *(f"{peer} /s" for peer in peers), "p50 us", "p99 us", "server CPU us/operation"]
+    rows = ([*first, *(spread(cell.values("rate", peer=peer)) for peer in peers), cell.each(peers, "p50", ".0f"),
+             cell.each(peers, "p99", ".0f"), cell.each(peers, "cpu", ".2f")] for first, cell in by_mix(results, "cell"))
+
+    def traffic(runs: Results) -> str:
+        return ", ".join(figure(divide(sum(runs.values(field)), sum(runs.values("requests"))), ".0f") for field in ("sent_bytes", "received_bytes"))
+    return [*table(head, rows, "Every cell", f"Medians (least-most); where several figures share a column they are {', '.join(peers)}."),
+            *table(["documents", "", *(f"{peer}: request, response" for peer in peers)],
+                   ([*first, *(traffic(mix.where(peer=peer)) for peer in peers)] for first, mix in by_mix(results)), "Bytes on the wire")]
 
 
-def details(results: list[dict], parts: list[str], sizes: list[int], cells: list[tuple[int, int]]) -> list[str]:
-    """A row for each cell, with what was measured."""
-    peers = [name for name in NAMES if any(r["peer"] == name and r["part"] in MIXES for r in results)]
-    three = ", ".join(NAMES[name] for name in peers)
-    lines = ["### Every cell", "", f"Medians (least-most); where several figures share a column they are {three}.", "",
-             f"| documents | | connections x in flight | {' | '.join(f'{NAMES[name]} /s' for name in peers)} | p50 us | p99 us "
-             "| server CPU us/operation |", f"|---|---|---|{'---|' * (len(peers) + 3)}"]
-    for size, part, (connections, depth) in itertools.product(sizes, parts, cells):
-        cell = cell_of(results, part, size, connections, depth)
-        rates = [spread(cell.rates[name]) if name in cell.rates else "-" for name in peers]
-        p50, p99, cpu = (", ".join(f"{values[name]:.{digits}f}" if name in values else "-" for name in peers)
-                         for values, digits in ((cell.p50, 0), (cell.p99, 0), (cell.cpu, 2)))
-        lines.append(f"| {' | '.join([size_name(size), MIXES[part][1], f'{connections} x {depth}', *rates, p50, p99, cpu])} |")
-    return [*lines, ""]
+def against_baseline(results: Results) -> list[str]:
+    rows = [(first, value) for first, cell in by_mix(results, "cell") if (value := cell.against("baseline"))]
+    return table(["documents", "mix", "connections x in flight", "ratio"], ([*first, f"{value:.2f}"] for first, value in rows),
+                 "Operations per second over the baseline's",
+                 f"Geometric mean: {statistics.geometric_mean([value for _, value in rows] or [1]):.2f}.")
 
 
-def bytes_table(results: list[dict], parts: list[str], sizes: list[int]) -> list[str]:
-    """Bytes of a request and of its answer, headers included."""
-    lines = ["### Bytes on the wire", "", f"| documents | | {' | '.join(f'{name}: request, answer' for name in NAMES.values())} |",
-             f"|---|---|{'---|' * len(NAMES)}"]
-    for size, part in itertools.product(sizes, parts):
-        row = [size_name(size), MIXES[part][1]]
-        for peer in NAMES:
-            found = [r for r in results if (r["part"], r["document_bytes"], r["peer"]) == (part, size, peer)]
-            requests = sum(r["requests"] for r in found)
-            row.append(", ".join(f"{sum(r[field] for r in found) / requests:.0f}" for field in ("sent_bytes", "received_bytes")) if found else "-")
-        lines.append(f"| {' | '.join(row)} |")
-    return [*lines, ""]
+def per_document(results: Results, title: str, note: str) -> list[str]:
+    return table(["server", "documents/s, median (range)", "server CPU us/document"], (
+        [peer, spread(runs.values("documents_per_second")),
+         f"{statistics.median(run['cpu'] * run['rate'] / run['documents_per_second'] for run in runs):.3f}"]
+        for (peer,), runs in results.groups("peer").items()), title, note)
+
+
+def tables(bench: Bench) -> list[str]:
+    """A part without results has no table."""
+    results, (records, scanned) = bench.results, record_counts(bench)
+    mixes = Results(row for row in results if row["part"] in MIXES)
+    return [
+        *overview(mixes), *details(mixes), *against_baseline(mixes),
+        *table(["documents", *(f"{peer}, MiB" for peer in PEERS)],
+               ([size_name(size), *(runs.each([peer], "resident_mib") for peer in PEERS)]
+                for (size,), runs in results.where(part="memory").groups("document_bytes").items()),
+               f"Resident memory with {records:,} documents, after reads"),
+        *per_document(results.where(part="batch"), "Durable batches of 1,000 small documents (BATCH_WRITE and MSET), 4 connections x 2",
+                      "Aim: 300 k documents/s. A batch is one atomic record."),
+        *per_document(results.where(part="scan"), f"Full scan with a filter that matches nothing, {scanned:,} documents, one connection",
+                      "Aim: 1.5 M documents/s per core. Redis has no such operation."),
+        *table(["in flight", "operation", "nexadb bench /s", "redis-benchmark /s"],
+               ([run["in_flight"], "GET" if run["mix"] == "get" else "SET", thousands(run["rate"]), thousands(run["redis-benchmark"])]
+                for run in results.where(part="check")), "Cross-check of the generator on Redis (64 connections)")]

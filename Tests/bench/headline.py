@@ -9,13 +9,12 @@ import math
 import re
 from pathlib import Path
 
-from soak_report import GRID, LINE, MEAN, TEXT, polyline, text
+from chart import GRID, LINE, MEAN, MUTED, TEXT, WIDTH, polyline, svg, text
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/benchmarks.md"
 CHART = PAGE.with_name("headline.svg")
-WIDTH, LEFT, RIGHT, TOP, ROW_HEIGHT = 860, 210, 30, 56, 54
+LEFT, RIGHT, TOP, ROW_HEIGHT = 210, 30, 56, 54
 TICKS = (0.5, 1, 2, 5, 10, 20, 40)
-MUTED = 'fill="#59636e"'
 
 
 def rows(page: str, column: str) -> list[dict[str, str]]:
@@ -44,12 +43,10 @@ def x(ratio: float) -> float:
 
 
 def chart(peers: dict[str, list[float]]) -> str:
-    """Returns an SVG strip plot on a white background, so that it is legible in a dark theme."""
+    """Returns an SVG strip plot."""
     bottom = TOP + len(peers) * ROW_HEIGHT
     title = "NexaDB's throughput relative to each peer"
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {bottom + 30}" width="{WIDTH}" height="{bottom + 30}" '
-             f'font-family="Helvetica, Arial, DejaVu Sans, sans-serif" font-size="12" fill="{TEXT}">', f"<title>{title}</title>",
-             '<rect width="100%" height="100%" fill="white"/>', text(20, 24, title, style='font-size="14" font-weight="bold"'),
+    parts = [text(20, 24, title, style='font-size="14" font-weight="bold"'),
              text(20, 42, "One dot per workload, logarithmic scale. Left of the dark line, NexaDB is slower.", style=MUTED)]
     for tick in TICKS:
         parts += [polyline([(x(tick), TOP), (x(tick), bottom)], TEXT if tick == 1 else GRID, 1),
@@ -60,7 +57,7 @@ def chart(peers: dict[str, list[float]]) -> str:
         # Neighbours are staggered so that equal ratios stay visible.
         parts += [f'<circle cx="{x(value):.1f}" cy="{middle + (rank % 3 - 1) * 10:.1f}" r="4" fill="{LINE if value >= 1 else MEAN}"/>'
                   for rank, value in enumerate(sorted(values))]
-    return "\n".join([*parts, "</svg>", ""])
+    return svg(title, bottom + 30, parts)
 
 
 if __name__ == "__main__":

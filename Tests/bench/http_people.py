@@ -1,6 +1,6 @@
 """HTTP as people write it, with Python's `requests`, and this project's Python client: the same calls for the same users, timed one by one."""
 import asyncio
-import pathlib
+import contextlib
 import select
 import socket
 import struct
@@ -9,11 +9,12 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import http_requests
 import requests
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "clients" / "python" / "src"))
-import http_requests  # noqa: E402
+from rig.node import ROOT
+
+sys.path.insert(0, str(ROOT / "clients/python/src"))
 from nexadb import AsyncNexaClient, NexaClient  # noqa: E402
 
 BATCH = 1000
@@ -28,12 +29,11 @@ def measure(driver: str, operation: str, at_once: int, users: int, http_port: in
         seconds, latencies = asyncio.run(tasks(operation, at_once, count, users, port))
     elif driver == "client":
         with NexaClient(host="127.0.0.1", port=port, durability="os") as db:
-            seconds, latencies = loop(blocking_call(db, operation, users), count)
+            seconds, latencies = loop(client_call(db, operation, users), count)
     elif at_once > 1:
         seconds, latencies = threads(driver, operation, at_once, count, users, http_port)
     else:
-        with requests.Session() as session:
-            seconds, latencies = loop(http_call(requests if driver == "requests" else session, operation, users, http_port), count)
+        seconds, latencies = http_loop(driver, operation, users, http_port, count)
     latencies.sort()
     units = count * BATCH if operation == "batch" else count
     return {"rate": units / seconds, "p50": latencies[len(latencies) // 2] * 1e3, "p99": latencies[int(len(latencies) * 0.99)] * 1e3, "count": count}
@@ -47,6 +47,11 @@ def loop(call, count: int, start: int = 0) -> tuple[float, list[float]]:
         call(number)
         latencies.append(time.perf_counter() - before)
     return time.perf_counter() - began, latencies
+
+
+def http_loop(driver: str, operation: str, users: int, http_port: int, count: int, start: int = 0) -> tuple[float, list[float]]:
+    with requests.Session() if driver == "session" else contextlib.nullcontext(requests) as web:
+        return loop(http_call(web, operation, users, http_port), count, start)
 
 
 def http_call(web, operation: str, users: int, http_port: int):
@@ -81,7 +86,7 @@ def http_call(web, operation: str, users: int, http_port: int):
     return {"create": create, "get": get, "query": query, "batch": store_batch, "batch of 1,000": store_batch, "vector": store_vector}[operation]
 
 
-def blocking_call(db: NexaClient, operation: str, users: int):
+def client_call(db: NexaClient | AsyncNexaClient, operation: str, users: int):
     batch = [http_requests.user(number) for number in range(BATCH)]
     return {
         "create": lambda number: db.create("people", http_requests.user(number)),
@@ -92,17 +97,11 @@ def blocking_call(db: NexaClient, operation: str, users: int):
 
 
 async def tasks(operation: str, at_once: int, count: int, users: int, port: int) -> tuple[float, list[float]]:
-    batch = [http_requests.user(number) for number in range(BATCH)]
     latencies: list[float] = []
     numbers = iter(range(count))
     async with AsyncNexaClient(host="127.0.0.1", port=port, durability="os") as db:
         await db.connect()
-        call = {
-            "create": lambda number: db.create("people", http_requests.user(number)),
-            "get": lambda number: db.get("users", f"u{number * 7919 % users}"),
-            "query": lambda number: db.query("users", http_requests.FILTER, limit=20),
-            "batch": lambda number: db.batch_write("people", batch),
-        }[operation]
+        call = client_call(db, operation, users)
 
         async def work():
             for number in numbers:
@@ -119,10 +118,7 @@ def threads(driver: str, operation: str, at_once: int, count: int, users: int, h
     share = max(1, count // at_once)
 
     def work(lane: int) -> list[float]:
-        if driver == "requests":
-            return loop(http_call(requests, operation, users, http_port), share, lane * share)[1]
-        with requests.Session() as session:
-            return loop(http_call(session, operation, users, http_port), share, lane * share)[1]
+        return http_loop(driver, operation, users, http_port, share, lane * share)[1]
 
     with ThreadPoolExecutor(at_once) as pool:
         began = time.perf_counter()
@@ -181,7 +177,6 @@ class Relay:
 def bytes_of(driver: str, operation: str, count: int, users: int, http_port: int) -> tuple[float, float]:
     """Bytes of a request with its answer, alone and with the headers of TCP and IPv4."""
     relay = Relay(http_port)
-    with requests.Session() as session:
-        loop(http_call(requests if driver == "requests" else session, operation, users, relay.port), count)
+    http_loop(driver, operation, users, relay.port, count)
     relay.close()
     return relay.byte_count / count, (relay.byte_count + relay.segment_count * SEGMENT_HEADER) / count

@@ -1,16 +1,14 @@
 """Prepared requests of both kinds for the same operations on the same users, and what is needed around them. A create is answered with the
 new document's id by all of them."""
+import functools
 import json
-import os
-import pathlib
 import struct
-import sys
 
 import lz4.block
+from systems import Nexa
+from systems.nexa import frame
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "Tests" / "e2e"))
-from rig import wire  # noqa: E402
+from rig import wire
 
 #: What the table of bytes calls an operation.
 OPERATION = {"create": "create", "get": "get", "query of 20": "query", "batch of 1,000": "batch of 1,000",
@@ -30,30 +28,16 @@ def vector(number: int) -> list[float]:
     return [((number * 7919 + at * 104729) % 20011) / 10005.5 - 1 for at in range(768)]
 
 
-def cpu_seconds(pid: int) -> float:
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def fill(port: int, users: int) -> None:
-    """The users that are read, under the keys u0, u1, ..."""
-    with wire.Wire(port) as link:
-        link.send(wire.CONNECT, {"dialect": "plain"})
-        assert link.recv().type == wire.SUCCESS
-        for start in range(0, users, 1000):
-            documents = [{"_id": f"u{number}", **user(number)} for number in range(start, min(users, start + 1000))]
-            link.send(wire.BATCH_WRITE, {"collection": "users", "documents": documents})
-            assert link.recv().type == wire.SUCCESS
-
-
 class Side:
-    """One way to ask. `greeting` opens a connection and has so many answers."""
+    """One way to encode requests."""
 
-    name = kind = ""
-    greeting, greeting_answers = b"", 0
+    name: str
+    protocol, greeting = "nexa", (0, b"")
 
-    def __init__(self, port: int, collection: str = "users"):
-        self.port, self.collection = port, collection
+    def __init__(self, node: Nexa, collection: str = "users"):
+        self.node, self.collection = node, collection
+        #: New documents go beside the users that are read.
+        self.made = collection if collection != "users" else f"made_{self.name}"
 
     def requests(self, operation: str, users: int) -> list[bytes]:
         if operation == "create":
@@ -72,10 +56,14 @@ class Side:
 
 
 class Http(Side):
-    name = kind = "http"
+    name = protocol = "http"
+
+    @functools.cached_property
+    def host(self) -> str:
+        return f"127.0.0.1:{self.node.http_port}"
 
     def _request(self, method: str, path: str, body: object = None) -> bytes:
-        head = f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{self.port}\r\n"
+        head = f"{method} {path} HTTP/1.1\r\nHost: {self.host}\r\n"
         if body is None:
             return (head + "\r\n").encode()
         text = json.dumps(body, separators=(",", ":")).encode()
@@ -93,24 +81,11 @@ class Http(Side):
     def batch(self, documents: list[dict]) -> bytes:
         return self._request("POST", f"/collections/{self.made}/bulk", documents)
 
-    @property
-    def made(self) -> str:
-        """Where new documents go: beside the users that are read."""
-        return self.collection if self.collection != "users" else "made_http"
-
 
 class Binary(Side):
     """Payloads with names, as every client can send them."""
 
-    name, kind = "binary", "nexa"
-
-    def __init__(self, port: int, collection: str = "users"):
-        super().__init__(port, collection)
-        self.greeting, self.greeting_answers = wire.request(wire.CONNECT, {"dialect": "plain", "features": ["stream"]}), 1
-
-    @property
-    def made(self) -> str:
-        return self.collection if self.collection != "users" else f"made_{self.name}"
+    name, greeting = "binary", (1, frame(wire.CONNECT, dialect="plain", features=["stream"]))
 
     def create(self, document: dict) -> bytes:
         return wire.request(wire.CREATE, {"collection": self.made, "data": document, "return": "id"})
@@ -133,17 +108,10 @@ class Compact(Binary):
 
     name = "compact"
 
-    def __init__(self, port: int, collection: str = "users", has_lz4: bool = False):
-        super().__init__(port, collection)
+    def __init__(self, node: Nexa, collection: str = "users", has_lz4: bool = False):
+        super().__init__(node, collection)
         self.has_lz4 = has_lz4
-        connect = wire.request(wire.CONNECT, {"dialect": "plain", "features": ["stream", "compact"] + ["lz4"] * has_lz4})
-        bind = b"".join(wire.request(wire.BIND, {"collection": name}) for name in (self.collection, self.made))
-        self.greeting, self.greeting_answers = connect + bind, 3
-        with wire.Wire(port) as link:
-            link.raw(self.greeting)
-            answers = [link.recv() for _ in range(3)]
-            assert "compact" in answers[0].value["features"], answers[0].value
-            self._read, self._made = answers[1].value, answers[2].value
+        self.greeting, (self._read, self._made) = node.bind([self.collection, self.made], "stream", *["lz4"] * has_lz4)
 
     def _request(self, kind: int, *values) -> bytes:
         payload = wire.pack(list(values))

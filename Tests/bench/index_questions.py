@@ -2,15 +2,12 @@
 
 import json
 import random
-import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import NamedTuple
 
-from postgres_wire import INT8, TEXT
+from systems.postgres import INT8, TEXT
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
-from rig import wire  # noqa: E402
+from rig import wire
 
 TEAMS = 1000
 # Both step through 0, 1, ... count - 1 in an order of their own, for every count that is a multiple of 1,000 and of neither.

@@ -1,4 +1,4 @@
-"""What looks at replicated servers from outside: clients for single requests, the lag of a follower, a limit on processor time, and the
+"""Measures replicated servers from outside: the lag of a follower, a limit on processor time, and the
 plain copy that a full copy is compared with."""
 
 import multiprocessing
@@ -6,124 +6,49 @@ import os
 import pathlib
 import signal
 import socket
-import struct
 import threading
 import time
 
-
-def percentile(values: list[float], share: float) -> float:
-    values = sorted(values)
-    return values[min(len(values) - 1, int(len(values) * share))]
-
-
-# Clients
-
-def pack(value) -> bytes:
-    """MessagePack of strings, small numbers, bytes, lists and maps."""
-    if isinstance(value, str):
-        text = value.encode()
-        return (bytes([0xA0 | len(text)]) if len(text) < 32 else struct.pack(">BB", 0xD9, len(text))) + text
-    if isinstance(value, int):
-        return struct.pack(">BI", 0xCE, value)
-    if isinstance(value, bytes):
-        return struct.pack(">BI", 0xC6, len(value)) + value
-    if isinstance(value, list):
-        return struct.pack(">BI", 0xDD, len(value)) + b"".join(map(pack, value))
-    return struct.pack(">BH", 0xDE, len(value)) + b"".join(pack(k) + pack(v) for k, v in value.items())
-
-
-class Link:
-    """One request, one answer."""
-
-    def __init__(self, port: int):
-        self.socket = socket.create_connection(("127.0.0.1", port), 30)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.stream = self.socket.makefile("rb", 65536)
-
-    def close(self) -> None:
-        self.stream.close()
-        self.socket.close()
-
-
-class NexaLink(Link):
-    CREATE, READ, BATCH_WRITE, SUCCESS, NOT_FOUND = 0x02, 0x03, 0x08, 0x81, 0x83
-
-    @staticmethod
-    def frame(kind: int, payload: dict) -> bytes:
-        body = pack(payload)
-        return struct.pack(">4sBBHI", b"NEXA", 1, kind, 0, len(body)) + body
-
-    def ask(self, kind: int, payload: dict) -> int:
-        """The type of the answer."""
-        self.socket.sendall(self.frame(kind, payload))
-        answer, length = struct.unpack(">5xB2xI", self.stream.read(12))
-        content = self.stream.read(length)
-        if answer not in (self.SUCCESS, self.NOT_FOUND):
-            raise OSError(f"request {kind:#x} was answered {answer:#x}: {content[:200]!r}")
-        return answer
-
-    def write(self, key: str) -> None:
-        """With `w: 1`: a write that waits for a follower would hide that follower's lag."""
-        self.ask(self.CREATE, {"collection": "probes", "data": {"_id": key, "n": 1}, "w": 1})
-
-    def has(self, key: str) -> bool:
-        try:
-            return self.ask(self.READ, {"collection": "probes", "key": key}) == self.SUCCESS
-        except OSError as error:
-            # Before the first write arrived the collection does not exist there.
-            if "NO_SUCH_COLLECTION" in str(error):
-                return False
-            raise
-
-    def write_many(self, items: list[tuple[str, bytes]]) -> None:
-        self.ask(self.BATCH_WRITE, {"collection": "large", "documents": [{"_id": key, "bytes": value} for key, value in items]})
-
-
-class RedisLink(Link):
-    def ask(self, *words: bytes) -> bytes | None:
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words))
-        line = self.stream.readline()
-        if line[:1] == b"-" or not line:
-            raise OSError(line.decode())
-        if line[:1] != b"$":
-            return line
-        length = int(line[1:])
-        return None if length < 0 else self.stream.read(length + 2)
-
-    def write(self, key: str) -> None:
-        self.ask(b"SET", key.encode(), b"1")
-
-    def has(self, key: str) -> bool:
-        return self.ask(b"GET", key.encode()) is not None
-
-    def write_many(self, items: list[tuple[str, bytes]]) -> None:
-        self.ask(b"MSET", *(word for key, value in items for word in (key.encode(), value)))
-
-
-LINKS = {"nexadb": NexaLink, "redis": RedisLink}
-
+from systems import Nexa, Request, Server
+from systems.redis import command
+from systems.server import Link
 
 # Lag
 
-def lags(kind: str, leader: int, follower: int, seconds: float, tag: str) -> list[float]:
-    """Seconds from the answer to a write on the leader until a read on the follower finds it, again and again. One look costs a round
-    trip, so what a follower shows at once takes one."""
-    write, read = LINKS[kind](leader), LINKS[kind](follower)
-    found, deadline = [], time.monotonic() + seconds
+def has(link: Link, request: bytes) -> bool:
     try:
+        return link.ask(request) is not None
+    except OSError as error:
+        # The collection does not exist on a follower until the first write has arrived.
+        if "NOT_FOUND" in str(error) or "NO_SUCH_COLLECTION" in str(error):
+            return False
+        raise
+
+
+def write_and_read(server: Server, key: str) -> tuple[bytes, bytes]:
+    """With `w: 1`: a write that waits for a follower would hide that follower's lag."""
+    if not isinstance(server, Nexa):
+        return command(b"SET", key.encode(), b"1"), command(b"GET", key.encode())
+    return (server.encode(Request("insert", {"documents": [{"_id": key, "n": 1}], "w": 1}, "probes")),
+            server.encode(Request("get", {"key": key}, "probes")))
+
+
+def lags(leader: Server, follower: Server, seconds: float, tag: str) -> dict[str, float]:
+    """Microseconds from the response to a write on the leader until a read on the follower finds it.
+    They include the round trip of that read."""
+    found, deadline = [], time.monotonic() + seconds
+    with Link(leader) as writer, Link(follower) as reader:
         while time.monotonic() < deadline:
-            key = f"{tag}-{len(found)}"
-            write.write(key)
+            write, read = write_and_read(leader, f"{tag}-{len(found)}")
+            writer.ask(write)
             begin = time.perf_counter()
-            while not read.has(key):
+            while not has(reader, read):
                 if time.perf_counter() - begin > 20:
-                    raise TimeoutError(f"{key} did not arrive on the follower within 20 s")
-            found.append(time.perf_counter() - begin)
+                    raise TimeoutError(f"a write did not arrive on {follower.name} within 20 s")
+            found.append(1e6 * (time.perf_counter() - begin))
             time.sleep(0.002)
-    finally:
-        write.close()
-        read.close()
-    return found
+    found.sort()
+    return {"p50": found[len(found) // 2], "p99": found[len(found) * 99 // 100], "samples": len(found)}
 
 
 # Processor time

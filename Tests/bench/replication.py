@@ -1,6 +1,4 @@
-#!/usr/bin/env python3
 """Compares replication with Redis, PostgreSQL and MongoDB, side by side in one run.
-Results go to .bench/replication.md and .bench/replication.json.
 
     concern  writes of three members that name no write concern, against w: 1 and a MongoDB replica set
     lag      from a write's answer on the leader until a follower shows it, while other writes come at a fixed rate
@@ -8,419 +6,273 @@ Results go to .bench/replication.md and .bench/replication.json.
     cost     processor time of leader and follower for one write
     reads    reads of one, two and three nodes, each held to the same part of a core
     copy     a full copy to a new follower, and what the leader's clients see of it
-
-usage: replication.py [--quick] [--only PART,...] [--peers nexadb,redis,postgres,mongodb] [--runs N] [--seconds S] [--output DIR]
 """
 
-import argparse
-import json
+import itertools
 import os
-import pathlib
 import re
-import shutil
-import signal
 import statistics
-import subprocess
-import sys
-import threading
 import time
+from typing import Any
 
-import compare
-import peers
+import options
 import probes
-import replicated
-import write_concern
-from grid import spread, thousands
+from generators import generate, preload, replay
+from options import Option
+from report import bold, divide, figure, spread, table, thousands
+from runner import Bench, execute, in_turn, timed, turns
+from systems import Mongo, Nexa, Postgres, Redis, Request, Server, programs, server
+from systems.redis import command
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-PARTS = ["concern", "lag", "sync", "cost", "reads", "copy"]
-NAMES = {"nexadb": "NexaDB", "redis": "Redis", "postgres": "PostgreSQL", "mongodb": "MongoDB"}
+KINDS = {"nexadb": Nexa, "redis": Redis, "postgres": Postgres, "mongodb": Mongo}
+PAIR = ["NexaDB", "Redis"]
+NODE_FLAGS = ("--change-log-bytes", 0)
 # For the parts that compare with an asynchronous Redis replica, whatever the node's default is.
-LEADER_ONLY = ("--write-concern", "1")
+LEADER_ONLY = ("--write-concern", 1)
 # Of a core, so that three nodes and the generators fit on two.
 SHARE = 0.2
+#: The loads of the part concern, with their connections and documents per request.
+LOADS = {"1 connection": (1, 1), "64 connections": (64, 1), "batches of 1,000, 8 connections": (8, 1000)}
+CONCERNS = {"default": {}, "w: 1": {"w": 1}}
+#: The leader comes first.
+Cluster = list[Server]
 
 
-class Run:
-    """What all parts share: options, how to start clusters, results."""
-
-    def __init__(self, options: argparse.Namespace, data: pathlib.Path):
-        self.options, self.data, self.quick, self.seconds = options, data, options.quick, options.seconds
-        self.results: list[dict] = []
-        self.redis_program = peers.install("redis", "redis-server") if "redis" in options.peers else None
-        self.postgres_programs = replicated.postgres_programs(not options.quick) if "postgres" in options.peers else None
-        self.notes = [f"{NAMES[name]} is missing and could not be installed." for name, there in
-                      (("redis", self.redis_program), ("postgres", self.postgres_programs)) if name in options.peers and not there]
-        self.mongod = options.mongod or peers.find("mongod", options.output, "mongodb" in options.peers and not options.quick)
-        if "mongodb" in options.peers and not self.mongod:
-            self.notes.append(peers.skipped("MongoDB", "mongod"))
-        self.started = 0
-
-    def cluster(self, name: str, count: int, **more) -> replicated.Cluster | None:
-        """A new cluster; None where the peer is not there."""
-        self.started += 1
-        directory = self.data / f"{name}-{self.started}"
-        if name == "nexadb" and name in self.options.peers:
-            return replicated.Nexa(self.options.nexadb, directory, count, **more)
-        if name == "redis" and self.redis_program:
-            return replicated.Redis(self.redis_program, directory, count)
-        if name == "postgres" and self.postgres_programs:
-            try:
-                return replicated.Postgres(self.postgres_programs, directory)
-            except (OSError, TimeoutError) as error:
-                self.notes.append(f"PostgreSQL did not start: {error}")
-        if name == "mongodb" and name in self.options.peers and self.mongod:
-            try:
-                return replicated.Mongo(self.mongod, directory, count)
-            except (OSError, TimeoutError) as error:
-                self.notes.append(f"MongoDB is skipped: it did not start: {error}")
-                self.mongod = None
-        return None
-
-    def clusters(self, names: list[str], count: int) -> list[replicated.Cluster]:
-        return [cluster for cluster in (self.cluster(name, count) for name in names) if cluster]
-
-    def settle(self, cluster: replicated.Cluster) -> None:
-        cluster.settle(0 if self.quick else 10)
-
-    def keep(self, part: str, peer: str, **values) -> dict:
-        self.results.append({"part": part, "peer": peer, **values})
-        shown = ", ".join(f"{key} {value:.4g}" if isinstance(value, float) else f"{key} {value}" for key, value in values.items()
-                          if not isinstance(value, list))
-        print(f"  {part:6} {peer:9} {shown}", file=sys.stderr)
-        return self.results[-1]
-
-    def of(self, part: str, peer: str, field: str, **where) -> list:
-        return [r[field] for r in self.results if r["part"] == part and r["peer"] == peer and all(r[k] == v for k, v in where.items())]
-
-    def median(self, *arguments, **where) -> float | None:
-        values = self.of(*arguments, **where)
-        return statistics.median(values) if values else None
-
-    def generate(self, cluster: replicated.Cluster, node: int, *arguments: str, seconds: float | None = None) -> "Generator":
-        command = [self.options.nexadb, "bench", *cluster.bench_arguments(node), "--json", "-", "--duration", str(seconds or self.seconds),
-                   "--warm-up", str(min(0.5, self.seconds / 4)), *arguments]
-        return Generator(command)
+def start(bench: Bench, name: str, count: int) -> Cluster:
+    """A new cluster; an empty one if the peer is not selected, is missing or does not start."""
+    if name not in bench.options.peers:
+        return []
+    if name == "nexadb":
+        return Nexa.cluster(bench, count, *NODE_FLAGS)
+    # MongoDB's default cache is half of the machine's memory, which three members cannot all have.
+    settings = {"program": programs.find(bench, "mongod"), "mebibytes": 1024} if name == "mongodb" else {"program": KINDS[name].find(bench)}
+    try:
+        return KINDS[name].cluster(bench, count, **settings) if settings["program"] else []
+    except OSError as error:
+        bench.note(f"{KINDS[name].title} is skipped: it did not start: {error}")
+        bench.options.peers.remove(name)
+        return []
 
 
-class Generator:
-    """A running `nexadb bench`."""
-
-    def __init__(self, command: list[str]):
-        self.command = command
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, stdin=subprocess.DEVNULL)
-
-    def result(self, within: float = 120) -> dict:
-        try:
-            output, errors = self.process.communicate(timeout=within)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            raise
-        if self.process.returncode != 0:
-            sys.exit(f"{' '.join(self.command)}\nfailed with {self.process.returncode}:\n{output[-2000:]}{errors[-2000:]}")
-        return json.loads(output)
+def pairs(bench: Bench, *names: str) -> list[Cluster]:
+    return [cluster for name in names if (cluster := start(bench, name, 2))]
 
 
-def turns(run: Run, clusters: list[replicated.Cluster]):
-    """(number of the run, cluster): peers in turn, and in the other order every other run."""
-    for number in range(run.options.runs):
-        for cluster in clusters if number % 2 == 0 else clusters[::-1]:
-            yield number, cluster
+def settle(cluster: Cluster) -> None:
+    if isinstance(cluster[0], Postgres):
+        return cluster[0].checkpoint()
+    server.wait_caught_up(cluster)
+    server.settle(cluster)
 
 
-# Parts
+def load(node: Server, mix: str, connections: int, depth: int, *arguments: object, seconds: float = 0, warms_up: bool = True) -> dict[str, Any]:
+    length = node.bench.options.seconds
+    return generate(node, mix, connections, depth, seconds or length, *arguments, warm_up=min(0.5, length / 4) * warms_up)
 
-def concern(run: Run) -> list[str]:
+
+def inserts(leader: Nexa | Mongo, collection: str, connections: int, batch_size: int, concern: dict) -> dict[str, float]:
+    """The documents have no `_id`, so that the same request can be sent any number of times."""
+    users = [{"name": f"User {n:09}", "email": f"user{n:09}@example.com", "age": 18 + n % 73} for n in range(4000)]
+    requests = [Request("insert", {"documents": users[first:first + batch_size], **concern}, collection) for first in range(0, 4000, batch_size)]
+    seconds = leader.bench.options.seconds
+    result = replay(leader, map(leader.encode, requests), connections, seconds, warm_up=seconds / 6)
+    return {"rate": result["rate"] * batch_size, "p50": result["p50"], "p99": result["p99"],
+            "generator_share": result["client_cpu"] / 1e6 / (result["seconds"] + seconds / 6)}
+
+
+def concern(bench: Bench) -> list[str]:
     """Each run has new clusters, one at a time, so that no server's checkpoints or compactions fall
     into the other's cells. Servers and write concerns change order from run to run."""
-    generator, defaults = peers.compile_c("replay", run.data), {}
-    for number in range(run.options.runs):
-        order = 1 if number % 2 == 0 else -1
-        for name in list(write_concern.PROTOCOLS)[::order]:
-            cluster = run.cluster(name, 3)
-            if cluster is None:
+    defaults, peers = {}, ["NexaDB", "MongoDB"]
+    for number, name in turns(["nexadb", "mongodb"], bench.options.runs):
+        with bench.scope():
+            if cluster := start(bench, name, 3):
+                leader = cluster[0]
+                defaults[leader.title] = leader.default_write_concern()
+                for index, (what, level) in enumerate(itertools.product(LOADS, in_turn(list(CONCERNS), number))):
+                    settle(cluster)
+                    bench.keep(peer=leader.title, load=what, concern=level, **inserts(leader, f"users{index}", *LOADS[what], CONCERNS[level]))
+    results, rows = bench.results.where(part="concern"), []
+    for (what,), cell in results.groups("load").items():
+        default, one = (cell.where(concern=level) for level in CONCERNS)
+        rows.append([what])
+        for peer in peers:
+            rows[-1] += [spread(default.values("rate", peer=peer)), spread(one.values("rate", peer=peer)),
+                         bold(divide(default.median("rate", peer=peer), one.median("rate", peer=peer)))]
+        rows[-1] += [bold(default.against("MongoDB")), default.each(peers, "p50"), default.each(peers, "p99")]
+    head = ["load", *(column for peer in peers for column in (f"{peer} default", f"{peer} `w: 1`", "default / `w: 1`")),
+            "defaults: NexaDB / MongoDB", "default p50 us: NexaDB, MongoDB", "default p99 us: NexaDB, MongoDB"]
+    facts = (f"\n- {peer}: the default write concern is {level}; the generator used at most "
+             f"{max(results.values('generator_share', peer=peer)):.0%} of a core." for peer, level in defaults.items())
+    return table(head, rows, "Default write concern of three members against `w: 1`, documents/s",
+                 "Aim: NexaDB's default at 0.8 of `w: 1` or more, at 64 connections and for batches. NexaDB's `w: 1` waits for the "
+                 "leader's disk; MongoDB's does not wait for its journal.\n" + "".join(facts))
+
+
+def lag(bench: Bench) -> list[str]:
+    seconds = bench.options.seconds
+    for number, (leader, follower) in turns(pairs(bench, "nexadb", "redis"), bench.options.runs):
+        bench.keep({"part": "floor"}, peer=leader.title, **probes.lags(leader, leader, min(1, seconds / 2), f"floor-{number}"))
+        for rate in [0, 2000] if bench.quick else [0, 5000, 20000, 60000]:
+            settle([leader, follower])
+            writer = rate and bench.background.submit(load, leader, "create", 16, 16, "--rate", rate, *LEADER_ONLY,
+                                                      seconds=seconds + 0.6, warms_up=False)
+            time.sleep(0.3)
+            found = probes.lags(leader, follower, seconds, f"lag-{number}-{rate}")
+            bench.keep(peer=leader.title, rate=rate, wrote=writer.result()["rate"] if writer else 0, **found)
+    return table(["other writes/s: asked, NexaDB, Redis", "p50 us: NexaDB, Redis", "ratio", "p99 us: NexaDB, Redis"], (
+        [f"{rate:,}, {cell.each(PAIR, 'wrote')}", cell.each(PAIR, "p50"), bold(cell.against("Redis", "p50")), cell.each(PAIR, "p99")]
+        for (rate,), cell in bench.results.where(part="lag").groups("rate").items()),
+        "Lag: from the response of the leader until a follower shows the write",
+        f"Each figure includes one round trip: the same read on the leader takes {bench.results.where(part='floor').each(PAIR, 'p50')} us. "
+        "Aims: the median below Redis's, p99 below 5,000 us.")
+
+
+def pgbench(primary: Postgres, connections: int, seconds: float) -> dict[str, float]:
+    """Inserts with prepared statements."""
+    primary.sql("create table if not exists documents(key text primary key, document jsonb not null)")
+    script = ("\\set id random(1, 999999999999)\ninsert into documents values('user' || :id, "
+              """'{"name": "User 000000001", "email": "user000000001@example.com", "age": 18}') on conflict do nothing;\n""")
+    output = execute(primary.programs / "pgbench", *primary.address, "-n", "-M", "prepared", "-c", connections, "-j", 1,
+                     "-T", max(1, round(seconds)), "-f", "-", "postgres", input=script.encode())
+    rate = float(re.search(r"^tps = (\S+)", output, re.MULTILINE)[1])
+    return {"rate": rate, "p50": connections / rate * 1e6}
+
+
+def sync(bench: Bench) -> list[str]:
+    for _, cluster in turns(pairs(bench, "nexadb", "redis", "postgres"), bench.options.runs):
+        for count in [1, 8] if bench.quick else [1, 16, 64]:
+            settle(cluster)
+            result = (pgbench(cluster[0], count, bench.options.seconds) if isinstance(cluster[0], Postgres)
+                      else load(cluster[0], "create", count, 1, "--write-concern", 2))
+            bench.keep(result, peer=cluster[0].title, connections=count, rate=result["rate"])
+    head = ["connections", "NexaDB w: 2 /s", "Redis SET + WAIT 1 /s", "ratio", "PostgreSQL synchronous /s", "ratio", "p50 us: NexaDB, Redis",
+            "p99 us: NexaDB, Redis"]
+    return table(head, (
+        [count, spread(cell.values("rate", peer="NexaDB")),
+         *(column for peer in ("Redis", "PostgreSQL") for column in (spread(cell.values("rate", peer=peer)), bold(cell.against(peer)))),
+         cell.each(PAIR, "p50"), cell.each(PAIR, "p99")] for (count,), cell in bench.results.where(part="sync").groups("connections").items()),
+        "Creates that two nodes have on disk before the response",
+        "Aims: 1.5 times Redis, 5 times PostgreSQL. Redis's replica acknowledges what it has received, before its own sync.")
+
+
+def cost(bench: Bench) -> list[str]:
+    loads = {"20,000/s": (16, 16, "--rate", 2000 if bench.quick else 20000), "as fast as it goes": (64, 16)}
+    for _, cluster in turns(pairs(bench, "nexadb", "redis"), bench.options.runs):
+        for what, arguments in loads.items():
+            settle(cluster)
+            before = [node.cpu_seconds() for node in cluster]
+            result = load(cluster[0], "create", *arguments, *LEADER_ONLY, warms_up=False)
+            settle(cluster)
+            leader, follower = ((node.cpu_seconds() - start) / result["requests"] * 1e6 for node, start in zip(cluster, before, strict=True))
+            bench.keep(peer=cluster[0].title, load=what, rate=result["rate"], leader=leader, follower=follower, fraction=follower / leader)
+    return table(["creates, 16 or 64 connections x 16", "server", "creates/s", "leader us", "follower us", "follower / leader"], (
+        [*first, thousands(runs.median("rate")), f"{runs.median('leader'):.2f}", f"{runs.median('follower'):.2f}", bold(runs.median("fraction"))]
+        for first, runs in sorted(bench.results.where(part="cost").groups("load", "peer").items())),
+        "Processor time of a write, flushes and compactions included", "Aim: at most 0.5.")
+
+
+def reads(bench: Bench) -> list[str]:
+    records, how = 2_000 if bench.quick else 100_000, "-"
+    for name in ("nexadb", "redis"):
+        with bench.scope():
+            if not (cluster := start(bench, name, 3)):
                 continue
-            try:
-                defaults[name] = cluster.default_write_concern()
-                cells = [(load, level) for load in write_concern.LOADS for level in list(write_concern.CONCERNS)[::order]]
-                for index, (load, level) in enumerate(cells):
-                    run.settle(cluster)
-                    figures = write_concern.measure(generator, cluster, f"users{index}", load, level, run.seconds)
-                    run.keep("concern", name, load=load.name, concern=level, **figures)
-            finally:
-                cluster.stop()
-                # Otherwise the kernel writes its dirty pages back during the next cluster's cells.
-                for directory in filter(pathlib.Path.is_dir, run.data.glob(f"{name}-{run.started}/*")):
-                    shutil.rmtree(directory)
-    return write_concern.table([r for r in run.results if r["part"] == "concern"], defaults)
+            preload(cluster[0], records)
+            settle(cluster)
+            how = bench.cleanup.enter_context(probes.Share([node.pid for node in cluster], SHARE)).how
+            for _, depth, count in itertools.product(range(bench.options.runs), [16] if bench.quick else [1, 16], (1, 2, 3)):
+                rates = bench.background.map(lambda node: load(node, "get", 16, depth, "--records", records, "--no-load")["rate"], cluster[:count])
+                bench.keep(peer=cluster[0].title, nodes=count, depth=depth, rate=sum(rates))
+    results, rows = bench.results.where(part="reads"), []
+    for (depth, count), cell in results.groups("depth", "nodes").items():
+        rows.append([depth, count])
+        for peer in PAIR:
+            rate = cell.median("rate", peer=peer)
+            rows[-1] += [thousands(rate), bold(divide(divide(rate, count), results.median("rate", peer=peer, depth=depth, nodes=1)))]
+    return table(["in flight", "nodes", "NexaDB /s", "of linear", "Redis /s", "of linear"], rows,
+                 f"Reads of several nodes, each held to {SHARE:.0%} of a core ({how}), 16 connections to each", "Aim: 0.9 of linear or more.")
 
 
-def lag(run: Run) -> list[str]:
-    rates = [0, 2000] if run.quick else [0, 5000, 20000, 60000]
-    clusters = run.clusters(["nexadb", "redis"], 2)
-    try:
-        for number, cluster in turns(run, clusters):
-            leader, follower = cluster.nodes[0].port, cluster.nodes[1].port
-            floor = probes.lags(cluster.name, leader, leader, min(1, run.seconds / 2), f"floor-{number}")
-            run.keep("floor", cluster.name, p50=percentile_us(floor, 0.5))
-            for rate in rates:
-                run.settle(cluster)
-                load = run.generate(cluster, 0, "--mix", "create", "-c", "16", "-d", "16", "--rate", str(rate), "--warm-up", "0",
-                                    *LEADER_ONLY, seconds=run.seconds + 0.6) if rate else None
-                time.sleep(0.3)
-                found = probes.lags(cluster.name, leader, follower, run.seconds, f"lag-{number}-{rate}")
-                wrote = load.result()["requests_per_second"] if load else 0
-                run.keep("lag", cluster.name, rate=rate, wrote=wrote, p50=percentile_us(found, 0.5), p99=percentile_us(found, 0.99),
-                         samples=len(found))
-    finally:
-        for cluster in clusters:
-            cluster.stop()
-    lines = ["### Lag: from the answer on the leader until a follower shows the write", "",
-             "| other writes/s: asked, NexaDB, Redis | p50 us: NexaDB, Redis | ratio | p99 us: NexaDB, Redis |", "|---|---|---|---|"]
-    for rate in rates:
-        wrote, p50, p99 = ([run.median("lag", peer, field, rate=rate) for peer in ("nexadb", "redis")] for field in ("wrote", "p50", "p99"))
-        ratio = f"**{p50[0] / p50[1]:.2f}**" if None not in p50 else "-"
-        lines.append(f"| {rate:,}, {', '.join(map(thousands, wrote))} | {both(p50)} | {ratio} | {both(p99)} |")
-    floor = [run.median("floor", peer, "p50") for peer in ("nexadb", "redis")]
-    return lines + ["", f"One look is one round trip: the same question to the leader itself takes {both(floor)} us. Aims: the median below "
-                    "Redis's, p99 below 5,000 us.", ""]
+def drop_first_follower(leader: Nexa, flags: tuple) -> None:
+    """A leader keeps its whole log until it has had a follower, and then for that follower's slot."""
+    with leader.bench.scope():
+        Nexa.member(leader.bench, 2, leader.port, *flags)
+        leader.wait_for_followers(1)
+        # The leader polls its followers several times a second.
+        time.sleep(1)
+    leader.wait_for_followers(0)
+    execute(leader.node.program, "cluster", "slots", f"127.0.0.1:{leader.port}", "--drop", "n2")
 
 
-def percentile_us(values: list[float], share: float) -> float:
-    return probes.percentile(values, share) * 1e6
-
-
-def both(values: list[float | None], form: str = ",.0f") -> str:
-    return ", ".join("-" if value is None else format(value, form) for value in values)
-
-
-def sync(run: Run) -> list[str]:
-    counts = [1, 8] if run.quick else [1, 16, 64]
-    clusters = run.clusters(["nexadb", "redis", "postgres"], 2)
-    try:
-        for _number, cluster in turns(run, clusters):
-            for count in counts:
-                run.settle(cluster)
-                if isinstance(cluster, replicated.Postgres):
-                    rate = cluster.creates(count, run.seconds)
-                    run.keep("sync", cluster.name, connections=count, rate=rate, p50=count / rate * 1e6, p99=None)
-                    continue
-                result = run.generate(cluster, 0, "--mix", "create", "-c", str(count), "-d", "1", "--write-concern", "2").result()
-                times = next(iter(result["latency_us"].values()))
-                run.keep("sync", cluster.name, connections=count, rate=result["requests_per_second"], p50=times["p50"], p99=times["p99"])
-    finally:
-        for cluster in clusters:
-            cluster.stop()
-    lines = ["### Creates that two nodes have on disk before the answer", "",
-             "| connections | NexaDB w: 2 /s | Redis SET + WAIT 1 /s | ratio | PostgreSQL synchronous /s | ratio | p50 us: NexaDB, Redis "
-             "| p99 us: NexaDB, Redis |", "|---|---|---|---|---|---|---|---|"]
-    for count in counts:
-        rates = {peer: run.of("sync", peer, "rate", connections=count) for peer in NAMES}
-        row = [f"{count}", spread(rates["nexadb"]) if rates["nexadb"] else "-"]
-        for peer in ("redis", "postgres"):
-            row += [spread(rates[peer]), f"**{statistics.median(rates['nexadb']) / statistics.median(rates[peer]):.2f}**"] \
-                if rates[peer] and rates["nexadb"] else ["-", "-"]
-        row += [both([run.median("sync", peer, field, connections=count) for peer in ("nexadb", "redis")]) for field in ("p50", "p99")]
-        lines.append(f"| {' | '.join(row)} |")
-    return lines + ["", "Aims: 1.5 times Redis, 5 times PostgreSQL. Redis's replica acknowledges what it has taken in, before its own sync.", ""]
-
-
-def cost(run: Run) -> list[str]:
-    loads = {"20,000/s": ("-c", "16", "-d", "16", "--rate", "2000" if run.quick else "20000"), "as fast as it goes": ("-c", "64", "-d", "16")}
-    clusters = run.clusters(["nexadb", "redis"], 2)
-    try:
-        for _, cluster in turns(run, clusters):
-            for load, arguments in loads.items():
-                run.settle(cluster)
-                before = [node.cpu_seconds() for node in cluster.nodes]
-                result = run.generate(cluster, 0, "--mix", "create", "--warm-up", "0", *LEADER_ONLY, *arguments).result()
-                run.settle(cluster)
-                leader, follower = ((node.cpu_seconds() - start) / result["requests"] * 1e6 for node, start in zip(cluster.nodes, before, strict=False))
-                run.keep("cost", cluster.name, load=load, writes=result["requests_per_second"], leader=leader, follower=follower,
-                         fraction=follower / leader if leader else 0.0)
-    finally:
-        for cluster in clusters:
-            cluster.stop()
-    lines = ["### Processor time of a write, flushes and compactions included", "",
-             "| creates, 16 or 64 connections x 16 | server | creates/s | leader us | follower us | follower / leader |", "|---|---|---|---|---|---|"]
-    for load in loads:
-        for peer in ("nexadb", "redis"):
-            if run.of("cost", peer, "leader", load=load):
-                writes, leader, follower, fraction = (
-                    run.median("cost", peer, field, load=load) for field in ("writes", "leader", "follower", "fraction"))
-                lines.append(f"| {load} | {NAMES[peer]} | {thousands(writes)} | {leader:.2f} | {follower:.2f} | **{fraction:.2f}** |")
-    return lines + ["", "Aim: at most 0.5.", ""]
-
-
-def reads(run: Run) -> list[str]:
-    records = 2_000 if run.quick else 100_000
-    depths = [16] if run.quick else [1, 16]
-    how = "-"
-    for name in ("nexadb", "redis"):
-        cluster = run.cluster(name, 3)
-        if cluster is None:
-            continue
-        try:
-            run.generate(cluster, 0, "--mix", "get", "--records", str(records), "--requests", "1").result()
-            run.settle(cluster)
-            with probes.Share([node.pid for node in cluster.nodes], SHARE) as share:
-                how = share.how
-                for _ in range(run.options.runs):
-                    for depth in depths:
-                        for count in (1, 2, 3):
-                            started = [run.generate(cluster, node, "--mix", "get", "-c", "16", "-d", str(depth), "--records", str(records),
-                                                    "--no-load") for node in range(count)]
-                            rate = sum(generator.result()["requests_per_second"] for generator in started)
-                            run.keep("reads", name, nodes=count, depth=depth, rate=rate)
-        finally:
-            cluster.stop()
-    lines = [f"### Reads of several nodes, each held to {SHARE:.0%} of a core ({how}), 16 connections to each", "",
-             "| in flight | nodes | NexaDB /s | of linear | Redis /s | of linear |", "|---|---|---|---|---|---|"]
-    for depth in depths:
-        for count in (1, 2, 3):
-            row = [f"{depth}", f"{count}"]
-            for name in ("nexadb", "redis"):
-                rate, one = (run.median("reads", name, "rate", nodes=nodes, depth=depth) for nodes in (count, 1))
-                row += [thousands(rate), "-" if rate is None else f"**{rate / one / count:.2f}**"]
-            lines.append(f"| {' | '.join(row)} |")
-    return lines + ["", "Aim: 0.9 of linear or more.", ""]
-
-
-def copy(run: Run) -> list[str]:
-    """The leader stands alone until it has given up the beginning of its log: who comes then needs a full copy."""
-    megabytes = run.options.copy_mib or (80 if run.quick else 1024)
-    rate = "500" if run.quick else "5000"
-    for name in ("nexadb", "redis"):
-        # The quick form has too few documents for the tables of a node with more memory.
-        more = ("--memory", "16MiB") if run.quick else ()
-        cluster = run.cluster(name, 2, with_members=False, more=more) if name == "nexadb" else run.cluster(name, 1)
-        if cluster is None:
-            continue
-        try:
-            if isinstance(cluster, replicated.Nexa):
-                # Until a first follower was there the log is kept from its beginning.
-                cluster.forget_last()
-            fill(cluster, megabytes)
-            run.generate(cluster, 0, "--mix", "get", "--records", "2000", "--requests", "1").result()
-            run.settle(cluster)
-            if isinstance(cluster, replicated.Nexa):
-                cluster.wait_log_given_up()
-            plain = megabytes / probes.plain_copy(run.data, megabytes << 20)
-            load = ("--mix", "ycsb-b", "-c", "8", "-d", "4", "--records", "2000", "--no-load", "--rate", rate, *LEADER_ONLY)
-            before = run.generate(cluster, 0, *load).result()
-            follower = cluster.add()
-            arrival = Arrival(cluster)
-            during = []
-            while not during or arrival.is_alive():
-                during.append(run.generate(cluster, 0, *load, "--warm-up", "0", seconds=min(2, run.seconds)).result())
-            run.keep("copy", name, mib=megabytes, seconds=arrival.seconds(), transfer=transfer(cluster, follower), plain=plain,
-                     p99_before=worst(before, "p99"), p99_during=statistics.median(worst(piece, "p99") for piece in during),
-                     slowest_during=max(worst(piece, "max") for piece in during))
-        finally:
-            cluster.stop()
-    lines = [f"### A full copy of {megabytes} MiB to a new follower", "",
-             "| server | MiB/s of the transfer | MiB/s from the start of the follower until it has caught up | plain copy MiB/s | leader's p99 us: before, "
-             "during | slowest us |", "|---|---|---|---|---|---|"]
-    for name in ("nexadb", "redis"):
-        for r in (r for r in run.results if r["part"] == "copy" and r["peer"] == name):
-            lines.append(f"| {NAMES[name]} | {both([r['transfer']])} | {r['mib'] / r['seconds']:,.0f} | {r['plain']:,.0f} | "
-                         f"{both([r['p99_before'], r['p99_during']])} | {r['slowest_during']:,.0f} |")
-    return lines + ["", f"The plain copy sends a file of that size from the page cache over loopback and syncs it. The leader's clients ask {rate} times a "
-                    "second, 95 % reads and 5 % updates, latencies from the scheduled time; during the copy the median of pieces of two seconds.", ""]
-
-
-class Arrival(threading.Thread):
-    """Waits aside until the followers have everything."""
-
-    def __init__(self, cluster: replicated.Cluster):
-        super().__init__(daemon=True)
-        self.cluster, self.begin, self.end = cluster, time.monotonic(), None
-        self.start()
-
-    def run(self) -> None:
-        self.cluster.wait_caught_up(300)
-        self.end = time.monotonic()
-
-    def seconds(self) -> float:
-        if self.end is None:
-            sys.exit("the follower did not catch up within 300 s")
-        return self.end - self.begin
-
-
-def fill(cluster: replicated.Cluster, megabytes: int) -> None:
+def fill(leader: Server, mebibytes: int) -> None:
     """Values of 4 KiB that do not compress."""
-    link = probes.LINKS[cluster.name](cluster.nodes[0].port)
-    for number in range(megabytes // 2):
-        block = os.urandom(2 << 20)
-        link.write_many([(f"{number:06}-{i:03}", block[i << 12:(i + 1) << 12]) for i in range(512)])
-    link.close()
+    for number in range(mebibytes // 2):
+        values = {f"{number:06}-{i:03}": os.urandom(4096) for i in range(512)}
+        if isinstance(leader, Nexa):
+            leader.insert("large", ({"_id": key, "bytes": value} for key, value in values.items()))
+        else:
+            leader.send(command(b"MSET", *(word for key, value in values.items() for word in (key.encode(), value))))
 
 
-def transfer(cluster: replicated.Cluster, follower: peers.Peer) -> float | None:
-    """How fast the copy travelled, in MiB/s, by the follower's own log."""
-    if not isinstance(cluster, replicated.Nexa):
-        return None
-    times, byte_count = {}, 0
-    for line in follower.printed():
-        for mark in ("fetching a snapshot", "snapshot received"):
-            if mark in line:
-                stamp = re.search(r"T(\d+):(\d+):([\d.]+)Z", line)
-                times.setdefault(mark, int(stamp[1]) * 3600 + int(stamp[2]) * 60 + float(stamp[3]))
-        if found := re.search(r"bytes=(\d+)", line):
-            byte_count = int(found[1])
-    if len(times) < 2:
-        sys.exit("the follower took no snapshot: its log shows " + "\n".join(follower.printed()[-20:]))
-    return byte_count / (1 << 20) / max(times["snapshot received"] - times["fetching a snapshot"], 0.001)
+def transfer_rate(follower: Nexa) -> float:
+    """In MiB/s, by the follower's own log."""
+    log = follower.node.output()
+    stamps = [re.search(rf"T(\d+):(\d+):([\d.]+)Z.*{mark}", log) for mark in ("fetching a snapshot", "snapshot received")]
+    if not all(stamps):
+        raise OSError(f"the follower took no snapshot; its log ends with:\n{log[-3000:]}")
+    begin, end = (int(stamp[1]) * 3600 + int(stamp[2]) * 60 + float(stamp[3]) for stamp in stamps)
+    return int(re.findall(r"bytes=(\d+)", log)[-1]) / (1 << 20) / max(end - begin, 0.001)
 
 
-def worst(result: dict, field: str) -> float:
-    return max(times[field] for times in result["latency_us"].values())
+def copy_to_follower(bench: Bench, kind: type[Nexa | Redis], program: str, rate: int) -> None:
+    """The leader is alone until it has deleted the start of its log, so a new follower needs a full copy."""
+    mebibytes = bench.options.copy_mib
+    # The quick form has too few documents for the tables of a node with more memory.
+    flags = (*NODE_FLAGS, *(["--memory", "16MiB"] if bench.quick else [])) if kind is Nexa else ()
+    leader = kind.member(bench, 1, 0, *flags, program=program)
+    if kind is Nexa:
+        drop_first_follower(leader, flags)
+    fill(leader, mebibytes)
+    preload(leader, 2000)
+    settle([leader])
+    if kind is Nexa:
+        leader.wait_until(lambda: leader.status()["replication"]["oldest_lsn"] > 1, "the deletion of old log segments")
+    plain = mebibytes / probes.plain_copy(bench.scratch, mebibytes << 20)
+
+    def latencies(**settings: Any) -> dict[str, float]:
+        result = load(leader, "ycsb-b", 8, 4, "--records", 2000, "--no-load", "--rate", rate, *LEADER_ONLY, **settings)
+        return {field: max(times[field] for times in result["latency_us"].values()) for field in ("p99", "max")}
+
+    before, during = latencies(), []
+    startup, follower = timed(kind.member, bench, 2, leader.port, *flags, program=program)
+    arrival = bench.background.submit(timed, server.wait_caught_up, [leader, follower], 300)
+    while not during or not arrival.done():
+        during.append(latencies(seconds=min(2, bench.options.seconds), warms_up=False))
+    bench.keep(peer=leader.title, caught_up=mebibytes / (startup + arrival.result()[0]), plain=plain,
+               transfer=transfer_rate(follower) if kind is Nexa else None, p99_before=before["p99"],
+               p99_during=statistics.median(piece["p99"] for piece in during), slowest_during=max(piece["max"] for piece in during))
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing, installs no PostgreSQL or MongoDB")
-    parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=3.0, help="length of a cell")
-    parser.add_argument("--only", default=",".join(PARTS))
-    parser.add_argument("--peers", default=",".join(NAMES))
-    parser.add_argument("--copy-mib", type=int, help="size of the full copy (1024)")
-    parser.add_argument("--nexadb", default=str(ROOT / ".build/release/nexadb"))
-    parser.add_argument("--mongod", help="the program; by default from the PATH, else installed from conda-forge with micromamba")
-    parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results and scratch data; on a real disk")
-    options = parser.parse_args()
-    parts, options.peers = options.only.split(","), options.peers.split(",")
-    if unknown := (set(parts) - set(PARTS)) | (set(options.peers) - set(NAMES)):
-        parser.error(f"no such part or peer: {', '.join(sorted(unknown))}")
-    # Peers that no chosen part uses are neither installed nor reported as missing.
-    used = {"nexadb", *(["mongodb"] if "concern" in parts else []), *(["postgres"] if "sync" in parts else []),
-            *(["redis"] if set(parts) - {"concern"} else [])}
-    options.peers = [name for name in options.peers if name in used]
-    if options.quick:
-        options.runs, options.seconds = 1, 0.4
-    if not pathlib.Path(options.nexadb).exists():
-        sys.exit(f"{options.nexadb} is missing: make build")
-    # Servers are stopped on the way out, also when this run is.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
-    output = options.output.absolute()
-    output.mkdir(parents=True, exist_ok=True)
-    data = output / f"data-{os.getpid()}"
-    data.mkdir()
-    report = ["# Replication beside Redis, PostgreSQL and MongoDB", "", *compare.machine()]
-    run = Run(options, data)
-    try:
-        for part in parts:
-            report += globals()[part](run)
-        report += run.notes
-        (output / "replication.json").write_text(json.dumps({"options": vars(options), "results": run.results}, indent=1, default=str))
-    finally:
-        for log in data.glob("*/*.log"):
-            shutil.copy(log, output / f"replication-{log.parent.name}-{log.name}")
-        shutil.rmtree(data, ignore_errors=True)
-    text = "\n".join(report) + "\n"
-    (output / "replication.md").write_text(text)
-    print(text)
+def copy(bench: Bench) -> list[str]:
+    rate = 500 if bench.quick else 5000
+    for name in ("nexadb", "redis"):
+        if name in bench.options.peers and (program := bench.options.nexadb if name == "nexadb" else Redis.find(bench)):
+            with bench.scope():
+                copy_to_follower(bench, KINDS[name], program, rate)
+    columns = {"MiB/s of the transfer": "transfer", "MiB/s from the start of the follower until it has caught up": "caught_up",
+               "plain copy MiB/s": "plain", "leader's p99 us before": "p99_before", "during": "p99_during", "slowest us": "slowest_during"}
+    return table(["server", *columns], ([run["peer"], *(figure(run[field]) for field in columns.values())] for run in bench.results.where(part="copy")),
+                 f"A full copy of {bench.options.copy_mib} MiB to a new follower",
+                 f"The plain copy sends a file of that size from the page cache over loopback and syncs it. The leader's clients send {rate} "
+                 "requests a second, 95 % reads and 5 % updates, with latencies from the scheduled time; during the copy the median of "
+                 "pieces of two seconds counts.")
 
 
-if __name__ == "__main__":
-    main()
+PARTS = {part.__name__: part for part in (concern, lag, sync, cost, reads, copy)}
+OPTIONS = [options.parts(PARTS), options.subset("--peers", KINDS, "the systems to measure"), options.runs(), options.seconds(3, quick=0.4),
+           Option("--copy-mib", 1024, "the size of the full copy", quick=80), options.MONGOD]
+
+
+def run(bench: Bench) -> None:
+    bench.run_parts(PARTS)

@@ -1,73 +1,85 @@
-"""The report of compare.py: results in, Markdown out."""
+"""The results of a run, and the Markdown that every report is made of."""
 
 import statistics
-
-import grid
-from grid import spread, thousands
-
-
-def tables(results: list[dict], records: int, scanned: int) -> list[str]:
-    """Everything that was measured by the load generator; a part without results has no table."""
-    lines = []
-    if measured := [r for r in results if r["part"] in grid.MIXES and r["peer"] != "baseline"]:
-        parts = [part for part in grid.MIXES if any(r["part"] == part for r in measured)]
-        sizes = sorted({r["document_bytes"] for r in measured})
-        cells = sorted({(r["connections"], r["in_flight"]) for r in measured})
-        lines += grid.overview(measured, parts, sizes, cells) + grid.details(measured, parts, sizes, cells)
-        lines += grid.bytes_table(measured, parts, sizes)
-    lines += against_baseline([r for r in results if r["part"] in grid.MIXES])
-    lines += memory([r for r in results if r["part"] == "memory"], records)
-    lines += single([r for r in results if r["part"] == "batch"],
-                    "Durable batches of 1,000 small documents (BATCH_WRITE and MSET), 4 connections x 2",
-                    "300 k documents/s", "A batch is one atomic record.")
-    lines += single([r for r in results if r["part"] == "scan"],
-                    f"Full scan with a filter that matches nothing, {scanned:,} documents, one connection",
-                    "1.5 M documents/s per core", "Redis has no such operation.")
-    return lines + checks([r for r in results if r["part"] == "check"])
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 
-def against_baseline(results: list[dict]) -> list[str]:
-    """The ratio of each cell's median rate to that of another build."""
-    cells: dict[tuple[str, int, int, int], dict[str, list[dict]]] = {}
-    for r in results:
-        cells.setdefault((r["part"], r["document_bytes"], r["connections"], r["in_flight"]), {}).setdefault(r["peer"], []).append(r)
-    rates = {cell: statistics.median(r["requests_per_second"] for r in runs["nexadb"])
-             / statistics.median(r["requests_per_second"] for r in runs["baseline"]) for cell, runs in cells.items() if "baseline" in runs}
-    if not rates:
-        return []
-    rows = [f"| {part} | {grid.size_name(size)} | {connections} x {depth} | {ratio:.2f} |" for (part, size, connections, depth), ratio in rates.items()]
-    return ["### Operations per second over the baseline's", "", "| mix | documents | connections x in flight | ratio |", "|---|---|---|---|",
-            *rows, "", f"Geometric mean: {statistics.geometric_mean(rates.values()):.2f}.", ""]
+class Results(list[dict[str, Any]]):
+    """One flat record per measurement. Keyword arguments select records by the values of their fields."""
+
+    def where(self, **match: Any) -> "Results":
+        return Results(row for row in self if all(row.get(name) == value for name, value in match.items()))
+
+    def values(self, field: str, **match: Any) -> list[Any]:
+        return [row[field] for row in self.where(**match) if row.get(field) is not None]
+
+    def distinct(self, field: str, **match: Any) -> list[Any]:
+        return list(dict.fromkeys(self.values(field, **match)))
+
+    def groups(self, *fields: str) -> dict[tuple, "Results"]:
+        """The records that have all these fields, by their values, in order of first appearance."""
+        found: dict[tuple, Results] = {}
+        for row in self:
+            if row.keys() >= set(fields):
+                found.setdefault(tuple(row[field] for field in fields), Results()).append(row)
+        return found
+
+    def median(self, field: str, **match: Any) -> float | None:
+        values = self.values(field, **match)
+        return statistics.median(values) if values else None
+
+    def against(self, peer: str, field: str = "rate", **match: Any) -> float | None:
+        """NexaDB's median over the peer's."""
+        return divide(self.median(field, peer="NexaDB", **match), self.median(field, peer=peer, **match))
+
+    def each(self, peers: Iterable[str], field: str, form: str = ",.0f") -> str:
+        """The median of each peer, for a cell that several share."""
+        return ", ".join(figure(self.median(field, peer=peer), form) for peer in peers)
 
 
-def memory(results: list[dict], records: int) -> list[str]:
-    if not results:
-        return []
-    lines = [f"### Resident memory with {records:,} documents, after reads", "", f"| documents | {' | '.join(grid.NAMES.values())} |",
-             f"|---|{'---|' * len(grid.NAMES)}"]
-    for size in sorted({r["document_bytes"] for r in results}):
-        values = [[r["resident_bytes"] >> 20 for r in results if (r["document_bytes"], r["peer"]) == (size, peer)] for peer in grid.NAMES]
-        lines.append(f"| {grid.size_name(size)} | {' | '.join(f'{statistics.median(v):.0f} MiB' if v else '-' for v in values)} |")
-    return [*lines, ""]
+def table(head: Sequence[str], rows: Iterable[Sequence[object]], title: str = "", note: str = "") -> list[str]:
+    """The lines of a table, with a heading above and a note below; none if there are no rows."""
+    body = [f"| {' | '.join(map(str, row))} |" for row in rows]
+    lines = [f"| {' | '.join(head)} |", "|---" * len(head) + "|", *body, ""]
+    return [*([f"### {title}", ""] if title else []), *lines, *([note, ""] if note else [])] if body else []
 
 
-def single(results: list[dict], title: str, aim: str, note: str) -> list[str]:
-    if not results:
-        return []
-    lines = [f"### {title}", "", "| server | documents/s, median (range) | server CPU us/document |", "|---|---|---|"]
-    for name in dict.fromkeys(r["peer"] for r in results):
-        runs = [r for r in results if r["peer"] == name]
-        cpu = statistics.median(r["server_cpu_us_per_request"] * r["requests_per_second"] / r["documents_per_second"] for r in runs)
-        lines.append(f"| {grid.NAMES[name]} | {spread([r['documents_per_second'] for r in runs])} | {cpu:.3f} |")
-    return [*lines, "", f"Aim: {aim}. {note}", ""]
+def divide(above: float | None, below: float | None) -> float | None:
+    return above / below if above is not None and below else None
 
 
-def checks(results: list[dict]) -> list[str]:
-    if not results:
-        return []
-    lines = ["### Cross-check of the generator on Redis (64 connections)", "",
-             "| in flight | operation | nexadb bench /s | redis-benchmark /s |", "|---|---|---|---|"]
-    for r in results:
-        lines.append(f"| {r['in_flight']} | {'GET' if r['mix'] == 'get' else 'SET'} | {thousands(r['requests_per_second'])} "
-                     f"| {thousands(r['redis-benchmark'])} |")
-    return [*lines, ""]
+def figure(value: float | None, form: str = ",.0f") -> str:
+    return "-" if value is None else format(value, form)
+
+
+def number(value: float | None) -> str:
+    """With at least three significant digits."""
+    return figure(value, ",.0f" if not value or value >= 100 else ".1f" if value >= 10 else "#.3g")
+
+
+def mebibytes(value: float | None) -> str:
+    return number(divide(value, 1 << 20))
+
+
+def thousands(value: float | None) -> str:
+    return figure(value) if not value or value < 1e3 else f"{value / 1e6:.2f} M" if value >= 1e6 else f"{value / 1e3:.1f} k"
+
+
+def spread(values: list[float]) -> str:
+    """The median and the range."""
+    median = thousands(statistics.median(values) if values else None)
+    return f"{median} ({thousands(min(values))}-{thousands(max(values))})" if len(values) > 1 else median
+
+
+def bold(value: float | None, form: str = ".2f") -> str:
+    return "-" if value is None else f"**{value:{form}}**"
+
+
+def ratio(value: float | None) -> str:
+    """Bold where NexaDB is behind."""
+    return bold(value) if value is not None and round(value, 2) < 1 else figure(value, ".2f")
+
+
+def verdict(is_met: bool) -> str:
+    return "met" if is_met else "**missed**"

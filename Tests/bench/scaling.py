@@ -1,25 +1,22 @@
-#!/usr/bin/env python3
 """Runs each operator on N and on 10 N documents, on a node with little memory. Flags an operator that fails, takes more than 13 times the
-processor time, or raises the node's resident memory above `memory`; the exit code is then 1. Results go to .bench/scaling.md and
-.bench/scaling.json.
-
-usage: scaling.py [--quick] [--scale 1.0] [--only sort,distinct] [--memory MIB] [--runs N]
+processor time, or raises the node's resident memory above `memory`; the exit code is then 1.
 """
-import argparse
-import json
-import pathlib
+
 import random
-import re
-import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any, NamedTuple
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "Tests/e2e"))
-from rig import node as rig_node  # noqa: E402
-from rig import wire  # noqa: E402
+import options
+from options import Option
+from report import table
+from runner import Bench, progress
+from systems import Nexa
+from systems.server import Link
+
+from rig import wire
+from rig.node import metric
 
 DOCUMENT_COUNT, FACTOR, RATIO_MAX = 40_000, 10, 13
 # A shorter time at N counts as this long: below it, the ratio measures the processor's caches and the node's timers.
@@ -60,14 +57,14 @@ def vectors(count: int) -> list[Request]:
     return batches("vectors", [{"vector": [rng.random() for _ in range(16)]} for _ in range(count // 4)])
 
 
-def single(name: str, kind: int, fields: Callable[[int], dict], **options: Any) -> Operator:
-    return Operator(name, lambda count: [(kind, {"collection": "items", **fields(count)})], **options)
+def single(name: str, kind: int, fields: Callable[[int], dict], **settings: Any) -> Operator:
+    return Operator(name, lambda count: [(kind, {"collection": "items", **fields(count)})], **settings)
 
 
-def pipeline(name: str, stages: Callable[[int], list[dict]], **options: Any) -> Operator:
+def pipeline(name: str, stages: Callable[[int], list[dict]], **settings: Any) -> Operator:
     # Before a `$count` the optimizer would remove the sorts and joins that are measured.
     count_rows = {"$group": {"_id": {"$type": "$$ROOT"}, "rows": {"$sum": 1}}}
-    return single(name, wire.AGGREGATE, lambda count: {"pipeline": [*stages(count), count_rows]}, **options)
+    return single(name, wire.AGGREGATE, lambda count: {"pipeline": [*stages(count), count_rows]}, **settings)
 
 
 def lookup(_: int) -> list[dict]:
@@ -109,68 +106,58 @@ OPERATORS = [
     single("vector index build", wire.CREATE_INDEX, lambda count: {"collection": "vectors", "keys": "vector", "vector": {}}, setup=vectors, writes=True),
     Operator("create collections", lambda count: [(wire.CREATE_COLLECTION, {"collection": f"c{n}"}) for n in range(count // 40)], writes=True),
 ]
+OPTIONS = [
+    Option("--scale", 1.0, f"N is {DOCUMENT_COUNT:,} times this", quick=0.005),
+    options.subset("--only", [each.name for each in OPERATORS], "the operators to run"),
+    Option("--memory", 256, "the node's memory", metavar="MIB"),
+    Option("--runs", 3, "of an operator that only reads; the fastest counts", quick=1),
+]
 
 
-class Subject:
-    """A running node, observed through /proc."""
-
-    def __init__(self, node: rig_node.Node, link: wire.Wire):
-        self.node, self.link, self.process = node, link, pathlib.Path(f"/proc/{node.pid}")
-
-    def send(self, requests: list[Request]) -> str | None:
-        """Returns the first error."""
-        for kind, fields in requests:
-            answer = self.link.ask(kind, fields)
-            if answer.type != wire.SUCCESS:
-                return f"{answer.code}: {answer.value.get('error')}"
-            if isinstance(answer.value, dict) and (answer.value.get("done") is False or answer.value.get("state", "ready") != "ready"):
-                return "not finished within the request's timeout"
-        return None
-
-    def seconds(self) -> float:
-        """Processor time of all threads. The clock's id is that of clock_getcpuclockid(3); /proc/PID/stat counts in steps of 10 ms."""
-        return time.clock_gettime(~self.node.pid << 3 | 2)
-
-    def spilled_bytes(self) -> int:
-        return int(float(re.search(r"^nexadb_spilled_bytes_total (\S+)", self.node.http("/metrics")[1], re.MULTILINE)[1]))
-
-    def settle(self) -> None:
-        """Waits for flushes and compactions, which would be charged to the next operator."""
-        for _ in range(100):
-            before = self.seconds()
-            time.sleep(0.05)
-            if self.seconds() - before < 0.002:
-                return
-
-    def measure(self, requests: list[Request]) -> Measurement:
-        self.settle()
-        spilled = self.spilled_bytes()
-        # Resets the peak of resident memory.
-        (self.process / "clear_refs").write_text("5")
-        before = self.seconds()
-        error = self.send(requests)
-        seconds = self.seconds() - before
-        status = {name: int(size) << 10 for name, size in re.findall(r"(\w+):\s+(\d+) kB", (self.process / "status").read_text())}
-        return Measurement(seconds, status["VmHWM"] - status["RssFile"], self.spilled_bytes() - spilled, error)
+def send(link: Link, requests: list[Request]) -> str | None:
+    """Returns the first error."""
+    for kind, fields in requests:
+        try:
+            response = link.ask(wire.request(kind, fields))
+        except OSError as error:
+            return str(error)
+        if isinstance(response, dict) and (response.get("done") is False or response.get("state", "ready") != "ready"):
+            return "not finished within the request's timeout"
+    return None
 
 
-def run(options: argparse.Namespace, count: int) -> Iterator[Measurement]:
-    flags = ("--memory", f"{options.memory}MiB", "--durability", "os", "--request-timeout", "60s")
-    with tempfile.TemporaryDirectory(dir=options.output) as directory, rig_node.Node(pathlib.Path(directory) / "data", *flags) as node:
-        with node.wire(timeout=120) as link:
-            subject = Subject(node, link)
-            if error := subject.send(items(count)):
-                sys.exit(f"loading {count:,} documents: {error}")
-            for operator in options.operators:
-                print(f"{count:,} documents: {operator.name} ...", file=sys.stderr, flush=True)
-                if error := subject.send(operator.setup(count)):
-                    sys.exit(f"preparing {operator.name}: {error}")
-                requests = operator.requests(count)
-                runs = [subject.measure(requests)]
-                # Slow operators scatter little.
-                while not operator.writes and len(runs) < options.runs and runs[-1].seconds < 2 and not runs[-1].error:
-                    runs.append(subject.measure(requests))
-                yield runs[-1]._replace(seconds=min(each.seconds for each in runs), resident_bytes=max(each.resident_bytes for each in runs))
+def measure(node: Nexa, link: Link, requests: list[Request]) -> Measurement:
+    # Waits for flushes and compactions, which would be charged to the operator.
+    for _ in range(100):
+        before = node.cpu_seconds()
+        time.sleep(0.05)
+        if node.cpu_seconds() - before < 0.002:
+            break
+    spilled = metric(node.node, "nexadb_spilled_bytes_total")
+    # Resets the peak of resident memory.
+    Path(f"/proc/{node.pid}/clear_refs").write_text("5")
+    before = node.cpu_seconds()
+    error = send(link, requests)
+    seconds, status = node.cpu_seconds() - before, node.counters("status")
+    return Measurement(seconds, status["VmHWM"] - status["RssFile"], int(metric(node.node, "nexadb_spilled_bytes_total") - spilled), error)
+
+
+def measure_all(bench: Bench, count: int) -> Iterator[Measurement]:
+    with bench.scope():
+        node = Nexa(bench, "--durability", "os", "--request-timeout", "60s", mebibytes=bench.options.memory)
+        link = bench.cleanup.enter_context(Link(node))
+        if error := send(link, items(count)):
+            raise OSError(f"loading {count:,} documents: {error}")
+        for operator in (each for each in OPERATORS if each.name in bench.options.only):
+            progress(f"{count:,} documents: {operator.name} ...")
+            if error := send(link, operator.setup(count)):
+                raise OSError(f"preparing {operator.name}: {error}")
+            requests = operator.requests(count)
+            runs = [measure(node, link, requests)]
+            # Slow operators scatter little.
+            while not operator.writes and len(runs) < bench.options.runs and runs[-1].seconds < 2 and not runs[-1].error:
+                runs.append(measure(node, link, requests))
+            yield runs[-1]._replace(seconds=min(each.seconds for each in runs), resident_bytes=max(each.resident_bytes for each in runs))
 
 
 def judge(name: str, small: Measurement, large: Measurement, memory_bytes: int) -> dict[str, Any]:
@@ -183,51 +170,15 @@ def judge(name: str, small: Measurement, large: Measurement, memory_bytes: int) 
     return {"operator": name, "small": small._asdict(), "large": large._asdict(), "ratio": ratio, "flags": flags}
 
 
-def table(results: list[dict[str, Any]], count: int) -> str:
-    lines = [f"| operator | {count:,} documents, ms | {count * FACTOR:,} documents, ms | ratio | resident MiB | spilled MiB | flagged |",
-             "|---|--:|--:|--:|--:|--:|---|"]
-    for each in results:
-        small, large = each["small"], each["large"]
-        lines.append(f"| {each['operator']} | {small['seconds'] * 1e3:,.1f} | {large['seconds'] * 1e3:,.1f} | {each['ratio']:.1f} "
-                     f"| {large['resident_bytes'] >> 20} | {large['spilled_bytes'] >> 20} | {', '.join(each['flags'])} |")
-    return "\n".join(lines) + "\n"
-
-
-def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
-    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing")
-    parser.add_argument("--scale", type=float, default=1, help=f"N is {DOCUMENT_COUNT:,} times this (1)")
-    parser.add_argument("--only", help=f"operators, with commas between them: {', '.join(each.name for each in OPERATORS)}")
-    parser.add_argument("--memory", type=int, default=256, help="the node's memory in MiB (256)")
-    parser.add_argument("--runs", type=int, default=3, help="of an operator that only reads; the fastest counts (3)")
-    parser.add_argument("--nexadb", type=pathlib.Path, default=rig_node.BINARY)
-    parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results and scratch data; on a real disk")
-    options = parser.parse_args()
-    if options.quick:
-        options.scale, options.runs = 0.005, 1
-    options.count = int(DOCUMENT_COUNT * options.scale)
-    if options.count < 100:
-        parser.error("--scale leaves fewer than 100 documents")
-    names = [each.strip() for each in options.only.split(",")] if options.only else [each.name for each in OPERATORS]
-    if unknown := set(names) - {each.name for each in OPERATORS}:
-        parser.error(f"no such operator: {', '.join(sorted(unknown))}")
-    options.operators = [each for each in OPERATORS if each.name in names]
-    return options
-
-
-def main() -> None:
-    options = arguments()
-    rig_node.BINARY = options.nexadb
-    options.output.mkdir(parents=True, exist_ok=True)
-    small, large = list(run(options, options.count)), list(run(options, options.count * FACTOR))
-    results = [judge(operator.name, *pair, options.memory << 20) for operator, *pair in zip(options.operators, small, large, strict=True)]
-    text = table(results, options.count)
-    (options.output / "scaling.md").write_text(text)
-    (options.output / "scaling.json").write_text(json.dumps({"documents": options.count, "memory_mib": options.memory, "results": results}, indent=1))
-    print(text, end="")
+def run(bench: Bench) -> bool:
+    if (count := int(DOCUMENT_COUNT * bench.options.scale)) < 100:
+        bench.options.error("--scale leaves fewer than 100 documents")
+    rows = []
+    for name, small, large in zip(bench.options.only, list(measure_all(bench, count)), list(measure_all(bench, count * FACTOR)), strict=True):
+        bench.results.append(result := judge(name, small, large, bench.options.memory << 20))
+        rows.append([name, f"{small.seconds * 1e3:,.1f}", f"{large.seconds * 1e3:,.1f}", f"{result['ratio']:.1f}", large.resident_bytes >> 20,
+                     large.spilled_bytes >> 20, ", ".join(result["flags"])])
+    bench.write(table(["operator", f"{count:,} documents, ms", f"{count * FACTOR:,} documents, ms", "ratio", "resident MiB", "spilled MiB",
+                       "flagged"], rows))
     # A smoke run is too short for its ratios to mean anything.
-    sys.exit(any(flag != "time" or not options.quick for each in results for flag in each["flags"]))
-
-
-if __name__ == "__main__":
-    main()
+    return any(flag != "time" or not bench.quick for each in bench.results for flag in each["flags"])

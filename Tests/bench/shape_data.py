@@ -112,10 +112,9 @@ class Collection(NamedTuple):
     divisor: int
     indexes: list[dict]
 
-    def batches(self, size: int) -> Iterator[list[dict]]:
-        values, count = Values(self.make.__name__, size), size // self.divisor
-        for first in range(0, count, 5000):
-            yield [self.make(values, n) for n in range(first, min(first + 5000, count))]
+    def documents(self, size: int) -> Iterator[dict]:
+        values = Values(self.make.__name__, size)
+        return (self.make(values, n) for n in range(size // self.divisor))
 
 
 def index(*paths: str, **options: object) -> dict:

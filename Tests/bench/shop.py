@@ -1,20 +1,22 @@
 """The queries on a shop's orders, independent of the server. orders.h defines the documents."""
 
-import datetime
+import os
 import random
+import subprocess
 from collections.abc import Callable
 from typing import NamedTuple
 
-EPOCH = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
+from generators import replay
+from msgpack import Timestamp
+from systems import Request, Server
+from systems.nexa import ADDED
+
+#: 2026-01-01T00:00:00Z
+EPOCH_SECONDS = 1_767_225_600
 INDEXES = [{"customer": 1, "at": -1}, {"at": 1}, {"items.sku": 1}]
 ORDERS_PER_CUSTOMER, BATCH_SIZE = 10, 1000
 LOAD = "durable batches of 1,000 beside 3 indexes (documents)"
 SCATTERED = "time range of 100"
-
-
-class Request(NamedTuple):
-    verb: str
-    arguments: dict
 
 
 class Query(NamedTuple):
@@ -33,14 +35,29 @@ def key(number: int) -> str:
     return f"o{number * 0x9E3779B97F4A7C15 % 2**60:015x}"
 
 
+def at(number: int) -> Timestamp:
+    return Timestamp(EPOCH_SECONDS + 7 * number)
+
+
+def load(server: Server, collection: str, count: int) -> dict[str, float]:
+    """Sends the durable batches of orders.c over two connections."""
+    path = server.bench.scratch / f"{collection}-{count}.{server.protocol}"
+    if not path.exists():
+        with open(path, "wb") as file:
+            subprocess.run([server.bench.compile("orders"), server.protocol, collection, str(count)], stdout=file, check=True)
+            # Its write-back would otherwise delay the server's syncs.
+            os.fsync(file.fileno())
+    return replay(server, path, 2, 86_400, count=-(-count // BATCH_SIZE))
+
+
 def queries(total: int) -> list[Query]:
     """For `total` orders. The only write comes last, so that all reads see the same documents."""
     def customer(r: random.Random) -> dict:
         return {"customer": f"c{r.randrange(total // ORDERS_PER_CUSTOMER):07}"}
 
     def window(r: random.Random, count: int) -> dict:
-        start = EPOCH + datetime.timedelta(seconds=7 * r.randrange(max(total - count, 1)))
-        return {"at": {"$gte": start, "$lt": start + datetime.timedelta(seconds=7 * count)}}
+        start = r.randrange(max(total - count, 1))
+        return {"at": {"$gte": at(start), "$lt": at(start + count)}}
 
     def find(condition: dict, **options: object) -> Request:
         return Request("find", {"filter": condition, **options})
@@ -78,13 +95,11 @@ def queries(total: int) -> list[Query]:
 
 
 def comparable(request: Request, result: object) -> object:
-    """A result without the fields that only NexaDB adds, dates as milliseconds, in a defined order."""
+    """A result without the fields that only NexaDB adds, in a defined order."""
     def plain(value: object) -> object:
         if isinstance(value, dict):
-            return {name: plain(each) for name, each in value.items() if name not in ("id", "_created_at", "_updated_at")}
-        if isinstance(value, list):
-            return [plain(each) for each in value]
-        return round(value.timestamp() * 1000) if isinstance(value, datetime.datetime) else value
+            return {name: plain(each) for name, each in value.items() if name not in ADDED}
+        return [plain(each) for each in value] if isinstance(value, list) else value
 
     is_ordered = "sort" in request.arguments or any("$sort" in stage for stage in request.arguments.get("pipeline", []))
     return plain(result if is_ordered or not isinstance(result, list) else sorted(result, key=lambda row: row["_id"]))

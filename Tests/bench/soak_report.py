@@ -7,7 +7,8 @@ import statistics
 from collections.abc import Callable
 from typing import NamedTuple
 
-from production_report import number, table
+from chart import GRID, LINE, MEAN, MUTED, SHADE, WIDTH, polyline, svg, text
+from report import number, table
 
 TOLERANCE = 0.1
 
@@ -79,7 +80,7 @@ def summary(samples: list[dict], faults: list[str]) -> list[str]:
     if not (both := windows(samples)):
         return lines
     minutes = f"{sum(s['seconds'] for s in both[0]) / 60:.2g} min"
-    lines += table("", ["", f"first {minutes}", f"last {minutes}", "change", ""], (
+    lines += table(["", f"first {minutes}", f"last {minutes}", "change", ""], (
         [f"{m.name}, {m.unit}", *(number(m.of(window)) for window in both), f"{change(m, samples) * 100:+.1f} %", judge(m, samples)] for m in MEASURES))
     outside = [f"{m.name} is {verdict}" for m in MEASURES if (verdict := judge(m, samples)) in ("better", "worse")]
     share = (samples[-1]["generator_cpu"] - samples[0]["generator_cpu"]) / sum(s["seconds"] for s in samples[1:])
@@ -89,22 +90,13 @@ def summary(samples: list[dict], faults: list[str]) -> list[str]:
 
 # The chart
 
-WIDTH, LEFT, RIGHT, TOP, PANEL_HEIGHT, PLOT_HEIGHT = 860, 64, 20, 72, 142, 100
-LINE, MEAN, SHADE, GRID, TEXT = "#1f6fb2", "#c4500b", "#eef2f6", "#d5dae0", "#24292f"
+LEFT, RIGHT, TOP, PANEL_HEIGHT, PLOT_HEIGHT = 64, 20, 72, 142, 100
 
 
 def tick_step(span: float, count: int) -> float:
     """The least of 1, 2 and 5 times a power of ten that covers `span` in `count` steps."""
     power = 10 ** math.floor(math.log10(span / count))
     return next(factor * power for factor in (1, 2, 5, 10) if factor * power * count >= span)
-
-
-def text(x: float, y: float, content: str, anchor: str = "start", style: str = "") -> str:
-    return f'<text x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}" {style}>{content}</text>'
-
-
-def polyline(points: list[tuple[float, float]], color: str, width: float) -> str:
-    return f'<polyline points="{" ".join(f"{x:.1f},{y:.1f}" for x, y in points)}" fill="none" stroke="{color}" stroke-width="{width}"/>'
 
 
 def panel(measure: Measure, samples: list[dict], top: float, x: Callable[[float], float]) -> list[str]:
@@ -132,12 +124,10 @@ def panel(measure: Measure, samples: list[dict], top: float, x: Callable[[float]
 
 
 def chart(samples: list[dict], title: str) -> str:
-    """An SVG with one panel for each measure, on a white ground so that it reads in a dark theme."""
+    """An SVG with one panel for each measure."""
     height = TOP + len(MEASURES) * PANEL_HEIGHT + 4
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" '
-             f'font-family="Helvetica, Arial, DejaVu Sans, sans-serif" font-size="12" fill="{TEXT}">', f"<title>{title}</title>",
-             '<rect width="100%" height="100%" fill="white"/>', text(LEFT, 22, title, style='font-size="13"'),
-             text(LEFT, 40, "Shaded: the first and the last sixth after the warm-up, each with its overall value.", style='fill="#59636e"')]
+    parts = [text(LEFT, 22, title, style='font-size="13"'),
+             text(LEFT, 40, "Shaded: the first and the last sixth after the warm-up, each with its overall value.", style=MUTED)]
     if samples:
         minutes = samples[-1]["time"] / 60
 
@@ -149,4 +139,4 @@ def chart(samples: list[dict], title: str) -> str:
         step = tick_step(minutes, 8)
         parts += [text(x(tick * step * 60), height - 28, f"{tick * step:g}", "middle") for tick in range(int(minutes / step) + 1)]
         parts.append(text((LEFT + WIDTH - RIGHT) / 2, height - 10, "minutes", "middle"))
-    return "\n".join([*parts, "</svg>", ""])
+    return svg(title, height, parts)

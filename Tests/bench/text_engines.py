@@ -3,29 +3,30 @@
 A document has an id, a `body` and a `category`. A search returns the best ten with all three.
 """
 
-import contextlib
 import importlib.metadata
-import pathlib
 import time
+from collections.abc import Iterator
+from pathlib import Path
 
 import cache
-import mongo_wire
-import peers
-import postgres_wire
-import replay
 import search_servers
+import systems
 import tantivy
-from postgres_wire import INT8, TEXT
-from search_servers import COLLECTION, CONNECT, request, wire
+from generators import replay
+from runner import Bench, timed
+from search_servers import COLLECTION, request
+from systems import mongo, postgres, programs
+from systems.postgres import INT8, TEXT
 from text_data import CATEGORIES, LIMIT, STOP_WORDS, Corpus, Query
 
+from rig import wire
 
-def batches(bodies: list[str], size: int) -> list[range]:
-    return [range(start, min(start + size, len(bodies))) for start in range(0, len(bodies), size)]
+
+def documents(corpus: Corpus, key: type) -> Iterator[dict]:
+    return ({"_id": key(number), "category": number % CATEGORIES, "body": body} for number, body in enumerate(corpus.bodies))
 
 
 class Engine:
-    version: str
     build_seconds: float
     entry: cache.Entry
 
@@ -53,50 +54,33 @@ class Engine:
 class Server(Engine):
     """An engine that the load generator measures."""
 
-    protocol: str
-    greeting: tuple[int, bytes] = (0, b"")
-    generator: pathlib.Path
-    directory: pathlib.Path
-    port: int
-
-    def encode(self, query: Query) -> bytes:
+    def search(self, query: Query) -> bytes:
         raise NotImplementedError
 
     def rate(self, queries: list[Query], passes: int) -> float:
-        path = replay.write(self.directory.with_suffix(".requests"), map(self.encode, queries), self.greeting)
         # The clock starts at the first response, which excludes the setup of the connection.
-        return replay.run(self.generator, self.port, self.protocol, path, 1, 3600, count=passes * len(queries) + 1, warm_up=1e-6)["rate"]
+        return replay(self, map(self.search, queries), 1, 3600, count=passes * len(queries) + 1, warm_up=1e-6)["rate"]
 
 
 class Nexa(search_servers.Node, Server):
-    protocol, greeting, version = "nexa", (1, CONNECT), ""
-
-    def __init__(self, program: str, directory: pathlib.Path, memory: str, generator: pathlib.Path):
-        super().__init__(program, directory, memory)
-        self.generator = generator
-
     def load(self, corpus: Corpus) -> None:
-        for numbers in batches(corpus.bodies, 1000):
-            self.ask(wire.BATCH_WRITE, documents=[{"_id": str(number), "category": number % CATEGORIES, "body": corpus.bodies[number]}
-                                                  for number in numbers])
-        self.create_index(keys=["category"])
-        self.build_seconds = self.create_index(keys=["body"], text={"language": "english"})
-        self.rest()
+        self.insert(COLLECTION, documents(corpus, str))
+        self.build("category", "body", text={"language": "english"})
 
     def index_bytes(self) -> int:
         """Compacts first, so that the whole index is in table files."""
-        operation = self.ask(wire.COMPACT)["operation"]
-        while self.ask(wire.COMPACT, operation=operation)["state"] == "running":
+        operation = self.call(wire.COMPACT, collection=COLLECTION)["operation"]
+        while self.call(wire.COMPACT, collection=COLLECTION, operation=operation)["state"] == "running":
             time.sleep(0.1)
         return self.describe_index("text")["disk_bytes"]
 
-    def encode(self, query: Query) -> bytes:
+    def search(self, query: Query) -> bytes:
         options = {"match": "all"} if query.match == "all" else {}
         filters = {} if query.category is None else {"filters": {"category": query.category}}
         return request(wire.TEXT_SEARCH, text=query.text, limit=LIMIT, **options, **filters)
 
     def found(self, queries: list[Query]) -> list[list[int]]:
-        return [[int(hit["id"]) for hit in search_servers.send(self.link, self.encode(query))] for query in queries]
+        return [[int(hit["id"]) for hit in hits] for hits in self.send(*map(self.search, queries))]
 
 
 class Tantivy(Engine):
@@ -105,8 +89,9 @@ class Tantivy(Engine):
 
     version = f"tantivy-py {importlib.metadata.version('tantivy')}"
 
-    def __init__(self, output: pathlib.Path):
-        self.output = output
+    def __init__(self, bench: Bench):
+        self.output = bench.output
+        bench.note(self.version, "versions")
 
     def load(self, corpus: Corpus) -> None:
         entry = cache.Entry(self.output, "tantivy", corpus.key, self.version, sorted(STOP_WORDS))
@@ -160,80 +145,57 @@ class Postgres(search_servers.Postgres, Server):
 
     SEARCH = ("select id, category, body, ts_rank(terms, query) as score from documents, websearch_to_tsquery('english', $1) query "
               f"where terms @@ query {{}} order by score desc limit {LIMIT}")
-    protocol = "postgres"
-    greeting = (2, postgres_wire.greeting({"search": (SEARCH.format(""), (TEXT,)), "filtered": (SEARCH.format("and category = $2"), (TEXT, INT8))}))
+    greeting = postgres.greeting({"search": (SEARCH.format(""), (TEXT,)), "filtered": (SEARCH.format("and category = $2"), (TEXT, INT8))})
 
-    def __init__(self, programs: pathlib.Path, corpus: Corpus, output: pathlib.Path, generator: pathlib.Path):
-        self.version, self.generator = peers.version(str(programs / "postgres")).removeprefix("postgres ").replace("(", "").replace(")", ""), generator
-        self.entry = cache.Entry(output, "postgres-text", corpus.key, self.version)
-        self.directory = self.entry.directory / "server"
-        super().__init__(programs, self.directory)
+    def __init__(self, bench: Bench, program: Path, corpus: Corpus):
+        super().__init__(bench, self.title, program, cache.Entry(bench.output, "postgres-text", corpus.key, programs.version(program / "postgres")))
 
     def load(self, corpus: Corpus) -> None:
         if not self.entry.is_complete:
-            self.do("create extension pg_prewarm; create table documents(id int, category int, body text, "
+            self.sql("create extension pg_prewarm; create table documents(id int, category int, body text, "
                     "terms tsvector generated always as (to_tsvector('english', body)) stored)")
             rows = "".join(f"{number}\t{number % CATEGORIES}\t{body}\n" for number, body in enumerate(corpus.bodies)).replace("\\", "\\\\").encode()
             begin = time.monotonic()
-            self.do("copy documents(id, category, body) from stdin", rows)
-            self.do("create index by_terms on documents using gin(terms)")
+            self.sql("copy documents(id, category, body) from stdin", input=rows)
+            self.sql("create index by_terms on documents using gin(terms)")
             seconds = time.monotonic() - begin
             for statement in ("create index by_category on documents(category)", "vacuum analyze documents", "checkpoint"):
-                self.do(statement)
-            self.entry.save(build_seconds=seconds, byte_count=int(self.do("select pg_relation_size('by_terms')")))
+                self.sql(statement)
+            self.entry.save(build_seconds=seconds, byte_count=int(self.sql("select pg_relation_size('by_terms')")))
         self.use(self.entry)
-        self.do("select pg_prewarm('documents'), pg_prewarm('by_terms'), pg_prewarm('by_category')")
+        self.sql("select pg_prewarm('documents'), pg_prewarm('by_terms'), pg_prewarm('by_category')")
 
-    def encode(self, query: Query) -> bytes:
+    def search(self, query: Query) -> bytes:
         text = " or ".join(query.words) if query.match == "any" else query.text
-        return postgres_wire.execute("search", text) if query.category is None else postgres_wire.execute("filtered", text, query.category)
+        return postgres.bind("search", text) if query.category is None else postgres.bind("filtered", text, query.category)
 
     def found(self, queries: list[Query]) -> list[list[int]]:
-        with contextlib.closing(postgres_wire.Link(self.port, self.greeting[1])) as link:
-            return [[int(row[0]) for row in link.ask(self.encode(query))] for query in queries]
+        return [[int(row[0]) for row in rows] for rows in self.send(*map(self.search, queries))]
 
 
-class Mongo(peers.Mongo, Server):
+class Mongo(systems.Mongo, Server):
     """A text index sorted by textScore. It ends with `category`, so the filter reads no document."""
 
-    protocol, DATABASE = "mongo", "bench"
-
-    def __init__(self, program: str, corpus: Corpus, output: pathlib.Path, generator: pathlib.Path):
-        self.version, self.generator = peers.version(program), generator
-        self.entry = cache.Entry(output, "mongodb-text", corpus.key, self.version)
-        super().__init__(program, self.entry.directory / "server", 4096)
-        self.wait_for_port()
-
-    def run(self, command: dict) -> dict:
-        response = mongo_wire.run(self.port, command, self.DATABASE, timeout=3600)
-        if "writeErrors" in response:
-            raise OSError(f"MongoDB: {response['writeErrors'][0]}")
-        return response
+    def __init__(self, bench: Bench, program: str, corpus: Corpus):
+        self.entry = cache.Entry(bench.output, "mongodb-text", corpus.key, programs.version(program), mongo.DATABASE)
+        super().__init__(bench, program=program, mebibytes=4096, directory=self.entry.directory / "server")
 
     def load(self, corpus: Corpus) -> None:
         if not self.entry.is_complete:
-            for numbers in batches(corpus.bodies, 1000):
-                self.run({"insert": COLLECTION, "documents": [{"_id": number, "category": number % CATEGORIES, "body": corpus.bodies[number]}
-                                                              for number in numbers]})
-            begin = time.monotonic()
-            self.run({"createIndexes": COLLECTION, "indexes": [{"name": "text", "key": {"body": "text", "category": 1}, "default_language": "english"}]})
-            seconds = time.monotonic() - begin
-            mongo_wire.run(self.port, {"fsync": 1}, timeout=3600)
-            self.entry.save(build_seconds=seconds, byte_count=self.run({"collStats": COLLECTION})["indexSizes"]["text"])
+            self.insert(COLLECTION, documents(corpus, int))
+            seconds, _ = timed(self.create_index, COLLECTION, {"body": "text", "category": 1}, name="text", default_language="english")
+            self.checkpoint()
+            self.entry.save(build_seconds=seconds, byte_count=self.call(collStats=COLLECTION)["indexSizes"]["text"])
         self.use(self.entry)
         # Reads the documents into the cache.
-        self.run({"count": COLLECTION, "query": {"absent": 1}})
+        self.count(COLLECTION, {"absent": 1})
 
-    @staticmethod
-    def command(query: Query) -> dict:
+    def search(self, query: Query) -> bytes:
         # MongoDB requires a word only as a phrase.
         text = " ".join(f'"{word}"' for word in query.words) if query.match == "all" else query.text
         score = {"score": {"$meta": "textScore"}}
-        return {"find": COLLECTION, "filter": {"$text": {"$search": text}, **({} if query.category is None else {"category": query.category})},
-                "projection": score, "sort": score, "limit": LIMIT, "singleBatch": True}
-
-    def encode(self, query: Query) -> bytes:
-        return mongo_wire.message(self.DATABASE, self.command(query))
+        condition = {"$text": {"$search": text}, **({} if query.category is None else {"category": query.category})}
+        return mongo.message({"find": COLLECTION, "filter": condition, "projection": score, "sort": score, "limit": LIMIT, "singleBatch": True})
 
     def found(self, queries: list[Query]) -> list[list[int]]:
-        return [[document["_id"] for document in self.run(self.command(query))["cursor"]["firstBatch"]] for query in queries]
+        return [[document["_id"] for document in response["cursor"]["firstBatch"]] for response in self.send(*map(self.search, queries))]

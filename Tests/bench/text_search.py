@@ -1,48 +1,44 @@
-#!/usr/bin/env python3
 """Text searches through the protocol, beside tantivy, PostgreSQL and MongoDB on the same documents.
 
 Measures queries a second for the top 10 with their documents, one query at a time, and the build
 time and size of each index. The corpus and the peers' indexes are cached in the output directory.
-Results go to text.md and text.json there.
 """
-import argparse
-import contextlib
-import json
-import math
-import pathlib
-import signal
-import statistics
-import sys
-import tempfile
-import time
 
-import compare
+import math
+import statistics
+
 import debian_texts
-import peers
-import search_servers
+import options
 import text_data
-import text_report
-from cache import note
+from options import Option
+from report import Results, bold, number, table
+from runner import Bench, progress, timed, turns
 from text_data import CLASSES, Corpus, Query
 from text_engines import Engine, Mongo, Nexa, Postgres, Tantivy
-from text_report import SETS, TITLES
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 ROUNDS = 3
+TITLES = {"nexadb": "NexaDB", "tantivy": "tantivy", "postgres": "PostgreSQL", "mongodb": "MongoDB"}
+#: The peers on each set of queries, and the aim for NexaDB's ratio to the fastest of them.
+SETS = {"library": (("tantivy",), 0.7), "servers": (("PostgreSQL", "MongoDB"), 3)}
+OPTIONS = [
+    options.PREPARE,
+    Option("--sizes", [100_000, 1_000_000], "numbers of documents; a smoke run uses WordNet alone", quick=[5000]),
+    options.subset("--engines", TITLES, "to measure"),
+    Option("--queries", 500, "of each class", quick=20),
+    Option("--server-queries", None, "of these for PostgreSQL and MongoDB (100; 30 with a million documents)", type=options.parser_of(1)),
+    options.seconds(0.5, quick=0.01),
+    Option("--memory", "4GiB", "of the node"),
+    options.MONGOD,
+]
 
 
-def start(name: str, corpus: Corpus, options: argparse.Namespace, stack: contextlib.ExitStack) -> Engine:
-    if name == "tantivy":
-        return Tantivy(options.output)
+def start(bench: Bench, name: str, corpus: Corpus) -> Engine | None:
     if name == "nexadb":
-        directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="data-", dir=options.output))
-        server: Nexa | Postgres | Mongo = Nexa(options.nexadb, pathlib.Path(directory) / name, options.memory, options.replay)
-    elif name == "postgres":
-        server = Postgres(options.postgres, corpus, options.output, options.replay)
-    else:
-        server = Mongo(options.mongodb, corpus, options.output, options.replay)
-    stack.callback(server.stop)
-    return server
+        return None if bench.options.prepare else Nexa(bench, name)
+    if name == "tantivy":
+        return Tantivy(bench)
+    kind, program = (Postgres, Postgres.find_with_pgvector(bench)) if name == "postgres" else (Mongo, Mongo.find(bench))
+    return program and kind(bench, program, corpus)
 
 
 def overlap(ours: list[list[int]], theirs: list[list[int]]) -> float:
@@ -58,100 +54,58 @@ def check(name: str, engine: Engine, queries: list[Query]) -> list[list[int]]:
     wrong = [(query, ids) for query, ids in zip(queries, found, strict=True)
              if not ids or query.category is not None and any(number % text_data.CATEGORIES != query.category for number in ids)]
     if len(wrong) > (len(queries) // 10 if name in SETS["servers"][0] else 0):
-        sys.exit(f"{name} returned wrong results for {len(wrong)} queries, such as {wrong[0]}")
+        raise OSError(f"{name} returned wrong results for {len(wrong)} queries, such as {wrong[0]}")
     return found
 
 
-def measure(engines: dict[str, Engine], corpus: Corpus, options: argparse.Namespace) -> dict:
+def measure(bench: Bench, engines: dict[str, Engine], corpus: Corpus) -> None:
     """The servers take up to a second for a query, so they get only the first queries of each class,
-    and the node is measured on that set too. Engines take turns within each round, so that a drift
-    of the machine's speed affects them alike."""
-    counts = {"library": options.queries, "servers": min(options.queries, options.server_queries or max(30, 10_000_000 // len(corpus.bodies)))}
-    members = {name: [engine for engine in engines if engine == "nexadb" or engine in others] for name, (others, _) in SETS.items()}
-    if members["servers"] == ["nexadb"]:
+    and the node is measured on that set too."""
+    given, size = bench.options, len(corpus.bodies)
+    counts = {"library": given.queries, "servers": min(given.queries, given.server_queries or max(30, 10_000_000 // size))}
+    members = {name: [engine for engine in engines if engine == "NexaDB" or engine in others] for name, (others, _) in SETS.items()}
+    if members["servers"] == ["NexaDB"]:
         members["servers"] = []
-    result: dict = {"queries": counts, "rates": {name: {engine: {} for engine in members[name]} for name in SETS}, "overlaps": {}}
-    loads = []
     for kind in CLASSES:
-        note(f"  checking and warming up: {kind}")
-        queries, found = text_data.queries(corpus.bodies, kind, options.queries), {}
         for name in SETS:
+            queries, found, passes = text_data.queries(corpus.bodies, kind, counts[name]), {}, {}
+            # The check is also the warm-up.
             for engine in members[name]:
-                begin = time.monotonic()
-                found[name, engine] = check(engine, engines[engine], queries[:counts[name]])
-                passes = math.ceil(options.seconds / (time.monotonic() - begin))
-                loads.append((engines[engine], queries[:counts[name]], passes, result["rates"][name][engine].setdefault(kind, [])))
-        if {"nexadb", "tantivy"} <= set(engines):
-            result["overlaps"][kind] = overlap(found["library", "nexadb"], found["library", "tantivy"])
-    for number in range(ROUNDS):
-        note(f"  round {number + 1} of {ROUNDS}")
-        for engine, queries, passes, rates in loads:
-            rates.append(engine.rate(queries, passes))
-    return result
+                seconds, found[engine] = timed(check, engine, engines[engine], queries)
+                passes[engine] = math.ceil(given.seconds / seconds)
+            common = overlap(found["NexaDB"], found["tantivy"]) if found.keys() >= {"NexaDB", "tantivy"} else None
+            for _, engine in turns(members[name], ROUNDS):
+                bench.keep({"documents": size, "queries": len(queries), "overlap": common}, set=name, kind=kind, peer=engine,
+                           rate=engines[engine].rate(queries, passes[engine]))
 
 
-def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="a smoke run on WordNet alone: shows that it works, measures nothing")
-    parser.add_argument("--prepare", action="store_true", help="only fill the cache, so that a later run only measures")
-    parser.add_argument("--sizes", help="numbers of documents, comma-separated (100000,1000000)")
-    parser.add_argument("--engines", default=",".join(TITLES), help=f"of {', '.join(TITLES)}")
-    parser.add_argument("--queries", type=compare.positive, help="of each class (500)")
-    parser.add_argument("--server-queries", type=compare.positive, help="of these for PostgreSQL and MongoDB (100; 30 with a million documents)")
-    parser.add_argument("--seconds", type=float, help="a load repeats its queries for about this long (0.5); each figure is the median of three")
-    parser.add_argument("--memory", default="4GiB", help="of the node")
-    parser.add_argument("--nexadb", default=str(ROOT / ".build/release/nexadb"))
-    parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results, cache and scratch data; on a real disk")
-    options = parser.parse_args()
-    if unknown := set(options.engines.split(",")) - set(TITLES):
-        parser.error(f"no such engine: {', '.join(sorted(unknown))}")
-    options.engines = [name for name in TITLES if name in options.engines.split(",") and not (options.prepare and name == "nexadb")]
-    options.sizes = [int(size) for size in (options.sizes or ("5000" if options.quick else "100000,1000000")).split(",")]
-    options.queries = options.queries or (20 if options.quick else 500)
-    options.seconds = options.seconds or (0.01 if options.quick else 0.5)
-    return options
+def comparison(results: Results, aim: float) -> list[str]:
+    engines, has_overlap, rows = results.distinct("peer"), bool(results.values("overlap")), []
+    has_ratio = engines[0] == "NexaDB" and len(engines) > 1
+    for (kind,), cell in results.groups("kind").items():
+        rows.append([kind, *(number(cell.median("rate", peer=engine)) for engine in engines),
+                     *([bold(min(map(cell.against, engines[1:])), ",.2f")] if has_ratio else []),
+                     *([f"{cell.median('overlap'):.2f}"] if has_overlap else [])])
+    return table([f"{results[0]['documents']:,} documents, {results[0]['queries']} queries a class", *engines,
+                  *[f"ratio{' to the faster' * (len(engines) > 2)} (aim {aim})"] * has_ratio, *["overlap of the top 10"] * has_overlap], rows)
 
 
-def find_programs(options: argparse.Namespace) -> None:
-    """Builds the load generator and finds the servers. MongoDB is conda-forge's release build."""
-    options.output.mkdir(parents=True, exist_ok=True)
-    options.replay = peers.compile_c("replay", options.output)
-    options.postgres = search_servers.postgres_programs(options.output, "postgres" in options.engines and not options.quick)
-    options.mongodb = peers.from_conda(peers.prefix("release-mongod", options.output), "mongod", [peers.PACKAGES["release-mongod"]],
-                                       "mongodb" in options.engines and not options.quick)
-    for name in ("postgres", "mongodb"):
-        if name in options.engines and not getattr(options, name):
-            note(f"without {TITLES[name]}: a full run installs it where there is micromamba")
-            options.engines.remove(name)
-
-
-def main() -> None:
-    # Stops the servers when this run is terminated.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
-    options = arguments()
-    find_programs(options)
-    results, lines = {}, []
-    for size in options.sizes:
-        note(f"{size:,} documents")
-        corpus = text_data.corpus(size, options.output, ["wordnet-base"] if options.quick else list(debian_texts.SOURCES))
-        with contextlib.ExitStack() as stack:
-            engines = {}
-            for name in options.engines:
-                engines[name] = start(name, corpus, options, stack)
-                engines[name].load(corpus)
-                note(f"  {name} is ready")
-            if options.prepare:
+def run(bench: Bench) -> None:
+    for size in bench.options.sizes:
+        corpus, engines = text_data.corpus(size, bench.output, ["wordnet-base"] if bench.quick else list(debian_texts.SOURCES)), {}
+        with bench.scope():
+            for name in bench.options.engines:
+                if engine := start(bench, name, corpus):
+                    engine.load(corpus)
+                    engines[TITLES[name]] = engine
+                    progress(f"  {name} is ready with {size:,} documents")
+            if bench.options.prepare:
                 continue
-            result = results[size] = measure(engines, corpus, options)
-            result["text_bytes"] = sum(len(body.encode()) for body in corpus.bodies)
-            result["indexes"] = {name: {"build_seconds": engine.build_seconds, "bytes": engine.index_bytes()} for name, engine in engines.items()}
-        lines = lines or ["# Text searches, queries a second", "", *compare.describe([each.version for each in engines.values() if each.version])]
-        lines += text_report.tables(f"{size:,} documents", results[size])
-        (options.output / "text.json").write_text(json.dumps(results, indent=1))
-        (options.output / "text.md").write_text("\n".join(lines))
-    if results:
-        print("\n".join(lines))
-
-
-if __name__ == "__main__":
-    main()
+            measure(bench, engines, corpus)
+            for (name,), results in bench.results.where(documents=size).groups("set").items():
+                bench.write(comparison(results, SETS[name][1]))
+            for name, engine in engines.items():
+                bench.keep(documents=size, peer=name, build_seconds=engine.build_seconds, index_bytes=engine.index_bytes())
+        mebibytes = sum(len(body.encode()) for body in corpus.bodies) / 2**20
+        bench.write(table([f"{size:,} documents, {mebibytes:,.0f} MiB of text", "build, s", "index, MiB"], (
+            [index["peer"], f"{index['build_seconds']:.1f}", f"{index['index_bytes'] / 2**20:,.1f}"] for index in bench.results[-len(engines):])))

@@ -4,36 +4,60 @@ None decodes more than it needs, so the comparison is one of servers and not of 
 """
 
 import os
-import pathlib
 import re
-import socket
 import struct
-import sys
 import uuid
 
-import mongo_wire
 import msgpack
-import postgres_wire
-from postgres_wire import INT8, SYNC
+from systems import Server, mongo, postgres
+from systems.nexa import frame
+from systems.postgres import INT8, SYNC
+from systems.server import Greeting, Link
 from transaction_load import ACCOUNTS, ITEMS, PRODUCTS, Conflict, Statement
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from rig import wire  # noqa: E402
+from rig import typed, wire
 
 INT32 = struct.Struct("<i")
 
 
-class Nexa:
+class Driver(Link):
+    """Reads from its socket directly, in the event loop."""
+
+    def __init__(self, server: Server, greeting: Greeting | None = None):
+        super().__init__(server, greeting)
+        self.socket.settimeout(None)
+        self.number, self.input, self.due = 0, b"", 0
+
+
+class Templated(Driver):
+    """Encodes each statement from a template with a `%b` for each parameter."""
+
+    def execute(self, name: str, *values: int) -> bytes:
+        raise NotImplementedError
+
+    def statements(self, statements: list[Statement]) -> bytes:
+        data = b""
+        for statement in statements:
+            match statement:
+                case "set", table, key, value:
+                    data += self.execute(f"set {table}", key, value)
+                case "read", table, keys:
+                    data += self.execute(f"read {table}", *keys)
+                case "order", key, customer, products:
+                    data += self.execute("order", key, customer, *products)
+                case _:
+                    data += self.execute("commit")
+        return data
+
+
+class Nexa(Driver):
     """COMMIT has an `op_id` and BEGIN the retry token, as with the official clients."""
 
-    def __init__(self, port: int):
-        link = wire.Wire(port)
-        if "transactions" not in link.connect(dialect="plain", features=["transactions"])["features"]:
+    def __init__(self, server: Server):
+        super().__init__(server, (1, frame(wire.CONNECT, dialect="plain", features=["transactions"])))
+        if "transactions" not in self.greeted[0]["features"]:
             raise OSError("this NexaDB has no transactions")
-        link.input.close()
-        self.socket, self.pack = link.socket, msgpack.Packer().pack
-        self.socket.settimeout(None)
-        self.identity, self.number, self.retry, self.input, self.due = os.urandom(16), 0, None, b"", 0
+        self.pack, self.identity, self.retry = msgpack.Packer().pack, os.urandom(16), None
 
     def frame(self, kind: int, fields: dict) -> bytes:
         payload = self.pack(fields)
@@ -76,7 +100,7 @@ class Nexa:
         return {int(row["_id"]): row["value"] for row in msgpack.unpackb(data[start:])} if data[start] >> 4 == 9 else {}
 
 
-class Postgres:
+class Postgres(Templated):
     """Prepared statements with binary parameters, and one Sync for each round trip."""
 
     STATEMENTS = {
@@ -87,34 +111,20 @@ class Postgres:
         "order": ("insert into orders values ($1, $2, array[$3, $4, $5])", (INT8,) * (2 + ITEMS)),
     }
     #: Bind and Execute, with `%b` for each parameter.
-    TEMPLATES = {name: postgres_wire.execute(name, *[b"????????"] * len(types)).removesuffix(SYNC).replace(b"%", b"%%").replace(b"????????", b"%b")
+    TEMPLATES = {name: postgres.bind(name, *[b"????????"] * len(types)).removesuffix(SYNC).replace(b"%", b"%%").replace(b"????????", b"%b")
                  for name, (_, types) in STATEMENTS.items()}
     ROW = re.compile(rb"D\0\0\0.\0\x03\0\0\0.(\d+)\0\0\0.(\d+)", re.DOTALL)
     PARAMETER = struct.Struct(">q")
 
-    def __init__(self, port: int):
-        link = postgres_wire.Link(port, postgres_wire.greeting(self.STATEMENTS))
-        link.stream.close()
-        self.socket, self.input, self.has_failed = link.socket, b"", False
-        self.socket.settimeout(None)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, server: Server):
+        super().__init__(server, postgres.greeting(self.STATEMENTS))
+        self.has_failed = False
 
     def execute(self, name: str, *values: int) -> bytes:
         return self.TEMPLATES[name] % tuple(map(self.PARAMETER.pack, values))
 
     def encode(self, statements: list[Statement], begins: bool) -> bytes:
-        data = (self.execute("rollback") if self.has_failed else b"") + (self.execute("begin") if begins else b"")
-        for statement in statements:
-            match statement:
-                case "set", table, key, value:
-                    data += self.execute(f"set {table}", key, value)
-                case "read", table, keys:
-                    data += self.execute(f"read {table}", *keys)
-                case "order", key, customer, products:
-                    data += self.execute("order", key, customer, *products)
-                case _:
-                    data += self.execute("commit")
-        return data + SYNC
+        return (self.execute("rollback") if self.has_failed else b"") + (self.execute("begin") if begins else b"") + self.statements(statements) + SYNC
 
     def decode(self, data: bytes) -> dict[int, int] | None:
         data = self.input = self.input + data
@@ -126,43 +136,32 @@ class Postgres:
         return {int(key): int(value) for key, value in self.ROW.findall(data)}
 
 
-class Mongo:
+class Mongo(Templated):
     """Snapshot reads, and a commit that waits for the journal."""
 
     #: An int32 that stands for a parameter; its bytes are `????`.
     ANY = 0x3F3F3F3F
     ROW = re.compile(rb"\x10_id\0(....)\x10value\0(....)", re.DOTALL)
 
-    def __init__(self, port: int):
-        self.socket = socket.create_connection(("127.0.0.1", port))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.number, self.input, self.due = 0, b"", 0
-        session = {"lsid": {"id": uuid.uuid4()}, "txnNumber": mongo_wire.Int64(self.ANY), "autocommit": False}
+    def __init__(self, server: Server):
+        super().__init__(server)
+        # `txnNumber` must be an int64; the parameter is its lower half.
+        session = {"lsid": {"id": msgpack.ExtType(typed.UUID, uuid.uuid4().bytes)}, "txnNumber": 1 << 32 | self.ANY, "autocommit": False}
         commands = {"order": {"insert": "orders", "documents": [{"_id": self.ANY, "customer": self.ANY, "products": [self.ANY] * ITEMS}]},
                     "commit": {"commitTransaction": 1, "writeConcern": {"w": "majority", "j": True}}}
         for table, count in ((ACCOUNTS, 2), (PRODUCTS, ITEMS)):
             commands[f"read {table}"] = {"find": table, "filter": {"_id": {"$in": [self.ANY] * count}}, "singleBatch": True,
                                          "startTransaction": True, "readConcern": {"level": "snapshot"}}
             commands[f"set {table}"] = {"update": table, "updates": [{"q": {"_id": self.ANY}, "u": {"$set": {"value": self.ANY}}}]}
-        self.templates = {name: mongo_wire.message("admin" if name == "commit" else "bench", command | session).replace(b"%", b"%%").replace(b"????", b"%b")
-                          for name, command in commands.items()}
+        messages = {name: mongo.message(command | session, "admin" if name == "commit" else mongo.DATABASE) for name, command in commands.items()}
+        self.templates = {name: message.replace(b"%", b"%%").replace(b"????", b"%b") for name, message in messages.items()}
 
     def execute(self, name: str, *values: int) -> bytes:
         return self.templates[name] % (*map(INT32.pack, values), INT32.pack(self.number))
 
     def encode(self, statements: list[Statement], begins: bool) -> bytes:
-        data, self.number, self.due = b"", self.number + begins, len(statements)
-        for statement in statements:
-            match statement:
-                case "set", table, key, value:
-                    data += self.execute(f"set {table}", key, value)
-                case "read", table, keys:
-                    data += self.execute(f"read {table}", *keys)
-                case "order", key, customer, products:
-                    data += self.execute("order", key, customer, *products)
-                case _:
-                    data += self.execute("commit")
-        return data
+        self.number, self.due = self.number + begins, len(statements)
+        return self.statements(statements)
 
     def decode(self, data: bytes) -> dict[int, int] | None:
         data = self.input = self.input + data

@@ -10,6 +10,7 @@ import cache
 import debian_texts
 import faiss
 import numpy as np
+from runner import progress
 
 QUERIES, NEAREST, GROUPS = 1000, 10, 10
 SEED = 20261224
@@ -95,7 +96,7 @@ def embeddings(name: str, output: pathlib.Path) -> pathlib.Path:
     if path.exists():
         return path
     texts = debian_texts.definitions(output)
-    cache.note(f"  embedding {len(texts):,} definitions ...")
+    progress(f"  embedding {len(texts):,} definitions ...")
     if not importlib.util.find_spec("sentence_transformers"):
         subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check", "sentence-transformers"], check=True)
         importlib.invalidate_caches()

@@ -2,7 +2,7 @@
 
 import statistics
 
-from markdown_table import table
+from report import table
 from vector_data import FILTERS
 
 #: The columns: a filter or None, the target recall, and the aim for the ratio to the best peer.

@@ -4,13 +4,16 @@ import multiprocessing
 import pathlib
 import signal
 import statistics
-import sys
 import time
 
 import numpy as np
-from search_servers import CONNECT, request, send, wire
+from generators import prepare, replay
+from search_servers import request
+from systems.server import Link
 from vector_data import QUERIES, SEED
 from vector_servers import Nexa
+
+from rig import wire
 
 EFFORT = "balanced"
 #: Updates in one BATCH_WRITE.
@@ -19,14 +22,13 @@ BATCH = 100
 SAMPLES_AFTER = 4
 
 
-def _write(port: int, requests: list[bytes], pace: int | None) -> None:
-    with wire.Wire(port, timeout=900) as link:
-        send(link, CONNECT)
+def _write(node: Nexa, requests: list[bytes], pace: int | None) -> None:
+    with Link(node) as link:
         begin = time.monotonic()
         for number, frame in enumerate(requests):
             if pace:
                 time.sleep(max(0.0, begin + number * BATCH / pace - time.monotonic()))
-            send(link, frame)
+            link.ask(frame)
 
 
 def _rate(samples: list[dict]) -> float:
@@ -51,7 +53,7 @@ class Replacement:
                 for start in range(0, len(numbers), BATCH)]
 
     def _steady(self, path: pathlib.Path) -> float:
-        return statistics.median(self.node.run(path, self.seconds, warm_up=self.seconds / 4)["rate"] for _ in range(3))
+        return statistics.median(replay(self.node, path, 1, self.seconds, warm_up=self.seconds / 4)["rate"] for _ in range(3))
 
     def _recall(self) -> float:
         found = self.node.found("level", EFFORT, None, QUERIES)
@@ -61,17 +63,17 @@ class Replacement:
         """`pace` is in updates a second. The writer is another process, and its requests are
         encoded beforehand, so that it takes little processor time from the node."""
         node, updates = self.node, self._updates()
-        path = node.searches(EFFORT, None, list(range(QUERIES)))
+        path = prepare(node, node.searches(EFFORT, None, range(QUERIES)))
         steady = self._steady(path)
-        writer = multiprocessing.get_context("fork").Process(target=_write, args=(node.port, updates, pace), daemon=True)
+        writer = multiprocessing.get_context("fork").Process(target=_write, args=(node, updates, pace), daemon=True)
         writer.start()
         begin, during = time.monotonic(), []
         while not during or writer.is_alive():
-            during.append(node.run(path, self.seconds))
+            during.append(replay(node, path, 1, self.seconds))
         elapsed = time.monotonic() - begin
         if writer.exitcode != 0:
-            sys.exit("the writer failed")
-        after = [node.run(path, self.seconds) for _ in range(SAMPLES_AFTER)]
+            raise OSError("the writer failed")
+        after = [replay(node, path, 1, self.seconds) for _ in range(SAMPLES_AFTER)]
         node.rest()
         # The last sample extends beyond the last update.
         return {"pace": pace, "updates": len(self.held) // 2 / elapsed, "steady": steady, "during": _rate(during[:-1] or during),
@@ -80,13 +82,11 @@ class Replacement:
 
 def restart(node: Nexa) -> dict[str, str]:
     """The node's memory so far, and the time from its start to its first result."""
-    status = pathlib.Path(f"/proc/{node.pid}/status").read_text().splitlines()
-    peak = next(int(line.split()[1]) for line in status if line.startswith("VmHWM")) >> 10
-    results = {f"resident MiB with --memory {node.memory}": f"{node.resident_bytes() >> 20:,}, at most {peak:,}"}
+    status = node.counters("status")
+    results = {f"resident MiB with --memory {node.bench.options.memory}": f"{status['VmRSS'] >> 20:,}, at most {status['VmHWM'] >> 20:,}"}
     for how in (signal.SIGKILL, signal.SIGTERM):
         node.process.send_signal(how)
         node.process.wait()
-        node.stop()
         begin = time.monotonic()
         node.start()
         node.found("level", EFFORT, None, 1)

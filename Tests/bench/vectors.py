@@ -1,66 +1,67 @@
-#!/usr/bin/env python3
 """Vector searches through the protocol, beside hnswlib, faiss and pgvector on the same vectors.
 
 Measures queries a second at a given recall of the 10 nearest, with and without filters, and the
 build time and size of each index. Embeddings, exact results and the peers' indexes are cached in
-the output directory. Results go to vectors.md and vectors.json there.
+the output directory.
 """
-import argparse
-import contextlib
-import functools
-import json
-import pathlib
-import signal
-import sys
-import tempfile
 
-import compare
-import peers
-import search_servers
+import functools
+from pathlib import Path
+
+import options
 import vector_data
 import vector_report
 import vector_upkeep
-from cache import note
+from options import Option
+from runner import Bench, in_turn, progress
 from vector_data import MODELS, QUERIES, Data
 from vector_engine import Engine, bracket
 from vector_libraries import Faiss, Hnswlib
 from vector_report import COLUMNS, NODES
 from vector_servers import Nexa, Pgvector
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENGINES = ["nexadb", "hnswlib", "faiss-fastscan", "faiss-hnsw", "faiss-ivf", "pgvector-hnsw", "pgvector-ivf"]
-PARTS = ["filters", "levels", "restart", "replace", "paced"]
 ROUNDS = 3
+OPTIONS = [
+    options.PREPARE,
+    Option("--data --sizes", list(MODELS), "models that embed WordNet's definitions, COUNTxDIMENSIONS for synthetic vectors, or .npy files",
+           quick=["12000x32"]),
+    options.subset("--engines", ENGINES, "to measure"),
+    options.subset("--parts", ["filters", "levels", "restart", "replace", "paced"], "besides plain searches"),
+    options.seconds(0.2, quick=0.02),
+    Option("--pace", 5000, "updates a second in the part `paced`"),
+    Option("--memory", "4GiB", "of the node"),
+    Option("--threads", 2, "that build the indexes of the libraries"),
+    options.BASELINE,
+]
 
 
 class Comparison:
-    """All engines on one data set. They are open together and take turns within each round, so
-    that a drift of the machine's speed affects them alike."""
+    """All engines on one data set. They are open together and take turns within each round."""
 
-    def __init__(self, options: argparse.Namespace, data: Data):
-        self.options, self.data = options, data
-        self.columns = {name: column for name, column in COLUMNS.items() if column[0] is None or "filters" in options.parts}
+    def __init__(self, bench: Bench, data: Data):
+        self.bench, self.options, self.data = bench, bench.options, data
+        self.columns = {name: column for name, column in COLUMNS.items() if column[0] is None or "filters" in self.options.parts}
         self.engines: dict[str, Engine] = {}
         self.results: dict[str, dict] = {}
 
-    def add(self, name: str, directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-        options = self.options
+    def add(self, name: str) -> None:
         if name == "hnswlib":
-            engine: Engine = Hnswlib(self.data, options.threads)
+            engine: Engine = Hnswlib(self.data, self.options.threads)
         elif name.startswith("faiss"):
-            engine = Faiss(self.data, options.threads, name.removeprefix("faiss-"))
+            engine = Faiss(self.data, self.options.threads, name.removeprefix("faiss-"))
+        elif name in NODES:
+            (engine := Nexa(self.bench, name, self.data)).load()
+        elif program := Pgvector.find_with_pgvector(self.bench):
+            (engine := Pgvector(self.bench, program, "hnsw" if name.endswith("hnsw") else "ivfflat", self.data)).load()
         else:
-            server = (Nexa(getattr(options, name), directory / name, options.memory, self.data, options.replay) if name in NODES
-                      else Pgvector(options.postgres, "hnsw" if name.endswith("hnsw") else "ivfflat", self.data, options.replay))
-            stack.callback(server.stop)
-            server.load()
-            engine = server
+            return
         self.engines[name] = engine
         self.results[name] = {
             "build_seconds": engine.build_seconds, "bytes_each": engine.byte_count / len(self.data.vectors),
             "columns": {column: self.brackets(engine, filter_name, target) for column, (filter_name, target, _) in self.columns.items()
                         if filter_name is None or engine.has_filters}}
-        note(f"  {name} is ready")
+        progress(f"  {name} is ready")
 
     @staticmethod
     def brackets(engine: Engine, filter_name: str | None, target: float) -> list[list[dict]]:
@@ -74,11 +75,11 @@ class Comparison:
 
     def measure(self) -> None:
         for number in range(ROUNDS):
-            note(f"  round {number + 1} of {ROUNDS}")
+            progress(f"  round {number + 1} of {ROUNDS}")
             # A slow engine gets through few queries in one load, so each round starts elsewhere.
             order = [(query + number * QUERIES // ROUNDS) % QUERIES for query in range(QUERIES)]
             for column, (filter_name, _, _) in self.columns.items():
-                for name, engine in self.engines.items():
+                for name, engine in in_turn(list(self.engines.items()), number):
                     for points in self.results[name]["columns"].get(column, []):
                         for point in points:
                             point["rates"].append(engine.rate(point["series"], point["effort"], filter_name, order, self.options.seconds))
@@ -106,72 +107,23 @@ class Comparison:
             self.results["nexadb"]["restart"] = vector_upkeep.restart(node)
 
 
-def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--quick", action="store_true", help="a smoke run: shows that it works, measures nothing")
-    parser.add_argument("--prepare", action="store_true", help="only fill the cache, so that a later run only measures")
-    parser.add_argument("--data", "--sizes", help=f"comma-separated: {' and '.join(MODELS)} (the default) for embeddings of WordNet's definitions, "
-                        "COUNTxDIMENSIONS for synthetic vectors, or a .npy file")
-    parser.add_argument("--engines", default=",".join(ENGINES), help=f"of {', '.join(ENGINES)}")
-    parser.add_argument("--parts", default=",".join(PARTS), help=f"besides plain searches: {', '.join(PARTS)}, or none")
-    parser.add_argument("--seconds", type=float, help="length of a load (0.2); each figure is the median of three")
-    parser.add_argument("--pace", type=int, default=5000, help="updates a second in the part `paced` (5000)")
-    parser.add_argument("--memory", default="4GiB", help="of the node")
-    parser.add_argument("--threads", type=int, default=2, help="that build the indexes of the libraries")
-    parser.add_argument("--nexadb", default=str(ROOT / ".build/release/nexadb"))
-    parser.add_argument("--baseline", type=compare.executable, help="another nexadb binary to measure in the same rounds")
-    parser.add_argument("--output", type=pathlib.Path, default=ROOT / ".bench", help="for results, cache and scratch data; on a real disk")
-    options = parser.parse_args()
-    options.engines, options.parts = options.engines.split(","), options.parts.split(",")
-    if unknown := (set(options.engines) - set(ENGINES)) | (set(options.parts) - {*PARTS, "none"}):
-        parser.error(f"no such engine or part: {', '.join(sorted(unknown))}")
-    if options.baseline:
-        options.engines.insert(1, "baseline")
-    if options.prepare:
-        options.engines = [name for name in options.engines if name not in NODES]
-    options.seconds = options.seconds or (0.02 if options.quick else 0.2)
-    options.data = options.data or ("12000x32" if options.quick else ",".join(MODELS))
-    return options
-
-
-def find_programs(options: argparse.Namespace) -> None:
-    """Builds the load generator and finds pgvector."""
-    options.output.mkdir(parents=True, exist_ok=True)
-    options.replay = peers.compile_c("replay", options.output)
-    others = [name for name in options.engines if not name.startswith("pgvector")]
-    if others != options.engines:
-        options.postgres = search_servers.postgres_programs(options.output, not options.quick)
-        if not options.postgres:
-            note("without pgvector: a full run installs it where there is micromamba")
-            options.engines = others
-
-
-def main() -> None:
-    # Stops the servers when this run is terminated.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
-    options = arguments()
-    find_programs(options)
-    results, lines = {}, ["# Vector searches, queries a second", "", *compare.describe([])]
-    for name in options.data.split(","):
-        note(name)
-        comparison = Comparison(options, vector_data.load(name, options.output))
+def run(bench: Bench) -> None:
+    names = bench.options.engines
+    if bench.options.baseline:
+        names.insert(1, "baseline")
+    for source in bench.options.data:
+        progress(source)
+        comparison = Comparison(bench, vector_data.load(source, bench.output))
         for filter_name, _, _ in comparison.columns.values():
             comparison.data.truth(filter_name)
-        with tempfile.TemporaryDirectory(prefix="data-", dir=options.output) as directory, contextlib.ExitStack() as stack:
-            for engine in options.engines:
-                comparison.add(engine, pathlib.Path(directory), stack)
-            if options.prepare:
+        with bench.scope():
+            for name in names:
+                if not (bench.options.prepare and name in NODES):
+                    comparison.add(name)
+            if bench.options.prepare:
                 continue
             comparison.measure()
             comparison.measure_upkeep()
-        results[name] = comparison.results
-        title = "{}, {:,} x {}".format(pathlib.Path(name).name if name in MODELS or name.endswith(".npy") else "synthetic", *comparison.data.vectors.shape)
-        lines += vector_report.tables(title, comparison.results)
-        (options.output / "vectors.json").write_text(json.dumps(results, indent=1))
-        (options.output / "vectors.md").write_text("\n".join(lines))
-    if results:
-        print("\n".join(lines))
-
-
-if __name__ == "__main__":
-    main()
+        bench.results += [{"data": source, "peer": name, **result} for name, result in comparison.results.items()]
+        title = Path(source).name if source in MODELS or source.endswith(".npy") else "synthetic"
+        bench.write(vector_report.tables("{}, {:,} x {}".format(title, *comparison.data.vectors.shape), comparison.results))

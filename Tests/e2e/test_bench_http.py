@@ -1,16 +1,14 @@
 """`make bench-http` in its quick form: it measures nothing, and shows that the comparison works from end to end."""
-import json
-import subprocess
 import sys
 
-from rig.node import BINARY, ROOT, environment
+from rig.node import ROOT
+
+sys.path.append(str(ROOT / "Tests/bench"))
+from smoke import quick  # noqa: E402
 
 
 def test_quick_comparison_of_http_and_binary_drives_both_in_every_way(tmp_path):
-    command = [sys.executable, str(ROOT / "Tests/bench/http_binary.py"), "--quick", "--output", str(tmp_path)]
-    ran = subprocess.run(command, capture_output=True, text=True, timeout=280, env=environment({"NEXADB_BIN": str(BINARY)}))
-    assert ran.returncode == 0, ran.stderr[-3000:]
-    results = json.loads((tmp_path / "http.json").read_text())["results"]
+    results, report = quick("http", tmp_path)
     operations = {"create", "get", "query", "batch"}
     assert {(r["driver"], r["operation"], r["at_once"]) for r in results if r["part"] == "people"} == {
         (driver, operation, at_once) for driver in ("requests", "session", "client") for operation in operations for at_once in (1, 64)}
@@ -22,4 +20,4 @@ def test_quick_comparison_of_http_and_binary_drives_both_in_every_way(tmp_path):
     assert create["compact"][0] < create["binary"][0] < create["http"][0] < create["session"][0] < create["requests"][1]
     assert create["compact"][1] < create["requests"][1] / 3
     assert {r["side"] for r in results if r["part"] == "airports"} == {"http", "compact"}
-    assert "### Promised and measured" in ran.stdout
+    assert "### Promised and measured" in report

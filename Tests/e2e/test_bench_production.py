@@ -1,33 +1,23 @@
 """The production parts of `make bench`, and `make bench-soak`, in their quick forms; and their verdicts."""
-import json
-import subprocess
 import sys
 from xml.etree import ElementTree
 
 import pytest
 
-from rig.node import BINARY, ROOT, environment
+from rig.node import BINARY, ROOT
 
-
-def quick(script, output, *arguments):
-    command = [sys.executable, str(ROOT / "Tests/bench" / script), "--quick", "--nexadb", str(BINARY), "--output", str(output), *arguments]
-    ran = subprocess.run(command, capture_output=True, text=True, timeout=240, env=environment())
-    assert ran.returncode == 0, ran.stdout + ran.stderr[-3000:]
-    assert not list(output.glob("data-*")), "the scratch data is removed"
-    return ran.stdout
-
-
-@pytest.fixture
-def bench(monkeypatch):
-    """Imports a module of Tests/bench."""
-    monkeypatch.syspath_prepend(ROOT / "Tests/bench")
-    return __import__
+sys.path.append(str(ROOT / "Tests/bench"))
+import deployed  # noqa: E402
+import deployed_report  # noqa: E402
+import memory_group  # noqa: E402
+import shapes  # noqa: E402
+import soak_report  # noqa: E402
+from smoke import quick  # noqa: E402
 
 
 def test_quick_production_parts_report_each_ratio(tmp_path):
-    report = quick("compare.py", tmp_path, "--only", "mongodb,ingest,beyond,queue,space", "--baseline", str(BINARY))
-    results = json.loads((tmp_path / "compare.json").read_text())["production"]
-    assert len([r for r in results if (r["part"], r["peer"]) == ("mongodb", "NexaDB") and r.get("rate")]) == 23
+    results, report = quick("compare", tmp_path, "--only", "mongodb,ingest,beyond,queue,space", "--baseline", BINARY)
+    assert len([*filter(None, results.values("rate", part="mongodb", peer="NexaDB"))]) == 23
     assert "times MongoDB" in report or "MongoDB is skipped" in report
     assert "scattered documents against the baseline" in report or "no memory control group can be created" in report
     for target in ("queue: rate of the last tenth", "tables within a minute", "ingest without indexes", "ingest with 3 indexes"):
@@ -37,7 +27,7 @@ def test_quick_production_parts_report_each_ratio(tmp_path):
 
 
 def test_quick_deployed_case_delays_writes_and_draws_a_chart(tmp_path):
-    report = quick("compare.py", tmp_path, "--only", "deployed")
+    _, report = quick("compare", tmp_path, "--only", "deployed")
     assert "NexaDB `majority`" in report
     assert "| MongoDB" in report or "MongoDB is skipped" in report
     head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report[report.index("| server | offered"):].splitlines() if "|" in line)
@@ -47,31 +37,39 @@ def test_quick_deployed_case_delays_writes_and_draws_a_chart(tmp_path):
 
 
 @pytest.mark.parametrize("limit, stalled, found", [(5000, None, 4757), (5000, 1000, 4757), (200, None, 177), (10, None, None)])
-def test_the_sweep_finds_the_highest_rate_within_the_latency_target(bench, limit, stalled, found):
-    report = bench("deployed_report")
-
+def test_the_sweep_finds_the_highest_rate_within_the_latency_target(limit, stalled, found):
     def measure(rate):
-        return report.Step(rate, rate, min(rate, 2 * limit), 1, 500 if rate > limit or rate == stalled else 10, *[0] * 7)
+        return deployed_report.Step(rate, rate, min(rate, 2 * limit), 1, 500 if rate > limit or rate == stalled else 10, *[0] * 7)
 
-    best = report.best(bench("deployed").sweep(measure))
+    best = deployed_report.best(deployed.sweep(measure))
     assert (best and round(best.rate)) == found
 
 
 def test_quick_mixed_loads_all_make_progress(tmp_path):
-    rows = [line.split("|") for line in quick("mixed.py", tmp_path).splitlines() if "| NexaDB |" in line]
+    rows = [line.split("|") for line in quick("mixed", tmp_path)[1].splitlines() if "| NexaDB |" in line]
     assert len(rows) == 12 and all(row[5].strip() != "0" and row[7].strip() != "0" for row in rows)
 
 
+@pytest.mark.parametrize("name, arguments, row", [
+    ("backups", ["--mixes", "update"], "| WAL replay |"),
+    ("import", ["--peers", "none"], "| nexadb import, MessagePack |"),
+    ("stages", [], "| $merge: updates |"),
+    ("tracing", ["--mixes", "get"], "| get | log and traces |"),
+])
+def test_quick_runs_report_their_last_row(tmp_path, name, arguments, row):
+    assert row in quick(name, tmp_path, *arguments)[1]
+
+
 def test_quick_shapes_all_return_rows(tmp_path):
-    report = quick("compare.py", tmp_path, "--only", "shapes")
+    _, report = quick("compare", tmp_path, "--only", "shapes")
     head, _, *rows = ([cell.strip() for cell in line.split("|")] for line in report.splitlines() if line.startswith("|"))
     assert len(rows) >= 50
     assert [row for row in rows if row[head.index("rows")] == "0" or float(row[head.index("NexaDB, ms")].replace(",", "")) <= 0] == []
 
 
-def test_a_shape_is_slower_by_the_median_of_its_paired_ratios(bench):
+def test_a_shape_is_slower_by_the_median_of_its_paired_ratios():
     def row(ours, theirs):
-        return bench("shapes").Row(None, 1, {"NexaDB": ours, "MongoDB": theirs}, {})
+        return shapes.Row(None, 1, {"NexaDB": ours, "MongoDB": theirs}, {})
 
     assert (row([1, 2, 40], [2, 4, 4]).ratio, row([1, 2, 40], [2, 4, 4]).is_slower) == (2, False)
     assert row([4, 4, 1], [3, 3, 9]).is_slower
@@ -80,8 +78,9 @@ def test_a_shape_is_slower_by_the_median_of_its_paired_ratios(bench):
 
 
 def test_quick_soak_verifies_results_and_draws_a_chart(tmp_path):
-    assert "all results and the final contents are correct" in quick("soak.py", tmp_path)
-    assert sum(sample["requests"] for sample in json.loads((tmp_path / "soak.json").read_text())["samples"]) > 0
+    samples, report = quick("soak", tmp_path)
+    assert "all results and the final contents are correct" in report
+    assert sum(samples.values("requests")) > 0
     texts = {element.text for element in ElementTree.parse(tmp_path / "soak.svg").iter()}
     assert {"rate, requests/s", "p99, ms", "resident memory, MiB", "disk, MiB"} <= texts
 
@@ -94,25 +93,24 @@ def test_quick_soak_verifies_results_and_draws_a_chart(tmp_path):
     ({"disk": 111}, ["disk"]),
     ({"requests": 0, "latencies": []}, ["rate", "p99"]),
 ])
-def test_soak_compares_the_last_sixth_with_the_first_after_the_warm_up(bench, last, worse):
+def test_soak_compares_the_last_sixth_with_the_first_after_the_warm_up(last, worse):
     steady = {"seconds": 1, "requests": 100, "latencies": [[1000, 100]], "disk": 100, "resident": 100, "is_warm_up": False}
     samples = [steady | {"is_warm_up": True, "disk": 1}, *[steady] * 5, steady | last]
-    assert bench("soak_report").degraded(samples) == worse
+    assert soak_report.degraded(samples) == worse
 
 
 @pytest.mark.parametrize("membership, mount, limit", [
     ("4:memory:/user/shell\n0::/\n", "memory", "memory.limit_in_bytes"),
     ("0::/user/shell\n", "", "memory.max"),
 ])
-def test_memory_groups_of_both_versions(bench, tmp_path, membership, mount, limit):
-    groups = bench("memory_group")
+def test_memory_groups_of_both_versions(tmp_path, membership, mount, limit):
     expected = [tmp_path / mount / "user/shell", tmp_path / mount / "user", tmp_path / mount]
     for group in expected:
         group.mkdir(parents=True, exist_ok=True)
         (group / "cgroup.procs").touch()
-    assert groups.parents(membership, tmp_path) == expected
+    assert memory_group.parents(membership, tmp_path) == expected
     with pytest.raises(OSError, match="memory controller is not enabled"):
-        groups.set_limit(expected[0], 4096)
+        memory_group.set_limit(expected[0], 4096)
     (expected[0] / limit).touch()
-    groups.set_limit(expected[0], 4096)
+    memory_group.set_limit(expected[0], 4096)
     assert (expected[0] / limit).read_text() == "4096"

@@ -1,32 +1,16 @@
 """`make bench-replication` in its quick form: it measures nothing, and shows that the comparison works from end to end."""
-import json
-import subprocess
 import sys
-from pathlib import Path
 
-from rig.node import BINARY, ROOT, environment
+from rig.node import ROOT
 
-
-def quick(output: Path, parts: str, peers: str) -> tuple[list[dict], str]:
-    """The results and the report. PostgreSQL is left out: a smoke run installs nothing of that size."""
-    command = [sys.executable, str(ROOT / "Tests/bench/replication.py"), "--quick", "--only", parts, "--peers", peers,
-               "--nexadb", str(BINARY), "--output", str(output)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment()) as run:
-        try:
-            report, errors = run.communicate(timeout=150)
-        except subprocess.TimeoutExpired:
-            # Asked to stop it stops its servers.
-            run.terminate()
-            raise AssertionError(f"not done in time:\n{run.communicate(timeout=60)[1][-3000:]}") from None
-    assert run.returncode == 0, errors[-3000:]
-    assert not list(output.glob("data-*")), "the scratch data is removed"
-    return json.loads((output / "replication.json").read_text())["results"], report
+sys.path.append(str(ROOT / "Tests/bench"))
+from smoke import quick  # noqa: E402
 
 
 def test_quick_comparison_of_replication_drives_both_peers(tmp_path):
-    results, report = quick(tmp_path, "lag,sync,cost,reads", "nexadb,redis")
+    results, report = quick("replication", tmp_path, "--only", "lag,sync,cost,reads", "--peers", "nexadb,redis")
     assert {(r["part"], r["peer"]) for r in results} >= {(part, peer) for part in ("lag", "sync", "cost", "reads")
-                                                          for peer in ("nexadb", "redis")}
+                                                          for peer in ("NexaDB", "Redis")}
     assert all(r["samples"] > 0 and r["p50"] > 0 for r in results if r["part"] == "lag")
     assert all(r["rate"] > 0 for r in results if r["part"] in ("sync", "reads"))
     assert {r["nodes"] for r in results if r["part"] == "reads"} == {1, 2, 3}
@@ -34,7 +18,7 @@ def test_quick_comparison_of_replication_drives_both_peers(tmp_path):
 
 
 def test_quick_comparison_of_write_concerns_prints_a_ratio_for_each_load(tmp_path):
-    results, report = quick(tmp_path, "concern", "nexadb")
+    results, report = quick("replication", tmp_path, "--only", "concern", "--peers", "nexadb")
     assert [r["concern"] for r in results] == ["default", "w: 1"] * 3 and all(r["rate"] > 0 for r in results)
     for default, one in zip(results[::2], results[1::2], strict=True):
         row = next(line for line in report.splitlines() if line.startswith(f"| {default['load']} |"))
@@ -42,5 +26,5 @@ def test_quick_comparison_of_write_concerns_prints_a_ratio_for_each_load(tmp_pat
 
 
 def test_quick_full_copy_is_one(tmp_path):
-    results, _ = quick(tmp_path, "copy", "nexadb")
-    assert [r["peer"] for r in results] == ["nexadb"] and results[0]["transfer"] > 0
+    results, _ = quick("replication", tmp_path, "--only", "copy", "--peers", "nexadb")
+    assert [r["peer"] for r in results] == ["NexaDB"] and results[0]["transfer"] > 0
