@@ -166,7 +166,7 @@ func TestATransactionWithoutAStreamIsRetriedOnAnOverflowConnection(t *testing.T)
 }
 
 func TestReadsWithoutAnOverflowConnectionQueueUntilTheirContextEnds(t *testing.T) {
-	client := open(t, "nexadb://"+startNode(t, "--max-streams", "1", "--max-connections", "1").address())
+	client := open(t, "nexadb://"+startNode(t, "--max-streams", "1", "--max-connections", "1"))
 	c := NewCollection[item](client, "c")
 	fill(t, c, 10)
 	held := c.Find(ctx, nil, WithBatchSize(1))
@@ -223,7 +223,7 @@ func selfSigned(t *testing.T) (certificate, key string) {
 func TestTLSAndLogin(t *testing.T) {
 	t.Parallel()
 	certificate, key := selfSigned(t)
-	address := startNode(t, "--tls-cert", certificate, "--tls-key", key, "--tls-ca", certificate).address()
+	address := startNode(t, "--tls-cert", certificate, "--tls-key", key, "--tls-ca", certificate)
 	identity := "?tlsCertFile=" + certificate + "&tlsKeyFile=" + key
 	uri := func(user string) string {
 		return "nexadbs://" + user + address + identity + "&tlsCAFile=" + certificate

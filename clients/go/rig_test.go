@@ -1,21 +1,20 @@
 package nexadb
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -27,17 +26,19 @@ var (
 	ctx    = context.Background()
 	isSoak = os.Getenv("NEXA_SOAK") == "1"
 
-	scratch     string
-	shared      testNode
+	shared      string
 	startShared sync.Once
 	collections atomic.Int64
 )
 
 func TestMain(m *testing.M) {
-	scratch = must(os.MkdirTemp("", "nexadb-go-"))
+	process := exec.Command("../../Tests/e2e/launcher.sh")
+	process.Stderr = os.Stderr
+	launcher.requests, launcher.responses = must(process.StdinPipe()), bufio.NewReader(must(process.StdoutPipe()))
+	must(0, process.Start())
 	code := m.Run()
-	shared.kill()
-	os.RemoveAll(scratch)
+	launcher.requests.Close()
+	must(0, process.Wait())
 	os.Exit(code)
 }
 
@@ -124,70 +125,40 @@ func together(t testing.TB, count int, work func(i int) error) {
 	}
 }
 
-func nodeCommand(args ...string) *exec.Cmd {
-	binary := os.Getenv("NEXADB_BIN")
-	if binary == "" {
-		binary = "../../.build/release/nexadb"
-	}
-	command := exec.Command(binary, args...)
-	command.Env = []string{"SWIFT_BACKTRACE=enable=no"}
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return command
+// The launcher starts the nodes, and kills them when its input ends: Tests/e2e/rig/launcher.py.
+var launcher struct {
+	sync.Mutex
+	requests  io.WriteCloser
+	responses *bufio.Reader
 }
 
-// A testNode is a `nexadb serve` process on the loopback address.
-type testNode struct {
-	name, port, directory string
-	flags                 []string
-	process               *exec.Cmd
+// launch sends a request to the launcher, and returns its results.
+func launch(t testing.TB, command string, arguments ...string) []string {
+	t.Helper()
+	launcher.Lock()
+	defer launcher.Unlock()
+	try(fmt.Fprintln(launcher.requests, strings.Join(append([]string{command}, arguments...), "\t")))(t)
+	words := strings.Split(strings.TrimSuffix(try(launcher.responses.ReadString('\n'))(t), "\n"), "\t")
+	if words[0] != "ok" {
+		t.Fatal(words)
+	}
+	return words[1:]
 }
 
-var listening = regexp.MustCompile(`listening on 127\.0\.0\.1:(\d+)`)
-
-func (n *testNode) address() string { return "127.0.0.1:" + n.port }
-
-func (n *testNode) start(t testing.TB) {
-	if n.directory == "" {
-		n.directory = must(os.MkdirTemp(scratch, "node"))
-	}
-	if n.port == "" {
-		n.port = "0"
-	}
-	log := must(os.Create(filepath.Join(n.directory, "log")))
-	defer log.Close()
-	n.process = nodeCommand(append([]string{
-		"serve", "--data-dir", filepath.Join(n.directory, "data"), "--host", "127.0.0.1", "--port", n.port,
-		"--admin-port", "0", "--threads", "1", "--workers", "2", "--memory", "64MiB",
-	}, n.flags...)...)
-	n.process.Stdout, n.process.Stderr = log, log
-	ok(t, n.process.Start())
-	eventually(t, "the node to listen; see "+log.Name(), func() bool {
-		match := listening.FindSubmatch(must(os.ReadFile(log.Name())))
-		if match != nil && n.port == "0" {
-			n.port = string(match[1])
-		}
-		return match != nil
-	})
-}
-
-func (n *testNode) kill() {
-	if n.process != nil && n.process.Process != nil {
-		_ = n.process.Process.Kill()
-		_ = n.process.Wait()
-		n.process = nil
-	}
-}
-
-func startNode(t testing.TB, flags ...string) *testNode {
-	n := &testNode{flags: flags}
-	t.Cleanup(n.kill)
-	n.start(t)
-	return n
+// startNode returns the address of a node that is killed when the test ends.
+func startNode(t testing.TB, flags ...string) string {
+	address := launch(t, "node")[0]
+	t.Cleanup(func() { launch(t, "kill", address) })
+	launch(t, "start", append([]string{address}, flags...)...)
+	return address
 }
 
 func sharedAddress(t testing.TB) string {
-	startShared.Do(func() { shared.start(t) })
-	return shared.address()
+	startShared.Do(func() {
+		shared = launch(t, "node")[0]
+		launch(t, "start", shared)
+	})
+	return shared
 }
 
 // open returns a client that is patient enough for a loaded machine, unless the URI says otherwise.

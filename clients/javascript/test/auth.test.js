@@ -4,11 +4,10 @@
 
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
-const { execFileSync } = require('node:child_process');
 const { writeFileSync } = require('node:fs');
 const path = require('node:path');
 const { NexaClient, AuthenticationError, PermissionError } = require('..');
-const { Node, binary, environment } = require('./support/node');
+const { launch, createNode, startNode } = require('./support/node');
 
 describe('a node that asks for a log-in', () => {
   let node;
@@ -20,26 +19,17 @@ describe('a node that asks for a log-in', () => {
     return db;
   };
   before(async () => {
-    node = new Node();
+    node = await createNode();
     const password = path.join(node.directory, 'password');
     writeFileSync(password, 'secret\n', { mode: 0o600 });
-    execFileSync(binary, [
-      'user',
-      'add',
-      'ann',
-      '--role',
-      'admin',
-      '--new-password-file',
-      password,
-      '--data-dir',
-      path.join(node.directory, 'data'),
-    ], { env: environment(), timeout: 30_000 });
+    const data = path.join(node.directory, 'data');
+    await launch('run', 'user', 'add', 'ann', '--role', 'admin', '--new-password-file', password, '--data-dir', data);
     await node.start();
     admin = client({ username: 'ann', password: 'secret' });
   });
   after(async () => {
     await Promise.all(open.map((db) => db.disconnect({ graceMS: 0 })));
-    await node?.remove();
+    await node?.kill();
   });
 
   it('lets nobody in without credentials, and none are made up', async () => {
@@ -85,7 +75,7 @@ describe('a node that asks for a log-in', () => {
 
 describe('a node that begins to ask', () => {
   it('is logged in to again by those who have credentials, without an error', async () => {
-    const node = await new Node().start();
+    const node = await startNode();
     const options = { host: '127.0.0.1', port: node.port };
     const first = new NexaClient(options);
     const second = new NexaClient({ ...options, username: 'ann', password: 'secret' });
@@ -97,7 +87,7 @@ describe('a node that begins to ask', () => {
     } finally {
       await first.disconnect({ graceMS: 0 });
       await second.disconnect({ graceMS: 0 });
-      await node.remove();
+      await node.kill();
     }
   });
 });

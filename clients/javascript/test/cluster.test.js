@@ -9,7 +9,7 @@ const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NexaClient } = require('..');
-const { Cluster } = require('./support/cluster');
+const { startCluster } = require('./support/node');
 
 describe('a cluster', () => {
   let cluster;
@@ -22,12 +22,11 @@ describe('a cluster', () => {
   before(async () => {
     // Assigned before it is started, so that `after` also stops the nodes if the start fails. Otherwise they would keep this
     // process running.
-    cluster = new Cluster();
-    await cluster.start();
+    cluster = await startCluster();
   });
   after(async () => {
     await Promise.all(clients.map((db) => db.disconnect({ graceMS: 0 })));
-    await cluster?.remove();
+    await cluster?.kill();
   });
 
   it('is found through any of its nodes', async () => {
@@ -130,7 +129,7 @@ describe('a cluster', () => {
     const follower = cluster.nodes.find((node) => node !== leader);
     const db = client({ w: 'majority', readPreference: 'secondaryPreferred' });
     await db.create('gone', { _id: 'a' });
-    await follower.stop('SIGKILL');
+    await follower.kill();
     await db.create('gone', { _id: 'b' });
     assert.equal((await db.get('gone', 'b')).id, 'b');
     await follower.start();
@@ -139,8 +138,8 @@ describe('a cluster', () => {
   });
 
   const ways = [
-    ['killed', (leader) => leader.stop('SIGKILL'), (leader) => leader.start()],
-    ['frozen', (leader) => leader.process.kill('SIGSTOP'), (leader) => leader.process.kill('SIGCONT')],
+    ['killed', (leader) => leader.kill(), (leader) => leader.start()],
+    ['frozen', (leader) => leader.freeze(), (leader) => leader.thaw()],
   ];
   for (const [how, begin, end] of ways) {
     it(`goes on with the leader that the others elect when theirs is ${how}; no majority write is lost or there twice`, async () => {

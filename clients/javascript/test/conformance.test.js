@@ -9,7 +9,7 @@ const { createInterface } = require('node:readline');
 const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 const nexaclient = require('..');
-const { Node, root, python } = require('./support/node');
+const { startNode, root, python } = require('./support/node');
 const { plain, holds } = require('./support/values');
 
 const { NexaClient, parseAddress } = nexaclient;
@@ -44,12 +44,12 @@ describe('cases', () => {
   let node;
   let db;
   before(async () => {
-    node = await new Node().start();
+    node = await startNode();
     db = new NexaClient(`nexadb://${node.address}`);
   });
   after(async () => {
     await db?.disconnect();
-    await node?.remove();
+    await node?.kill();
   });
 
   load('cases.json').forEach(({ name, steps }, index) => {

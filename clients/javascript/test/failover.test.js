@@ -4,13 +4,9 @@
 
 const { describe, it } = require('node:test');
 const assert = require('node:assert/strict');
-const { execFile } = require('node:child_process');
-const { promisify } = require('node:util');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NexaClient } = require('..');
-const { Cluster } = require('./support/cluster');
-const { freePorts } = require('./support/ports');
-const { Node, binary, environment } = require('./support/node');
+const { launch, createNode, startNode, startCluster } = require('./support/node');
 const { closing, ok, scripted, until } = require('./support/scene');
 const { Type } = require('../src/wire/protocol');
 
@@ -20,10 +16,10 @@ function client(node, options = {}) {
   return db;
 }
 
-function threeNodes() {
-  const cluster = new Cluster();
-  closing({ stop: () => cluster.remove() });
-  return cluster.start();
+async function threeNodes() {
+  const cluster = await startCluster();
+  closing({ stop: cluster.kill });
+  return cluster;
 }
 
 async function eventually(attempt) {
@@ -37,9 +33,6 @@ async function eventually(attempt) {
     }
   }
 }
-
-/** Runs a command of the binary until it succeeds. */
-const tool = (...command) => eventually(() => promisify(execFile)(binary, command, { env: environment(), timeout: 30_000 }));
 
 describe('a client with default options', () => {
   it('keeps a counter exact through five failovers', async () => {
@@ -58,7 +51,7 @@ describe('a client with default options', () => {
     try {
       for (let failover = 0; failover < 5; failover++) {
         const leader = await cluster.settle();
-        await leader.stop('SIGKILL');
+        await leader.kill();
         // More than the responses that can still be on their way.
         const wanted = count + 10;
         await Promise.race([writers, eventually(() => assert.ok(count >= wanted))]);
@@ -72,31 +65,26 @@ describe('a client with default options', () => {
   });
 
   it('learns members that are added while it is idle', async () => {
-    const ports = await freePorts(3);
-    const first = `127.0.0.1:${ports[0]}`;
-    const nodes = ports.map((port, i) => {
-      const node = new Node('--node-name', `n${i + 1}`, ...(i === 0 ? ['--members', `n1=${first}`] : ['--follow', first]));
-      node.port = port;
-      closing({ stop: () => node.remove() });
-      return node;
-    });
+    const nodes = await Promise.all([createNode(), createNode(), createNode()]);
+    for (const node of nodes) closing({ stop: node.kill });
+    const first = nodes[0].address;
     // Without heartbeats, only the polling of a cluster with one member can find the others.
-    const db = client(await nodes[0].start(), { heartbeatMS: 3_600_000 });
+    const db = client(await nodes[0].start('--node-name', 'n1', '--members', `n1=${first}`), { heartbeatMS: 3_600_000 });
     await db.create('c', {});
     for (const i of [1, 2]) {
-      await nodes[i].start();
-      await tool('cluster', 'add', first, '--name', `n${i + 1}`, '--address', nodes[i].address);
+      await nodes[i].start('--node-name', `n${i + 1}`, '--follow', first);
+      await launch('run', 'cluster', 'add', first, '--name', `n${i + 1}`, '--address', nodes[i].address);
     }
     await until(() => db.hosts.length > 1);
     await db.create('c', {}, { w: 3 });
-    await nodes[0].stop('SIGKILL');
+    await nodes[0].kill();
     await db.create('c', {});
     assert.equal(await db.count('c'), 3);
   });
 
   it('retries a write that waits on a deposed leader, and waits for its write concern again', async () => {
     const [old, heir, absent] = (await threeNodes()).nodes;
-    await absent.stop('SIGKILL');
+    await absent.kill();
     const db = client(old);
     const observer = client(heir, { readPreference: 'nearest', discover: false });
     let isSettled = false;
@@ -105,7 +93,7 @@ describe('a client with default options', () => {
     });
     write.catch(() => {});
     await eventually(async () => assert.equal(await observer.count('c'), 1));
-    await tool('switchover', old.address, '--to', heir.name);
+    await launch('run', 'switchover', old.address, '--to', heir.name);
     // This write is behind the retry on the connection to the new leader.
     await until(() => db.hosts.some(({ address, role }) => address === heir.address && role === 'leader'));
     await observer.create('other', {}, { w: 2 });
@@ -139,9 +127,9 @@ describe('a client with default options', () => {
   });
 
   it('logs in on every connection of a pool', async () => {
-    const node = new Node();
-    closing({ stop: () => node.remove() });
-    const db = client(await node.start(), { username: 'ann', password: 'secret', poolSize: 4 });
+    const node = await startNode();
+    closing({ stop: node.kill });
+    const db = client(node, { username: 'ann', password: 'secret', poolSize: 4 });
     await db.create('c', { _id: 'k' });
     const anonymous = client(node);
     await eventually(async () => assert.equal((await anonymous.status()).connections, 5));
@@ -155,7 +143,7 @@ describe('a client with default options', () => {
     // This signal ends the stream before the 20 s after which it leaves any silent node.
     const stream = await db.watch('c', { signal: AbortSignal.timeout(19_000) }).ready();
     await until(() => db.hosts.length === 3);
-    old.process.kill('SIGSTOP');
+    await old.freeze();
     await db.create('c', { _id: 'k' });
     assert.equal((await stream.next()).documentKey._id, 'k');
   });

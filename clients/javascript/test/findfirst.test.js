@@ -6,17 +6,17 @@ const { before, after, describe, it } = require('node:test');
 const assert = require('node:assert/strict');
 const { NexaClient, BulkWriteError, ValidationError } = require('..');
 const { FindFirst } = require('../src/findfirst');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 let node;
 let db;
 before(async () => {
-  node = await new Node().start();
+  node = await startNode();
   db = new NexaClient(`nexadb://${node.address}`);
 });
 after(async () => {
   await db?.disconnect();
-  await node?.remove();
+  await node?.kill();
 });
 
 describe('one document', () => {

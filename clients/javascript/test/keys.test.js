@@ -5,7 +5,7 @@
 const { after, before, it } = require('node:test');
 const assert = require('node:assert/strict');
 const { NexaClient, BulkWriteError, ObjectId, UUID, ValidationError } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 const OID = '57e193d7a9cc81b4027498b5';
 /** In key order. */
@@ -14,12 +14,12 @@ const idsOf = (documents) => documents.map((document) => document._id);
 
 let node, db;
 before(async () => {
-  node = await new Node('--durability', 'os').start();
+  node = await startNode('--durability', 'os');
   db = new NexaClient({ host: '127.0.0.1', port: node.port });
 });
 after(async () => {
   await db.disconnect();
-  await node.remove();
+  await node.kill();
 });
 
 it('a key keeps its type in requests, results and events', async () => {

@@ -9,18 +9,18 @@ const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NexaClient, BulkWriteError, ValidationError, Extension, Timestamp, vectorFromBytes } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 const { seed, random } = require('./support/random');
 
 let node;
 let db;
 before(async () => {
-  node = await new Node('--durability', 'os').start();
+  node = await startNode('--durability', 'os');
   db = new NexaClient({ host: '127.0.0.1', port: node.port });
 });
 after(async () => {
   await db?.disconnect();
-  await node?.remove();
+  await node?.kill();
 });
 
 const text = 'x'.repeat(1000);
@@ -330,7 +330,7 @@ describe('a node that is restarted under load', () => {
   const rounds = 5 * Number(process.env.NEXA_CHAOS_ROUNDS ?? 1);
 
   it(`${rounds} times: no acknowledged write is lost, none is there twice, and it is used again soon`, async () => {
-    const restarted = await new Node().start();
+    const restarted = await startNode();
     const client = new NexaClient({ host: '127.0.0.1', port: restarted.port, timeoutMS: 20_000, serverSelectionTimeoutMS: 20_000 });
     const acknowledged = [];
     const unknown = [];
@@ -354,7 +354,7 @@ describe('a node that is restarted under load', () => {
       const gaps = [];
       for (let round = 0; round < rounds; round++) {
         await sleep(100 + Math.random() * 100);
-        await restarted.stop(round % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
+        await (round % 2 === 0 ? restarted.kill() : restarted.stop());
         await restarted.start();
         const back = performance.now();
         while (lastDone < back) {
@@ -377,7 +377,7 @@ describe('a node that is restarted under load', () => {
     } finally {
       isOver = true;
       await client.disconnect({ graceMS: 0 });
-      await restarted.remove();
+      await restarted.kill();
     }
   });
 });

@@ -6,7 +6,7 @@ const { it } = require('node:test');
 const assert = require('node:assert/strict');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NexaClient, CancelledError, TimeoutError, ServerSelectionError, ValidationError } = require('..');
-const { Cluster } = require('./support/cluster');
+const { startCluster } = require('./support/node');
 
 const JOIN = [{ $lookup: { from: 'pairs', localField: 'k', foreignField: 'k', as: 'other' } }, { $unwind: '$other' }];
 /** 100^6 rows in constant memory. */
@@ -22,13 +22,12 @@ async function operations(db, node, count) {
 }
 
 it('operations are listed and killed on their node', async (t) => {
-  const cluster = new Cluster();
+  const cluster = await startCluster();
   let db = null;
   t.after(async () => {
     await db?.disconnect({ graceMS: 0 });
-    await cluster.remove();
+    await cluster.kill();
   });
-  await cluster.start();
   db = new NexaClient({ hosts: cluster.hosts, timeoutMS: 20_000, serverSelectionTimeoutMS: 15_000 });
   await db.batchWrite('pairs', Array.from({ length: 100 }, () => ({ k: 1 })));
   const pairs = db.collection('pairs');
@@ -53,13 +52,12 @@ it('operations are listed and killed on their node', async (t) => {
 });
 
 it('a compaction is started and polled on a follower', async (t) => {
-  const cluster = new Cluster();
+  const cluster = await startCluster();
   let db = null;
   t.after(async () => {
     await db?.disconnect({ graceMS: 0 });
-    await cluster.remove();
+    await cluster.kill();
   });
-  await cluster.start();
   // The node rejects the client's read options and its position in COMPACT.
   const reads = { readConcern: 'committed', maxStalenessSeconds: 90 };
   db = new NexaClient({ hosts: cluster.hosts, timeoutMS: 20_000, serverSelectionTimeoutMS: 15_000, ...reads });

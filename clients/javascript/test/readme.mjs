@@ -8,11 +8,11 @@ import { fileURLToPath } from 'node:url';
 import { createRequire } from 'node:module';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
-const { Node } = createRequire(import.meta.url)('./support/node.js');
+const { startNode } = createRequire(import.meta.url)('./support/node.js');
 const [, , app] = process.argv;
 const home = path.dirname(here);
 const pages = [path.join(home, 'README.md'), ...readdirSync(path.join(home, 'docs')).map((name) => path.join(home, 'docs', name))];
-const node = await new Node().start();
+const node = await startNode();
 let count = 0;
 try {
   for (const page of pages) {
@@ -30,6 +30,6 @@ try {
     }
   }
 } finally {
-  await node.remove();
+  await node.kill();
 }
 if (count < 5) throw new Error(`only ${count} examples were found`);

@@ -5,17 +5,17 @@
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const { NexaClient, BulkWriteError, DuplicateKeyError, ValidationError, bigintsAsText } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 let node;
 let db;
 before(async () => {
-  node = await new Node('--durability', 'os').start();
+  node = await startNode('--durability', 'os');
   db = new NexaClient({ host: '127.0.0.1', port: node.port });
 });
 after(async () => {
   await db?.disconnect();
-  await node?.remove();
+  await node?.kill();
 });
 
 const keys = [

@@ -10,7 +10,7 @@ const net = require('node:net');
 const path = require('node:path');
 const tls = require('node:tls');
 const { NexaClient, ServerSelectionError, ConfigurationError } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 /** A server that decrypts TLS and forwards the bytes to the node. */
 async function front(node, options) {
@@ -34,7 +34,7 @@ describe('TLS', () => {
   let old;
   const files = {};
   before(async () => {
-    node = await new Node().start();
+    node = await startNode();
     for (const name of ['cert', 'key', 'other', 'otherKey']) files[name] = path.join(node.directory, `${name}.pem`);
     for (const [key, certificate] of [[files.key, files.cert], [files.otherKey, files.other]]) {
       execFileSync('openssl', [
@@ -64,7 +64,7 @@ describe('TLS', () => {
   after(async () => {
     proxy?.stop();
     old?.stop();
-    await node?.remove();
+    await node?.kill();
   });
 
   it('carries everything, to a node whose certificate is vouched for', async () => {
@@ -80,10 +80,9 @@ describe('TLS', () => {
 
   it('is what a node with a certificate speaks, and checks in turn who comes', async () => {
     const more = ['--tls-cert', files.cert, '--tls-key', files.key];
-    const trusting = new Node(...more);
-    const strict = new Node(...more, '--tls-ca', files.other);
+    const trusting = await startNode(...more);
+    const strict = await startNode(...more, '--tls-ca', files.other);
     try {
-      await Promise.all([trusting.start(), strict.start()]);
       const ca = `tlsCAFile=${encodeURIComponent(files.cert)}`;
       const db = new NexaClient(`nexadbs://${trusting.address}/?${ca}`);
       await db.create('c', { _id: 'k', text: 'x'.repeat(300_000) });
@@ -97,7 +96,7 @@ describe('TLS', () => {
       await known.ping();
       await known.disconnect();
     } finally {
-      await Promise.all([trusting.remove(), strict.remove()]);
+      await Promise.all([trusting.kill(), strict.kill()]);
     }
   });
 

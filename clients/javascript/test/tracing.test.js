@@ -6,7 +6,7 @@ const { it } = require('node:test');
 const assert = require('node:assert/strict');
 const { NexaClient, ConfigurationError, ValidationError } = require('..');
 const { clientOf, closing, ok, scripted } = require('./support/scene');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 const [traceId, spanId] = ['4bf92f3577b34da6a3ce929d0e0e4736', '00f067aa0ba902b7'];
 const PARENT = `00-${traceId}-${spanId}-01`;
@@ -45,9 +45,8 @@ it('the span that is active at the call is the parent unless one is named', asyn
 });
 
 it('slow queries and the load are returned with their node', async () => {
-  const node = new Node('--slow-query-threshold', '1ms');
-  closing({ stop: () => node.remove() });
-  await node.start();
+  const node = await startNode('--slow-query-threshold', '1ms');
+  closing({ stop: () => node.kill() });
   const db = clientOf(node, 20_000);
   await db.batchWrite('pairs', Array.from({ length: 50 }, () => ({ k: 1 })));
   const join = [{ $lookup: { from: 'pairs', localField: 'k', foreignField: 'k', as: 'other' } }, { $unwind: '$other' }];

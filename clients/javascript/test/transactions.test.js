@@ -6,8 +6,7 @@ const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const net = require('node:net');
 const { NexaClient, decode, TransactionAbortedError, TransactionConflictError } = require('..');
-const { Cluster } = require('./support/cluster');
-const { Node } = require('./support/node');
+const { startNode, startCluster } = require('./support/node');
 const { closing, clientOf, ok, scripted } = require('./support/scene');
 const { FrameReader } = require('../src/wire/frames');
 const { Type, Flag } = require('../src/wire/protocol');
@@ -52,9 +51,11 @@ async function increment(tx, name) {
 }
 
 describe('a transaction', () => {
-  const node = new Node();
-  before(() => node.start());
-  after(() => node.remove());
+  let node;
+  before(async () => {
+    node = await startNode();
+  });
+  after(() => node.kill());
 
   it('sees its own writes and commits them together', async () => {
     const db = clientOf(node, BUDGET_MS);
@@ -175,9 +176,8 @@ describe('a transaction', () => {
   });
 
   it('runs a read-only transaction on the new leader after a switchover', async () => {
-    const cluster = new Cluster();
-    closing({ stop: () => cluster.remove() });
-    await cluster.start();
+    const cluster = await startCluster();
+    closing({ stop: () => cluster.kill() });
     const db = new NexaClient({ hosts: cluster.hosts });
     closing({ stop: () => db.disconnect({ graceMS: 0 }) });
     await db.transaction((tx) => tx.get('c', 'n'), { readOnly: true });
@@ -186,21 +186,21 @@ describe('a transaction', () => {
     let runs = 0;
     await db.transaction(async (tx) => {
       await tx.get('c', 'n');
-      if (++runs === 1) await old.stop('SIGKILL');
+      if (++runs === 1) await old.kill();
       await tx.get('c', 'n');
     }, { readOnly: true });
     assert.equal(runs, 1, 'its snapshot was on the former leader');
   });
 
   it('keeps a counter exact when the leader is killed', async () => {
-    const cluster = new Cluster();
-    closing({ stop: () => cluster.remove() });
-    const leader = await (await cluster.start()).settle();
+    const cluster = await startCluster();
+    closing({ stop: () => cluster.kill() });
+    const leader = await cluster.settle();
     const db = new NexaClient({ hosts: cluster.hosts });
     closing({ stop: () => db.disconnect({ graceMS: 0 }) });
     const counts = await Promise.all(Array.from({ length: 20 }, async () => {
       const count = await db.transaction((tx) => increment(tx, 'c'));
-      if (count === 5) await leader.stop('SIGKILL');
+      if (count === 5) await leader.kill();
       return count;
     }));
     assert.deepEqual(counts.sort((a, b) => a - b), Array.from({ length: 20 }, (_, i) => i + 1));

@@ -5,7 +5,7 @@
 const { it } = require('node:test');
 const assert = require('node:assert/strict');
 const { NexaClient, Decimal128, Extension, ObjectId, UUID, ValidationError, encode, decode } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 
 const OID = '57e193d7a9cc81b4027498b5';
 const UID = 'c8edabc3-f738-4ca3-b68d-ab92a91478a3';
@@ -61,11 +61,11 @@ it('identifiers and patterns come back as they were', () => {
 });
 
 it('the node understands them', async (t) => {
-  const node = await new Node('--durability', 'os').start();
+  const node = await startNode('--durability', 'os');
   const db = new NexaClient({ host: '127.0.0.1', port: node.port });
   t.after(async () => {
     await db.disconnect();
-    await node.remove();
+    await node.kill();
   });
   const things = db.collection('things');
   const fields = { ref: new ObjectId(), key: new UUID() };

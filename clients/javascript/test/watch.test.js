@@ -6,7 +6,7 @@ const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { NexaClient, AuthenticationError, PermissionError, ValidationError } = require('..');
-const { Node } = require('./support/node');
+const { startNode } = require('./support/node');
 const { ScriptedNode } = require('./support/scripted');
 const { Type } = require('../src/wire/protocol');
 
@@ -25,12 +25,12 @@ describe('a change stream', () => {
   let node;
   let db;
   before(async () => {
-    node = await new Node('--durability', 'os').start();
+    node = await startNode('--durability', 'os');
     db = new NexaClient({ host: '127.0.0.1', port: node.port });
   });
   after(async () => {
     await db?.disconnect();
-    await node?.remove();
+    await node?.kill();
   });
 
   it('tells inserts, updates and deletes of its collection, in order', async () => {
@@ -130,7 +130,7 @@ describe('a change stream', () => {
   });
 
   it('goes through restarts of its node without a gap or a repetition', async () => {
-    const restarted = await new Node().start();
+    const restarted = await startNode();
     const client = new NexaClient({ host: '127.0.0.1', port: restarted.port, timeoutMS: 20_000, serverSelectionTimeoutMS: 20_000 });
     try {
       const stream = await client.collection('writes').watch().ready();
@@ -148,7 +148,7 @@ describe('a change stream', () => {
       reader.catch(() => {});
       for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL']) {
         await sleep(200);
-        await restarted.stop(signal);
+        await (signal === 'SIGKILL' ? restarted.kill() : restarted.stop());
         await restarted.start();
         const before = written;
         const deadline = Date.now() + 20_000;
@@ -160,7 +160,7 @@ describe('a change stream', () => {
       assert.deepEqual(seen, [...Array.from({ length: written }, (_, n) => n), 'last']);
     } finally {
       await client.disconnect({ graceMS: 0 });
-      await restarted.remove();
+      await restarted.kill();
     }
   });
 });

@@ -10,7 +10,7 @@ const net = require('node:net');
 const { encode, decode } = require('../..');
 const { FrameReader } = require('../../src/wire/frames');
 const { Type, Flag } = require('../../src/wire/protocol');
-const { nextPort } = require('./ports');
+const { launch } = require('./node');
 
 class ScriptedNode {
   constructor(answer) {
@@ -23,7 +23,7 @@ class ScriptedNode {
   }
 
   async start(port) {
-    port ??= await nextPort();
+    port ??= Number(await launch('port'));
     this.server = net.createServer((socket) => this.accept(socket));
     await new Promise((resolve, reject) => {
       this.server.once('error', reject);

@@ -9,7 +9,7 @@ use crate::support::{fails, Node};
 
 /// Makes a self-signed certificate for 127.0.0.1, and returns its path and that of its key.
 fn certificate(node: &Node, name: &str) -> [String; 2] {
-    let paths = ["pem", "key"].map(|ending| format!("{}/{name}.{ending}", node.folder.display()));
+    let paths = ["pem", "key"].map(|ending| format!("{}/{name}.{ending}", node.folder));
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"])
         .args(["-subj", &format!("/CN={name}"), "-addext", "subjectAltName=IP:127.0.0.1"])
@@ -21,16 +21,15 @@ fn certificate(node: &Node, name: &str) -> [String; 2] {
 
 #[tokio::test]
 async fn tls_verifies_both_sides_and_a_login_is_required() {
-    let mut node = Node::new(0, &[]);
+    let node = Node::create();
     let ([cert, key], [own_cert, own_key]) =
         (certificate(&node, "node"), certificate(&node, "app"));
-    node.options =
-        ["--tls-cert", &cert, "--tls-key", &key, "--tls-ca", &own_cert].map(String::from).into();
-    node.start();
+    let node = node.start(&["--tls-cert", &cert, "--tls-key", &key, "--tls-ca", &own_cert]);
+    let port = node.address.split_once(':').unwrap().1;
     let identity = format!("tlsCertFile={own_cert}&tlsKeyFile={own_key}");
     let trusting = format!("{identity}&tlsCAFile={cert}");
     let new = |host: &str, options: &str| {
-        Client::new(format!("nexadbs://{host}:{}?{options}", node.port).parse().unwrap())
+        Client::new(format!("nexadbs://{host}:{port}?{options}").parse().unwrap())
     };
 
     for (host, options, reason) in [

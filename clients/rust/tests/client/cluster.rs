@@ -1,60 +1,26 @@
 //! A cluster of three. The tests take turns with it.
 
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 
-use nexadb::{doc, Client, Collection, Document, ErrorKind, Position, ReadPreference, Value};
+use nexadb::{doc, Client, Collection, Document, ErrorKind, Position, ReadPreference};
 use tokio::sync::Mutex;
 
-use crate::support::{binary, client_of, eventually, fails, free_ports, unique, Node};
+use crate::support::{client_of, eventually, fails, launch, unique};
 use crate::transactions::{increment, run};
 
-static NODES: LazyLock<Mutex<[Node; 3]>> = LazyLock::new(|| {
-    let ports = free_ports::<3>();
-    let members = [0, 1, 2].map(|n| format!("n{n}=127.0.0.1:{}", ports[n])).join(",");
-    Mutex::new([0, 1, 2].map(|n| {
-        let (name, first) = (format!("n{n}"), format!("127.0.0.1:{}", ports[0]));
-        let options = [
-            "--failover-timeout",
-            "1s",
-            "--node-name",
-            &name,
-            "--members",
-            &members,
-            "--follow",
-            &first,
-        ];
-        let mut node = Node::new(ports[n], &options[..if n == 0 { 6 } else { 8 }]);
-        node.start();
-        node
-    }))
-});
+static NODES: LazyLock<Mutex<Vec<String>>> =
+    LazyLock::new(|| Mutex::new(launch("cluster", &["--failover-timeout", "1s"])));
 
 /// A client that knows one node, and has to discover the others.
-fn client(nodes: &[Node; 3], options: &str) -> Client {
-    client_of(
-        &nodes[0].address(),
-        &format!("timeoutMS=90000&serverSelectionTimeoutMS=90000&{options}"),
-    )
-}
-
-/// Waits until a leader streams to both followers, and returns its index.
-async fn settle(nodes: &[Node; 3]) -> usize {
-    let (client, mut replication) = (client(nodes, ""), Value::Null);
-    eventually!(client.status().await.is_ok_and(|status| {
-        replication = status["replication"].clone();
-        let followers = replication["followers"].as_array().unwrap_or_default();
-        let streaming = followers.iter().filter(|it| it["state"] == "streaming".into());
-        replication["role"] == "leader".into() && streaming.count() == 2
-    }));
-    replication["name"].as_str().unwrap()[1..].parse().unwrap()
+fn client(nodes: &[String], options: &str) -> Client {
+    client_of(&nodes[0], &format!("timeoutMS=90000&serverSelectionTimeoutMS=90000&{options}"))
 }
 
 #[tokio::test]
 async fn reads_from_followers_observe_the_clients_writes() {
     let nodes = NODES.lock().await;
-    settle(&nodes).await;
+    launch("settle", &nodes);
     let (client, other) = (
         client(&nodes, "readPreference=secondary&w=1"),
         client(&nodes, "readPreference=secondary"),
@@ -79,13 +45,11 @@ async fn reads_from_followers_observe_the_clients_writes() {
 #[tokio::test]
 async fn a_read_only_transaction_leaves_a_former_leader() {
     let nodes = NODES.lock().await;
-    let old = settle(&nodes).await;
+    launch("settle", &nodes);
     let (reader, name) = (client(&nodes, ""), unique("c"));
     reader.collection::<Document>(&name).get("k").await.unwrap();
-    let mut switchover = Command::new(binary());
-    switchover.args(["switchover", &nodes[old].address(), "--to", &format!("n{}", (old + 1) % 3)]);
     // This blocks the runtime, so the reader cannot notice the change by polling.
-    assert!((0..20).any(|_| switchover.output().unwrap().status.success()));
+    launch("switchover", &nodes);
     let reader = &reader;
     let read = |c: Collection| Box::pin(async move { c.get("k").await.map(drop) }) as _;
     run(reader.transaction().read_only(), &name, &read).await.unwrap();
@@ -95,8 +59,8 @@ async fn a_read_only_transaction_leaves_a_former_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn counters_and_a_change_stream_are_exact_through_five_failovers() {
-    let mut nodes = NODES.lock().await;
-    settle(&nodes).await;
+    let nodes = NODES.lock().await;
+    launch("settle", &nodes);
     let client = client(&nodes, "");
     let c: Collection = client.collection(&unique("c"));
     c.put("counter", &doc! {"n": 0}).await.unwrap();
@@ -122,23 +86,14 @@ async fn counters_and_a_change_stream_are_exact_through_five_failovers() {
     let counts = || done.each_ref().map(|count| count.load(SeqCst));
     let is_soak = std::env::var("NEXA_SOAK").is_ok_and(|value| value == "1");
     for round in 0..if is_soak { 50 } else { 5 } {
-        let index = settle(&nodes).await;
-        let (leader, freezes) = (&mut nodes[index], round % 5 == 2);
-        if freezes {
-            leader.signal("STOP")
-        } else {
-            leader.kill()
-        }
+        let (leader, freezes) = (launch("settle", &nodes), round % 5 == 2);
+        launch(if freezes { "freeze" } else { "kill" }, &leader);
         let before = counts();
         eventually!(
             counts().iter().zip(before).all(|(now, before)| *now > before + 2)
                 || writers.iter().any(|it| it.is_finished())
         );
-        if freezes {
-            leader.signal("CONT")
-        } else {
-            leader.start()
-        }
+        launch(if freezes { "thaw" } else { "start" }, &leader);
     }
     is_over.store(true, SeqCst);
     for writer in writers {

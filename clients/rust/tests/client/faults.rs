@@ -33,7 +33,7 @@ pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Ve
 }
 
 async fn relay(mut client: TcpStream, faults: &Faults) -> std::io::Result<()> {
-    let mut node = TcpStream::connect(NODE.address()).await?;
+    let mut node = TcpStream::connect(&NODE.address).await?;
     client.set_nodelay(true).and(node.set_nodelay(true))?;
     let ((mut requests, mut to_client), (mut responses, mut to_node)) =
         (client.split(), node.split());

@@ -28,9 +28,8 @@ async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
 
 #[tokio::test]
 async fn a_cursor_without_an_overflow_connection_waits_until_its_timeout() {
-    let mut node = Node::new(0, &["--max-connections", "1"]);
-    node.start();
-    let c = client_of(&node.address(), "").collection::<Document>("c");
+    let node = Node::create().start(&["--max-connections", "1"]);
+    let c = client_of(&node.address, "").collection::<Document>("c");
     c.insert_many((0..10).map(|n| doc! {"n": n})).await.unwrap();
     let mut held = Vec::new();
     while held.len() < 16 {
@@ -79,7 +78,7 @@ async fn a_change_stream_resumes_after_a_token() {
 #[tokio::test]
 async fn streams_and_commands_use_the_database_of_the_address() {
     let name = unique("d");
-    let client = client_of(&format!("{}/{name}", NODE.address()), "");
+    let client = client_of(&format!("{}/{name}", NODE.address), "");
     let c = client.collection::<Document>("c");
     c.insert(&doc! {"_id": "a", "list": [1, 2, 3]}).await.unwrap();
     let mut changes = c.watch().await.unwrap();

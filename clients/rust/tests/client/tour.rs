@@ -8,6 +8,6 @@ mod readme;
 async fn the_tour_of_the_readme_runs() {
     let page = std::fs::read_to_string(root().join("clients/rust/README.md")).unwrap();
     assert!(page.contains(&format!("```rust\n{}```", include_str!("tour/readme.rs"))));
-    let client = nexadb::Client::connect(&format!("nexadb://{}/tour", NODE.address())).await;
+    let client = nexadb::Client::connect(&format!("nexadb://{}/tour", NODE.address)).await;
     readme::tour(&client.unwrap()).await.unwrap();
 }

@@ -80,7 +80,7 @@ public class ClientTest {
 
     @Test
     public void theTourPrintsWhatTheReadmeSays() throws Exception {
-        Path source = TestNode.shared().folder.resolve("Tour.java");
+        Path source = TestNode.shared().folder().resolve("Tour.java");
         Files.writeString(source, example("java").replace("localhost:6970", TestNode.shared().address()));
         Process tour = new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
                 "-cp", System.getProperty("java.class.path"), source.toString()).redirectErrorStream(true).start();
@@ -192,7 +192,7 @@ public class ClientTest {
     @Test
     public void aCursorWithoutAnOverflowConnectionWaitsUntilItsTimeout() throws Exception {
         QueryOptions small = new QueryOptions().batchSize(1);
-        TestNode node = new TestNode().start("--max-connections", "1");
+        TestNode node = TestNode.create().start("--max-connections", "1");
         try (NexaClient own = NexaClient.create(node.uri())) {
             NexaCollection<Document> items = own.database().collection(c.name());
             items.insertMany(Support.numbered(10));

@@ -1,5 +1,6 @@
 package io.nexadb;
 
+import static io.nexadb.TestNode.launch;
 import static org.junit.Assert.assertEquals;
 
 import io.nexadb.options.CreateIndexOptions;
@@ -9,11 +10,6 @@ import io.nexadb.options.Sort;
 import io.nexadb.options.TextIndex;
 import io.nexadb.options.TextSearchOptions;
 import io.nexadb.options.WriteConcern;
-import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -21,7 +17,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.stream.Collectors;
 import org.junit.After;
 import org.junit.Before;
 import org.junit.BeforeClass;
@@ -31,47 +26,27 @@ import org.junit.rules.Timeout;
 
 /** Three nodes with automatic failover, which all tests share. */
 public class ClusterTest {
-    private static final List<TestNode> NODES = new ArrayList<>();
     private static final int FAILOVERS = "1".equals(System.getenv("NEXA_SOAK")) ? 25 : 5;
+    private static List<String> nodes;
 
     @Rule
     public final Timeout timeout = Timeout.seconds(600);
 
-    private TestNode leader;
+    private String leader;
     private NexaClient client;
     private NexaDatabase db;
     private NexaCollection<Document> c;
 
     @BeforeClass
-    public static void start() throws Exception {
-        // No other process takes a port of this block while its node is down. The other test JVMs
-        // restart no node, so they listen on port 0.
-        String block = System.getenv("NEXA_TEST_PORTS");
-        List<ServerSocket> reserved = new ArrayList<>();
-        for (int i = 0; i < 3; i++) {
-            int port = block == null ? 0 : Integer.parseInt(block.split("-")[0]) + i;
-            reserved.add(new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1")));
-            NODES.add(new TestNode());
-            NODES.get(i).port = reserved.get(i).getLocalPort();
-        }
-        String members = NODES.stream().map(node -> name(node) + "=" + node.address()).collect(Collectors.joining(","));
-        for (int i = 0; i < 3; i++) {
-            TestNode node = NODES.get(i);
-            node.arguments.addAll(i == 0 ? List.of() : List.of("--follow", NODES.get(0).address()));
-            reserved.get(i).close();
-            node.start("--node-name", name(node), "--members", members, "--failover-timeout", "1s");
-        }
-    }
-
-    private static String name(TestNode node) {
-        return "n" + NODES.indexOf(node);
+    public static void start() {
+        nodes = launch("cluster", "--failover-timeout", "1s");
     }
 
     /** The client knows only one node, and has to discover the others. */
     @Before
     public void connect() throws Exception {
         settle();
-        client = NexaClient.create(leader.uri() + "?timeoutMS=120000&serverSelectionTimeoutMS=120000");
+        client = NexaClient.create("nexadb://" + leader + "?timeoutMS=120000&serverSelectionTimeoutMS=120000");
         db = client.database();
         c = db.collection(Support.uniqueName());
         c.insert(Document.of("_id", "counter").append("n", 0));
@@ -84,27 +59,8 @@ public class ClusterTest {
     }
 
     /** Waits until one node leads and streams to both others. */
-    private void settle() throws Exception {
-        Support.eventually("the cluster has a leader and two followers", () -> {
-            List<Document> states = NODES.stream().map(ClusterTest::replication).toList();
-            leader = NODES.stream().filter(node -> states.stream().filter(
-                    state -> "follower".equals(state.get("role")) && node.address().equals(state.get("leader")))
-                    .count() == 2).findAny().orElse(null);
-            return leader != null && states.get(NODES.indexOf(leader)).get("followers") instanceof List<?> followers
-                    && Support.documents(followers).stream().filter(it -> "streaming".equals(it.get("state")))
-                            .count() == 2;
-        });
-    }
-
-    /** Asks exactly this node, which a client would not do. */
-    private static Document replication(TestNode node) {
-        try (Socket socket = new Socket("127.0.0.1", node.port)) {
-            socket.getOutputStream().write(Frame.requestWithoutId(RequestType.STATUS, new byte[0]));
-            Frame response = new FrameReader(socket.getInputStream(), Thread::onSpinWait).next(1 << 20, null);
-            return (Document) response.document().getOrDefault("replication", new Document());
-        } catch (IOException e) {
-            return new Document();
-        }
+    private void settle() {
+        leader = launch("settle", nodes.toArray()).get(0);
     }
 
     private static long counter(NexaDatabase database, String collection) {
@@ -132,17 +88,9 @@ public class ClusterTest {
 
     @Test
     public void aReadOnlyTransactionFollowsASwitchover() throws Exception {
-        TestNode old = leader;
-        Support.eventually("the switchover", () -> {
-            settle();
-            if (leader == old) {
-                TestNode heir = NODES.get((NODES.indexOf(old) + 1) % 3);
-                new ProcessBuilder(TestNode.BINARY, "switchover", old.address(), "--to", name(heir))
-                        .redirectOutput(ProcessBuilder.Redirect.DISCARD).start().waitFor();
-            }
-            return leader != old;
-        });
-        try (NexaClient other = NexaClient.create(leader.uri())) {
+        launch("switchover", nodes.toArray());
+        settle();
+        try (NexaClient other = NexaClient.create("nexadb://" + leader)) {
             other.database().collection(c.name()).update("counter", Support.INCREMENT);
         }
         assertEquals(1, (long) db.readOnlyTransaction(tx -> {
@@ -154,13 +102,12 @@ public class ClusterTest {
 
     @Test
     public void aFrozenLeaderIsReplaced() throws Exception {
-        TestNode frozen = leader;
         try (ChangeStream<Document> stream = c.watch()) {
-            frozen.signal("STOP");
+            launch("freeze", leader);
             c.update("counter", Support.INCREMENT);
             assertEquals(1L, stream.next().document().get("n"));
         } finally {
-            frozen.signal("CONT");
+            launch("thaw", leader);
         }
         assertEquals(1, counter(db, c.name()));
     }
@@ -204,12 +151,10 @@ public class ClusterTest {
         }
     }
 
-    private void failOver() throws Exception {
+    private void failOver() {
         settle();
-        leader.kill();
-        Support.eventually("another node leads",
-                () -> NODES.stream()
-                        .anyMatch(node -> node != leader && "leader".equals(replication(node).get("role"))));
-        leader.start();
+        launch("kill", leader);
+        launch("settle", nodes.stream().filter(node -> !node.equals(leader)).toArray());
+        launch("start", leader);
     }
 }

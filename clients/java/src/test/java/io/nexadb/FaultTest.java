@@ -220,7 +220,7 @@ public class FaultTest {
 
     @Test
     public void aFailedCursorDoesNotRerunATransactionWhoseCommitIsInDoubt() throws Exception {
-        TestNode forgetful = new TestNode().start("--durability", "os", "--op-id-window", "1s");
+        TestNode forgetful = TestNode.create().start("--durability", "os", "--op-id-window", "1s");
         try (FaultyProxy link = new FaultyProxy(forgetful); NexaClient other = NexaClient.create(link.uri())) {
             NexaCollection<Document> numbers = other.database().collection("numbers");
             numbers.insertMany(Support.numbered(10));

@@ -42,7 +42,7 @@ final class FaultyProxy implements AutoCloseable {
         spawn(() -> {
             while (true) {
                 Socket client = listener.accept();
-                Socket node = new Socket("127.0.0.1", target.port);
+                Socket node = new Socket("127.0.0.1", target.port());
                 clients.add(client);
                 client.setTcpNoDelay(true);
                 node.setTcpNoDelay(true);

@@ -23,7 +23,7 @@ public class SecurityTest {
 
     @BeforeClass
     public static void start() throws Exception {
-        node = new TestNode();
+        node = TestNode.create();
         for (String name : List.of("own", "other")) {
             Support.run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
                     "-nodes", "-keyout", file(name + ".key"), "-out", file(name + ".pem"), "-subj", "/CN=" + name,
@@ -31,7 +31,7 @@ public class SecurityTest {
         }
         Files.writeString(file("password"), "s3cret/word\n").toFile().setReadable(false, false);
         file("password").toFile().setReadable(true, true);
-        Support.run(TestNode.BINARY, "user", "add", "ann", "--role", "admin", "--new-password-file", file("password"),
+        TestNode.launch("run", "user", "add", "ann", "--role", "admin", "--new-password-file", file("password"),
                 "--data-dir", file("data"));
         node.start("--tls-cert", file("own.pem"), "--tls-key", file("own.key"), "--tls-ca", file("own.pem"));
         anonymous = options(node.address());
@@ -39,7 +39,7 @@ public class SecurityTest {
     }
 
     private static Path file(String name) {
-        return node.folder.resolve(name);
+        return node.folder().resolve(name);
     }
 
     private static ClientOptions options(String authority) {
@@ -72,7 +72,7 @@ public class SecurityTest {
     public void verifiesTheCertificateAndTheHostName() throws Exception {
         ClientOptions untrusted = valid.with("tlsCAFile", file("other.pem"));
         assertRejected(untrusted, "PKIX");
-        assertRejected(options("localhost:" + node.port), "matching localhost");
+        assertRejected(options("localhost:" + node.port()), "matching localhost");
         write(untrusted.with("tlsInsecure", true));
     }
 
