@@ -1,8 +1,8 @@
 """Measures what WAL archiving costs durable writes, and a restore against a plain copy.
 
 Two nodes, one of which archives to a directory on the same disk, take the same load in turn; each
-round is compared with the other node's beside it. Restores run at two sizes, each beside `cp -r` and
-`sync` of the same bytes, with a warm page cache. Figures are medians.
+round is compared with the other node's beside it. Restores run at two sizes, each beside `cp -r`
+and `sync` of the same bytes, with a warm page cache. Figures are medians.
 """
 
 import os

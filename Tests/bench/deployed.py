@@ -11,7 +11,6 @@ import math
 import random
 import secrets
 import shutil
-import socket
 import subprocess
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -77,15 +76,15 @@ def request(verb: str, number: int, total: int) -> Request:
 
 
 class Relay(Server):
-    """Delays the traffic between members, which know each other by its ports. Clients connect directly."""
+    """Delays the traffic between members, which use its ports. Clients connect directly."""
 
-    title = "relay"
+    title, receive = "relay", None
 
     def route(self, ports: list[int]) -> list[int]:
         public = free_ports(len(ports))
         self.port = public[-1]
         self.spawn(self.bench.compile("delay_relay"), ROUND_TRIP_US // 2, *map("{}:{}".format, public, ports))
-        self.wait_until(lambda: socket.create_connection(("127.0.0.1", self.port)).close() is None, "connections")
+        self.wait_until(lambda: self.send() == [], "connections")
         return public
 
 
@@ -100,7 +99,7 @@ def start(bench: Bench, kind: type[Nexa | Mongo], program: str, relay: Relay) ->
             execute(program, "user", "add", name, "--role", role, "--new-password-file", password_file, "--data-dir", bench.scratch / "n1")
         return Nexa.cluster(bench, MEMBERS, "--replication-tls", "--replication-tls-ca", tls.ca, "--auth", "on", "--replication-user", "node",
                             "--replication-password-file", password_file, credentials=(USER, password), **settings)
-    # The localhost exception permits the setup of the replica set and the creation of the first user.
+    # The localhost exception permits the setup and the creation of the first user.
     members = Mongo.cluster(bench, MEMBERS, "--keyFile", password_file, is_chained=False, **settings)
     members[0].admin(createUser=ADMIN, pwd=password, roles=["root"])
     members[0].credentials = ADMIN, password

@@ -1,5 +1,6 @@
-"""The storage engine alone beside a release build of RocksDB (rocks.c): the same keys and values, memory, block size, filter, compression and
-durability, and the same state before each workload. An engine runs in processes of its own, one after the other:
+"""The storage engine alone beside a release build of RocksDB (rocks.c): the same keys and values,
+memory, block size, filter, compression and durability, and the same state before each workload. An
+engine runs in processes of its own, one after the other:
 
     fill sequential     an empty directory
     fill random         an empty directory; then flush and compactions to their end, which are not measured
@@ -30,7 +31,8 @@ STEPS = [("fillseq", True), ("fillrandom,settle", True), (READS, False), ("overw
 
 
 def rates(command: Callable[[str], list[object]], directory: Path) -> dict[str, float]:
-    """Operations a second of each workload, `MB` of the tables that were read, and how many keys reads and seeks `found`."""
+    """Operations a second of each workload, `MB` of the tables that were read, and how many keys
+    reads and seeks `found`."""
     lines: dict[str, list[float]] = {}
     sizes, hits = [], 0
     for workloads, is_fresh in STEPS:

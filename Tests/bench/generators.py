@@ -58,7 +58,7 @@ def preload(server: Server, records: int, *arguments: object) -> None:
 
 def generate(server: Server, mix: str, connections: int, depth: int, seconds: float, *arguments: object,
              warm_up: float) -> dict[str, Any]:
-    """Returns the JSON of `nexadb bench`, with `rate`, `p50`, `p99` and `cpu` as `replay` has them."""
+    """The JSON of `nexadb bench`, with `rate`, `p50`, `p99` and `cpu` as in `replay`."""
     result = json.loads(nexadb_bench(server, "--mix", mix, "-c", connections, "-d", depth, "--duration", seconds, "--warm-up", warm_up,
                                      "--server-pid", server.pid, "--json", "-", *arguments))
     return result | {"rate": result["requests_per_second"], "cpu": result["server_cpu_us_per_request"],

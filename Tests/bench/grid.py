@@ -21,7 +21,7 @@ MEASURES = {"rate": "operations/s", "p99": "p99", "cpu": "server CPU"}
 
 
 class Piece(NamedTuple):
-    """The unit of --resume: a part, or one run of a mix over all cells, on servers that begin empty."""
+    """The unit of --resume: a part, or one run of a mix over all cells on new servers."""
 
     part: str
     run: int = 0
@@ -29,7 +29,7 @@ class Piece(NamedTuple):
 
 
 def pieces(parts: list[str], sizes: list[int], runs: int) -> list[Piece]:
-    """Run by run, so that an interrupted comparison has whole runs, and a drift affects all mixes alike."""
+    """Run by run, so that an interruption leaves whole runs and drift affects all mixes alike."""
     mixes = [Piece(part, run, size) for run, size, part in itertools.product(range(runs), sizes, parts) if part in MIXES]
     return sorted([*mixes, *(Piece(part) for part in parts if part not in MIXES)], key=lambda piece: piece.part != "deployed")
 
@@ -55,7 +55,7 @@ def start(bench: Bench, *names: str) -> list[Server]:
 
 def measure(servers: list[Server], server: Server, mix: str, connections: int, depth: int, seconds: float, *arguments: object,
             quick_requests: int = 300) -> dict[str, Any]:
-    """One run while all `servers` are at rest. A smoke run ends by requests, however slow they are."""
+    """One run while all `servers` are idle. A smoke run is limited by requests, not by time."""
     bench = server.bench
     settle(servers)
     warm_up = min(0.3, bench.options.seconds / 4)
@@ -124,7 +124,7 @@ def by_mix(results: Results, *fields: str) -> list[tuple[list[str], Results]]:
 
 
 def better(cell: Results, field: str) -> float | None:
-    """How many times better NexaDB is than the better peer. Too short a run shows no processor time."""
+    """NexaDB's factor over the better peer; None if the run was too short to show CPU time."""
     ratios = [cell.against(peer, field) for peer in PEERS[1:] if cell.where(peer=peer)]
     return None if not ratios or not all(ratios) else min(ratios) if field == "rate" else 1 / max(ratios)
 

@@ -1,8 +1,10 @@
-"""Compares a node's HTTP/JSON gateway with its binary protocol: the same node, the same documents, in one run.
+"""Compares a node's HTTP/JSON gateway with its binary protocol: the same node, the same documents,
+in one run.
 
-Two views. `people`: Python's `requests`, as people write it, against this project's Python client. `equal`: one small C program that sends
-prepared requests of either kind, so that no client library stands between. Bytes are counted at the sockets; what TCP and IPv4 add is
-computed from the segments that the kernel counted, 52 bytes each.
+Two views. `people`: Python's `requests`, as people write it, against this project's Python client.
+`equal`: one small C program that sends prepared requests of either kind, so that no client library
+stands between. Bytes are counted at the sockets; what TCP and IPv4 add is computed from the
+segments that the kernel counted, 52 bytes each.
 """
 
 import itertools
@@ -35,7 +37,7 @@ def start(bench: Bench) -> Nexa:
 
 
 def send(side: Side, requests: list[bytes], connections: int = 1, seconds: float = 0, **settings: Any) -> dict[str, float]:
-    """Adds the bytes of a request with its response, without and with the headers of TCP and IPv4."""
+    """Adds the bytes per request and response, without and with the headers of TCP and IPv4."""
     result = replay(side.node, requests, connections, seconds or side.node.bench.options.seconds, greeting=side.greeting,
                     protocol=side.protocol, **settings)
     payload = result["sent"] + result["received"]

@@ -1,4 +1,5 @@
-"""HTTP as people write it, with Python's `requests`, and this project's Python client: the same calls for the same users, timed one by one."""
+"""HTTP as people write it, with Python's `requests`, and this project's Python client: the same
+calls for the same users, timed one by one."""
 import asyncio
 import contextlib
 import select
@@ -55,7 +56,8 @@ def http_loop(driver: str, operation: str, users: int, http_port: int, count: in
 
 
 def http_call(web, operation: str, users: int, http_port: int):
-    """`web`: the module `requests`, which opens a connection for each call, or a session, which keeps one."""
+    """`web`: the module `requests`, which opens a connection for each call, or a session, which
+    keeps one."""
     address = f"http://127.0.0.1:{http_port}/collections"
     batch = [http_requests.user(number) for number in range(BATCH)]
 
@@ -131,7 +133,8 @@ def threads(driver: str, operation: str, at_once: int, count: int, users: int, h
 # Bytes
 
 class Relay:
-    """Passes connections on to a port of this machine and counts what passes: bytes, and segments of the connections to it."""
+    """Passes connections on to a port of this machine and counts what passes: bytes, and segments
+    of the connections to it."""
 
     def __init__(self, port: int):
         self.behind = port

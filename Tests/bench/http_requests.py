@@ -1,5 +1,5 @@
-"""Prepared requests of both kinds for the same operations on the same users, and what is needed around them. A create is answered with the
-new document's id by all of them."""
+"""Prepared requests of both kinds for the same operations on the same users, and what is needed
+around them. A create is answered with the new document's id by all of them."""
 import functools
 import json
 import struct
@@ -104,7 +104,8 @@ class Binary(Side):
 
 
 class Compact(Binary):
-    """The negotiated short form: collections by a number that BIND gave, fields by their place; with LZ4 where that is asked for."""
+    """The negotiated short form: collections by a number that BIND gave, fields by their place;
+    with LZ4 where that is asked for."""
 
     name = "compact"
 

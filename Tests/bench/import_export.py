@@ -1,6 +1,7 @@
-"""How fast a file gets into a node, durably, and out again, beside Redis (`redis-cli --pipe`, appendfsync always) and PostgreSQL (COPY
-into a jsonb column with a key, one transaction), from the same documents in one run. All servers are on this machine and share its cores
-with the tools that feed them.
+"""How fast a file gets into a node, durably, and out again, beside Redis (`redis-cli --pipe`,
+appendfsync always) and PostgreSQL (COPY into a jsonb column with a key, one transaction), from the
+same documents in one run. All servers are on this machine and share its cores with the tools that
+feed them.
 """
 
 import json

@@ -1,4 +1,5 @@
-"""What the comparison of indexes asks, each question in SQL and as a request of the NEXA protocol, and the documents that it is asked about."""
+"""What the comparison of indexes asks, each question in SQL and as a request of the NEXA protocol,
+and the documents that it is asked about."""
 
 import json
 import random
@@ -10,12 +11,14 @@ from systems.postgres import INT8, TEXT
 from rig import wire
 
 TEAMS = 1000
-# Both step through 0, 1, ... count - 1 in an order of their own, for every count that is a multiple of 1,000 and of neither.
+# Both step through 0, 1, ... count - 1 in an order of their own, for every count that is a multiple
+# of 1,000 and of neither.
 EMAIL_STEP, SCORE_STEP = 7_368_787, 4_256_233
 
 
 def document(number: int, count: int) -> dict:
-    """About 100 bytes. `at` rises with the key; `score` and `email` are scattered, and each is there once."""
+    """About 100 bytes. `at` rises with the key; `score` and `email` are scattered, and each is
+    there once."""
     return json.loads(text(number, count))
 
 
@@ -38,7 +41,8 @@ ON_CREATES = {0: [], 1: ["email"], 3: ["email", "at", "team_score"]}
 
 
 class Question(NamedTuple):
-    """`request` makes the message type and the fields behind the collection, or, where a type has no compact form, the map of all others."""
+    """`request` makes the message type and the fields behind the collection, or, where a type has
+    no compact form, the map of all others."""
 
     name: str
     title: str

@@ -1,6 +1,7 @@
-"""Queries by secondary indexes, grouping, the building of an index and creates beside indexes: NexaDB and PostgreSQL (jsonb, the same
-indexes on expressions) with the same documents, in turn in one run. One C program sends prepared requests to both (replay.c), and before it
-does both have to give the same answers.
+"""Queries by secondary indexes, grouping, the building of an index and creates beside indexes:
+NexaDB and PostgreSQL (jsonb, the same indexes on expressions) with the same documents, in turn in
+one run. One C program sends prepared requests to both (replay.c), and before it does both have to
+give the same answers.
 """
 
 import itertools

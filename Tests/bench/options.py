@@ -19,7 +19,7 @@ def executable(text: str) -> str:
 
 
 def parser_of(example: Any) -> Callable[[str], Any]:
-    """Parses values of the example's type. Numbers must be positive, and lists are comma-separated."""
+    """Parses values of the example's type. Numbers are positive, and lists comma-separated."""
     def value(text: str) -> Any:
         if isinstance(example, list):
             return [parser_of(example[0])(each.strip()) for each in text.split(",")]
@@ -31,7 +31,7 @@ def parser_of(example: Any) -> Callable[[str], Any]:
 
 
 class Option:
-    """Its type is that of `default`, which `quick` replaces in a smoke run. `settings` are argparse's."""
+    """Has the type of `default`, which `quick` replaces in a smoke run. `settings`: argparse's."""
 
     def __init__(self, flags: str, default: Any, help: str, quick: Any = None, **settings: Any) -> None:
         self.flags, self.default, self.quick = flags.split(), default, default if quick is None else quick

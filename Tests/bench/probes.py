@@ -1,5 +1,5 @@
-"""Measures replicated servers from outside: the lag of a follower, a limit on processor time, and the
-plain copy that a full copy is compared with."""
+"""Measures replicated servers from outside: the lag of a follower, a limit on processor time, and
+the plain copy that a full copy is compared with."""
 
 import multiprocessing
 import os
@@ -34,8 +34,8 @@ def write_and_read(server: Server, key: str) -> tuple[bytes, bytes]:
 
 
 def lags(leader: Server, follower: Server, seconds: float, tag: str) -> dict[str, float]:
-    """Microseconds from the response to a write on the leader until a read on the follower finds it.
-    They include the round trip of that read."""
+    """Microseconds from the response to a write on the leader until a read on the follower finds
+    it. They include the round trip of that read."""
     found, deadline = [], time.monotonic() + seconds
     with Link(leader) as writer, Link(follower) as reader:
         while time.monotonic() < deadline:
@@ -54,8 +54,8 @@ def lags(leader: Server, follower: Server, seconds: float, tag: str) -> dict[str
 # Processor time
 
 class Share:
-    """Holds processes to a part of one core while it is entered: by a control group where that may be made, else by stopping and
-    continuing them (`how` says which)."""
+    """Holds processes to a part of one core while it is entered: by a control group where that may
+    be made, else by stopping and continuing them (`how` says which)."""
 
     PERIOD_US = 20_000
 
@@ -122,7 +122,8 @@ class Share:
 # The plain copy
 
 def plain_copy(directory: pathlib.Path, byte_count: int) -> float:
-    """Seconds to send a file that is in the page cache over loopback and have it on disk on the other side: what a full copy could take."""
+    """Seconds to send a file that is in the page cache over loopback and have it on disk on the
+    other side: what a full copy could take."""
     source, target = directory / "copy-source", directory / "copy-target"
     block = os.urandom(1 << 20)
     with open(source, "wb") as file:

@@ -65,7 +65,7 @@ def settle(server: Server) -> None:
 # Loads and queries
 
 def load(server: Server, total: int, indexes: list[dict]) -> dict[str, float]:
-    """The rate ends with the last response; processor time and writes include the work that follows."""
+    """The rate ends with the last response; CPU time and writes include the work that follows."""
     shop.load(server, "customers", total // shop.ORDERS_PER_CUSTOMER)
     for keys in indexes:
         server.create_index("orders", keys)
@@ -170,6 +170,9 @@ def beyond(bench: Bench) -> None:
 
 def measure_capped(bench: Bench, names: list[str], cap: int, rows: Sequence[str], suffix: str) -> None:
     total = 2 * bench.options.documents
+    if cap // 2 < Mongo.MEBIBYTES_MIN and bench.options.all_peers:
+        bench.note(f"MongoDB is skipped in {cap} MiB: its smallest cache is {Mongo.MEBIBYTES_MIN} MiB.")
+        names = peers(bench, baseline=True, mongodb=False)
     launchers = {name: bench.cleanup.enter_context(memory_group.limited(str(index), cap << 20)) for index, name in enumerate(names)}
     for name in names:
         if not ingested(bench, name).exists():

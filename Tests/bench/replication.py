@@ -195,7 +195,7 @@ def reads(bench: Bench) -> list[str]:
 
 
 def drop_first_follower(leader: Nexa, flags: tuple) -> None:
-    """A leader keeps its whole log until it has had a follower, and then for that follower's slot."""
+    """A leader keeps its whole log until it has had a follower, and then for its slot."""
     with leader.bench.scope():
         Nexa.member(leader.bench, 2, leader.port, *flags)
         leader.wait_for_followers(1)
@@ -226,7 +226,7 @@ def transfer_rate(follower: Nexa) -> float:
 
 
 def copy_to_follower(bench: Bench, kind: type[Nexa | Redis], program: str, rate: int) -> None:
-    """The leader is alone until it has deleted the start of its log, so a new follower needs a full copy."""
+    """The leader first deletes the start of its log, so a new follower needs a full copy."""
     mebibytes = bench.options.copy_mib
     # The quick form has too few documents for the tables of a node with more memory.
     flags = (*NODE_FLAGS, *(["--memory", "16MiB"] if bench.quick else [])) if kind is Nexa else ()

@@ -6,7 +6,7 @@ from typing import Any
 
 
 class Results(list[dict[str, Any]]):
-    """One flat record per measurement. Keyword arguments select records by the values of their fields."""
+    """One flat record per measurement. Keyword arguments select records by their fields."""
 
     def where(self, **match: Any) -> "Results":
         return Results(row for row in self if all(row.get(name) == value for name, value in match.items()))

@@ -45,7 +45,7 @@ def timed(function: Callable[..., Item], *arguments: Any, **settings: Any) -> tu
 
 
 def in_turn(items: Sequence[Item], number: int) -> list[Item]:
-    """The order of round `number`: a rotation, so that each item has each position equally often."""
+    """The order of round `number`: a rotation, so that each item takes each position."""
     return [items[(number + position) % len(items)] for position in range(len(items))]
 
 
@@ -122,7 +122,7 @@ class Bench:
         return "\n\n".join([*head, *self.facts["notes"], "\n".join(self.lines)])
 
     def write(self, lines: Iterable[str]) -> None:
-        """Appends to the report and replaces its files, so that an interrupted run leaves whole parts."""
+        """Appends to the report and saves it, so that an interrupted run leaves whole parts."""
         self.lines += lines
         options = {name: value for name, value in vars(self.options).items() if not callable(value)}
         data = json.dumps({"options": options, **self.facts, "results": self.results}, indent=1, default=str)

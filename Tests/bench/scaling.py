@@ -1,5 +1,6 @@
-"""Runs each operator on N and on 10 N documents, on a node with little memory. Flags an operator that fails, takes more than 13 times the
-processor time, or raises the node's resident memory above `memory`; the exit code is then 1.
+"""Runs each operator on N and on 10 N documents, on a node with little memory. Flags an operator
+that fails, takes more than 13 times the processor time, or raises the node's resident memory above
+`memory`; the exit code is then 1.
 """
 
 import random
@@ -19,7 +20,8 @@ from rig import wire
 from rig.node import metric
 
 DOCUMENT_COUNT, FACTOR, RATIO_MAX = 40_000, 10, 13
-# A shorter time at N counts as this long: below it, the ratio measures the processor's caches and the node's timers.
+# A shorter time at N counts as this long: below it, the ratio measures the processor's caches and
+# the node's timers.
 SECONDS_MIN = 0.005
 Request = tuple[int, dict[str, Any]]
 

@@ -136,7 +136,7 @@ def measure(shape: Shape, size: int, sides: list[Nexa | Mongo], rounds: int, lim
     in_time = [side for side in sides if side.name in seconds]
     row = Row(shape, row_count, {side.name: [] for side in sides}, {side.name: side.examined(shape.collection, operations[0]) for side in in_time})
     count = max(1, min(int(ROUND_SECONDS / max(seconds.values(), default=1)), 4 * VARIETY)) if rounds > 1 else 1
-    # The warm-up sends each request once if time allows, so that no round is the first to read its data.
+    # The warm-up sends each request once if time allows, so that no round reads cold data.
     for number, side in turns(in_time, rounds, warm_up=rounds > 1):
         sent = count if number >= 0 else max(1, min(int(WARM_UP_SECONDS / seconds[side.name]), VARIETY))
         shuffled = random.Random(number).sample(operations, len(operations))
@@ -158,7 +158,7 @@ def load(shapes: list[Shape], size: int, sides: list[Nexa | Mongo]) -> None:
 
 
 def compare(bench: Bench, size: int, words: str, rounds: int = ROUNDS, limit: int = LIMIT_SECONDS) -> list[str]:
-    """Returns the lines of the report on the shapes whose name or source contains one of the words."""
+    """The report on the shapes whose name or source contains one of the words."""
     shapes = [shape for shape in SHAPES if any(word in f"{shape.name} {shape.source}" for word in words.split(","))]
     if not shapes:
         return [f"No query shape has one of the words {words}.", ""]

@@ -33,7 +33,8 @@ OPTIONS = [
 
 
 def verify_counts(node: Nexa, orders: int) -> list[str]:
-    """The generator has read every live order and taken every job; this finds what should be gone."""
+    """The generator has read every live order and taken every job; this finds what should be
+    gone."""
     checks = [("orders", {}, None, orders), ("orders", {"cents": {"$gte": 0}}, "none", orders), ("jobs", {"n": {"$gte": 0}}, "none", 0)]
     for collection, expected in (("orders", orders), ("jobs", 0)):
         for index in node.call(wire.LIST_INDEXES, collection=collection)["indexes"]:

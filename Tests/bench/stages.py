@@ -1,4 +1,5 @@
-"""Joins, windows, automatic buckets, geospatial queries and writing pipelines, beside MongoDB in one run.
+"""Joins, windows, automatic buckets, geospatial queries and writing pipelines, beside MongoDB in
+one run.
 
 Each pipeline ends in one row of totals, so the client plays no part, and both servers must return
 the same row. Figures are medians.
@@ -18,7 +19,8 @@ OPTIONS = [Option("--documents", 200_000, "orders; there is a customer for ten",
 
 
 def collections(count: int) -> dict[str, list[dict]]:
-    """Customers form a tree by `referrer`. Orders have an index on `customer`, and places one on `loc`."""
+    """Customers form a tree by `referrer`. Orders have an index on `customer`, and places one on
+    `loc`."""
     rng = random.Random(count)
     customers: list[dict] = [{"_id": f"c{n:07}", "referrer": f"c{(n - 1) // 4:07}", "city": f"city {n % 50}"} for n in range(max(1, count // 10))]
     return {"customers": customers, "orders": [

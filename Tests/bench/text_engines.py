@@ -174,7 +174,8 @@ class Postgres(search_servers.Postgres, Server):
 
 
 class Mongo(systems.Mongo, Server):
-    """A text index sorted by textScore. It ends with `category`, so the filter reads no document."""
+    """A text index sorted by textScore. It ends with `category`, so the filter reads no
+    document."""
 
     def __init__(self, bench: Bench, program: str, corpus: Corpus):
         self.entry = cache.Entry(bench.output, "mongodb-text", corpus.key, programs.version(program), mongo.DATABASE)

@@ -59,8 +59,8 @@ def check(name: str, engine: Engine, queries: list[Query]) -> list[list[int]]:
 
 
 def measure(bench: Bench, engines: dict[str, Engine], corpus: Corpus) -> None:
-    """The servers take up to a second for a query, so they get only the first queries of each class,
-    and the node is measured on that set too."""
+    """The servers take up to a second for a query, so they get only the first queries of each
+    class, and the node is measured on that set too."""
     given, size = bench.options, len(corpus.bodies)
     counts = {"library": given.queries, "servers": min(given.queries, given.server_queries or max(30, 10_000_000 // size))}
     members = {name: [engine for engine in engines if engine == "NexaDB" or engine in others] for name, (others, _) in SETS.items()}

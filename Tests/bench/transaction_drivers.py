@@ -1,4 +1,5 @@
-"""Equally thin drivers for the statements of transaction_load.py. BEGIN travels with the first read.
+"""Equally thin drivers for the statements of transaction_load.py. BEGIN travels with the first
+read.
 
 None decodes more than it needs, so the comparison is one of servers and not of client libraries.
 """

@@ -18,7 +18,8 @@ from typing import Protocol
 ACCOUNTS, PRODUCTS = "accounts", "products"
 OPENING_VALUE, ITEMS = 1_000_000, 3
 BACKOFF_FIRST_SECONDS, BACKOFF_MAX_SECONDS, WARM_UP_SECONDS = 0.001, 0.05, 0.3
-#: ("read", table, keys), ("set", table, key, value), ("order", key, customer, products) or ("commit",).
+#: ("read", table, keys), ("set", table, key, value), ("order", key, customer, products) or
+#: ("commit",).
 Statement = tuple
 Program = Generator[list[Statement], dict[int, int], None]
 
@@ -100,8 +101,8 @@ class Client:
 
 
 def run(drivers: list[Driver], load: Load, seconds: float, server_cpu: Callable[[], float], seed: int) -> dict[str, float]:
-    """Measures for `seconds` after a warm-up, and then lets all transactions finish. `commits` counts
-    all of them; the other figures are those of the measured interval."""
+    """Measures for `seconds` after a warm-up, and then lets all transactions finish. `commits`
+    counts all of them; the other figures are those of the measured interval."""
     clients = {driver.socket.fileno(): Client(driver, load, random.Random(f"{seed}/{number}")) for number, driver in enumerate(drivers)}
     latencies: list[float] = []
     sleeping: list[tuple[float, int]] = []

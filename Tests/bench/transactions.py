@@ -49,7 +49,8 @@ def start(bench: Bench) -> list[Server]:
 
 
 def fill(server: Server, rows: int) -> None:
-    """PostgreSQL has plain columns rather than jsonb, and room in each page for updates that touch no index."""
+    """PostgreSQL has plain columns rather than jsonb, and room in each page for updates that touch
+    no index."""
     if isinstance(server, Postgres):
         for name in TABLES:
             server.sql(f"create table {name} (id bigint primary key, value bigint not null, name text not null) with (fillfactor = 90);"

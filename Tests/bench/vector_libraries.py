@@ -91,7 +91,8 @@ class Faiss(Library):
     def __init__(self, data: Data, threads: int, kind: str):
         count, dimensions = data.vectors.shape
         self.dataset, self.kind = data, kind
-        # The power of two nearest to 3 sqrt(count): 1,024 for 100,000 vectors and 4,096 for a million.
+        # The power of two nearest to 3 sqrt(count): 1,024 for 100,000 vectors and 4,096 for a
+        # million.
         lists = 2 ** round(math.log2(3 * math.sqrt(count)))
         subvectors = next(each for each in range(max(1, dimensions // 4), dimensions + 1) if dimensions % each == 0)
         description, self.series = {

@@ -1,4 +1,4 @@
-"""One adapter per system: it finds the program, starts servers and clusters, and speaks the protocol."""
+"""One adapter per system: finds its program, starts servers and clusters, sends requests."""
 
 from .mongo import Mongo
 from .nexa import Nexa

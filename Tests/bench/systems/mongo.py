@@ -34,6 +34,7 @@ class Mongo(DocumentServer):
     server syncs every write before its response; a replica set has its default write concern."""
 
     title, protocol, log_directory = "MongoDB", "mongo", "journal"
+    MEBIBYTES_MIN = 256
 
     @staticmethod
     def find(bench: Bench) -> str | None:
@@ -64,7 +65,7 @@ class Mongo(DocumentServer):
             self._prepare_debug_build(build["version"])
 
     def _prepare_debug_build(self, version: str) -> None:
-        """A debug build spills every `$group` to disk to test that path, which a release build does not."""
+        """Unlike a release build, a debug build spills every `$group` to disk."""
         try:
             self.admin(setParameter=1, internalQuerySlotBasedExecutionHashAggIncreasedSpilling="never")
             spilling = "is turned off"

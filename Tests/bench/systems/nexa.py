@@ -1,4 +1,4 @@
-"""NexaDB: nodes that the end-to-end rig launches. By default every write is synced before its response."""
+"""NexaDB, launched by the end-to-end rig. By default a write is synced before its response."""
 
 import contextlib
 from pathlib import Path
@@ -104,7 +104,7 @@ class Nexa(DocumentServer):
         return response["count"] if request.verb == "count" else [response] if request.verb == "get" else response
 
     def create_index(self, collection: str, keys: object, **options: object) -> None:
-        """Waits until it is ready: at its timeout the request returns the state, and may be repeated."""
+        """Waits until it is ready: a request that times out returns the state, and is repeated."""
         while (state := self.call(wire.CREATE_INDEX, collection=collection, keys=keys, **options)["state"]) != "ready":
             if state == "failed":
                 raise OSError(f"NexaDB: an index failed: {self.call(wire.LIST_INDEXES, collection=collection)}")

@@ -1,4 +1,4 @@
-"""PostgreSQL: psql for statements, and version 3 of its protocol for the prepared ones that are measured."""
+"""PostgreSQL: psql for the setup, and protocol version 3 for measured prepared statements."""
 
 import contextlib
 import glob
@@ -26,7 +26,7 @@ def _message(kind: bytes, body: bytes) -> bytes:
 
 
 def greeting(statements: dict[str, tuple[str, tuple[int, ...]]]) -> Greeting:
-    """Logs in and prepares the statements, each given by its text and the types of its parameters."""
+    """Logs in and prepares the statements, each given by its text and parameter types."""
     parameters = b"user\0postgres\0database\0postgres\0\0"
     prepared = [_message(b"P", name.encode() + b"\0" + text.encode() + b"\0" + struct.pack(f">H{len(types)}I", len(types), *types))
                 for name, (text, types) in statements.items()]

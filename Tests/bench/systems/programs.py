@@ -24,8 +24,9 @@ def from_apt(group: str) -> None:
     subprocess.run([ROOT / "Tests/scripts/setup.sh", group], check=False)
 
 
+@functools.cache
 def from_conda(bench: Bench, directory: str, file: str, *packages: str) -> Path | None:
-    """A file of conda-forge's packages, in a directory of the output. A smoke run installs nothing."""
+    """A file of conda-forge's packages, under the output. A smoke run installs nothing."""
     prefix = bench.output / directory
     if not (prefix / file).exists() and not bench.quick and (micromamba := shutil.which("micromamba")):
         subprocess.run([micromamba, "create", "-y", "-q", "-p", prefix, "--override-channels", "-c", "conda-forge", *packages],

@@ -1,4 +1,5 @@
-"""Redis and Valkey as durable stores: every write is in the append-only file, and synced, before its response."""
+"""Redis and Valkey as durable stores: every write is in the append-only file, and synced, before
+its response."""
 
 import shutil
 from typing import Any, BinaryIO, Self

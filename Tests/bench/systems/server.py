@@ -1,4 +1,5 @@
-"""What all adapters share: a process on loopback that is stopped by its id, and connections to it."""
+"""What all adapters share: a process on loopback that is stopped by its id, and connections to
+it."""
 
 import contextlib
 import itertools
@@ -88,7 +89,8 @@ class Server:
     #: Raises OSError if the response is an error.
     receive: Callable[[BinaryIO], Any]
     log_in: Callable[[Exchange], None]
-    #: How far the log of a leader reaches, and how far a follower has applied it (-1 if it is not connected).
+    #: How far the log of a leader reaches, and how far a follower has applied it (-1 if it is not
+    #: connected).
     written_position: Callable[[], int]
     applied_position: Callable[[], int]
     STOP_SIGNAL, DISCARD_SIGNAL = signal.SIGTERM, signal.SIGKILL
@@ -109,7 +111,8 @@ class Server:
             self.process = subprocess.Popen([*self.launcher, *map(str, command)], stdin=subprocess.DEVNULL, stdout=log, stderr=log, **settings)
 
     def wait_until(self, condition: Callable[[], object], what: str, within: float = 120) -> None:
-        """An OSError of `condition` counts as false. Raises one if the server exits or time runs out."""
+        """An OSError of `condition` counts as false. Raises one if the server exits or time runs
+        out."""
         for _ in ticks(within):
             if self.process.poll() is not None:
                 break
@@ -146,7 +149,8 @@ class Server:
         return self.process.pid
 
     def cpu_seconds(self) -> float:
-        """Of all threads. The clock's id is that of clock_getcpuclockid(3); /proc counts in steps of 10 ms."""
+        """Of all threads. The clock's id is that of clock_getcpuclockid(3); /proc counts in steps
+        of 10 ms."""
         return time.clock_gettime(~self.pid << 3 | 2)
 
     def counters(self, file: str) -> dict[str, int]:
