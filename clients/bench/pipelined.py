@@ -11,7 +11,10 @@ import statistics
 import subprocess
 import sys
 
-from swift_bench import NODE, ROOT, Node
+from swift_bench import temporary_node
+
+# isort: split
+from rig.node import BINARY, ROOT, environment
 
 LANGUAGES: tuple[str, ...] = ("go", "java", "rust")
 DOCUMENT_COUNT: int = 10_000
@@ -24,7 +27,7 @@ GENERATOR_SETTINGS: tuple[tuple[int, int], ...] = ((1, 1024), (CONNECTION_COUNT,
 
 def output(*command: object, stdin: str = "") -> str:
     words: list[str] = [str(word) for word in command]
-    return subprocess.run(words, input=stdin, stdout=subprocess.PIPE, text=True, check=True, timeout=900).stdout
+    return subprocess.run(words, input=stdin, stdout=subprocess.PIPE, text=True, check=True, timeout=900, env=environment()).stdout
 
 
 def client(language: str, *arguments: object) -> str:
@@ -32,7 +35,7 @@ def client(language: str, *arguments: object) -> str:
 
 
 def generator(port: int, seconds: str) -> float:
-    command: list[object] = [NODE, "bench", "--port", port, "--collection", "generator", "--records", DOCUMENT_COUNT,
+    command: list[object] = [BINARY, "bench", "--port", port, "--collection", "generator", "--records", DOCUMENT_COUNT,
                              "--duration", seconds, "--json", "-"]
     return max(float(json.loads(output(*command, "-c", connections, "-d", depth))["requests_per_second"])
                for connections, depth in GENERATOR_SETTINGS)
@@ -43,11 +46,11 @@ def main(seconds: str = "3") -> None:
         client(language, "build")
     reference: list[float] = []
     rounds: dict[str, list[dict[str, float]]] = {language: [] for language in LANGUAGES}
-    with Node() as node:
+    with temporary_node() as node:
         # As large as the generator's documents.
         lines: str = "".join(
             json.dumps({"_id": f"k{n}", "n": n, "name": f"user {n:038}"}) + "\n" for n in range(DOCUMENT_COUNT))
-        output(NODE, "import", "bench", "-", "--port", node.port, "--format", "jsonl", stdin=lines)
+        output(BINARY, "import", "bench", "-", "--port", node.port, "--format", "jsonl", stdin=lines)
         for _ in range(ROUND_COUNT):
             reference.append(generator(node.port, seconds))
             for language in LANGUAGES:

@@ -9,7 +9,7 @@ if [ -f clients/bench/javascript_bench.js ] && command -v node >/dev/null; then
     node clients/bench/javascript_bench.js
 fi
 if [ -x .build/release/client-bench ]; then
-    clients/bench/swift_bench.py
+    .venv-e2e/bin/python clients/bench/swift_bench.py
 fi
 Tests/scripts/setup.sh clients
-clients/bench/pipelined.py
+.venv-e2e/bin/python clients/bench/pipelined.py
